@@ -83,6 +83,7 @@ torture: $(TOOLS)
 
 upgrade: $(TOOLS)
 	@$(BIN)/python -m tests.upgrade $(FROM)
+	@$(BIN)/python -m tests.deployment --upgrade $(FROM)
 
 # The pages under /docs/, and their pictures: of the demo, in Chromium.
 docs:

@@ -28,15 +28,17 @@ app.autodiscover_tasks(
 
 @celeryd_after_setup.connect
 def _hears_its_site(instance: Any, **_more: Any) -> None:
-    """A worker for runs also does what concerns the files of its host: see `apps.runs.sites`."""
+    """A worker also does what needs the files of its host."""
+    from apps import sites  # needs the settings, which Celery loads at its first use
+
     queues = instance.app.amqp.queues
-    if "runs" in queues.consume_from:
-        queues.select_add(f"site.{settings.CHAOSBOARD_SITE}")
+    for kind in {"runs", "control"} & {*queues.consume_from}:
+        queues.select_add(sites.queue(kind, settings.CHAOSBOARD_SITE))
 
 
 @worker_ready.connect
 def _worker_lives(sender: Any, **_more: Any) -> None:
-    from apps.live.presence import announce  # needs the settings, which Celery loads at its first use
+    from apps.live.presence import announce  # as above
 
     queues = tuple(queue for queue in sender.app.amqp.queues.consume_from if not queue.startswith("site."))
     announce("worker", VERSION, queues, lambda: warden.watching(Path(os.environ["CHAOSBOARD_STATE"])))

@@ -7,9 +7,11 @@ from django.http import HttpRequest, HttpResponse, JsonResponse, QueryDict
 from django.http.response import HttpResponseBase
 from django.middleware.gzip import GZipMiddleware
 from django.shortcuts import render
+from django.utils.deprecation import MiddlewareMixin
 
 from apps.accounts import two_factor
 from chaosboard import access, without_database
+from engine.errors import Unreachable
 
 API = "/api/"
 PUBLIC = (API, "/healthz", "/readyz")
@@ -64,6 +66,13 @@ class ApiErrors:
         answer = {"error": words.get(response.status_code, f"{phrase}."), "problems": []}
         kept = {name: response.headers[name] for name in ("Allow",) if name in response.headers}
         return JsonResponse(answer, status=response.status_code, headers=kept)
+
+
+class SiteAway(MiddlewareMixin):
+    """Says so where a page needs another host that does not answer."""
+
+    def process_exception(self, request: HttpRequest, error: Exception) -> HttpResponse | None:
+        return refuse(request, 503, str(error)) if isinstance(error, Unreachable) else None
 
 
 class LoginRequired(LoginRequiredMiddleware):

@@ -8,6 +8,7 @@ from celery.schedules import crontab
 
 from chaosboard import environment
 from chaosboard.paths import BASE_DIR, STATE
+from engine.credentials import fingerprint
 from engine.state import site
 
 
@@ -36,6 +37,7 @@ CHAOSBOARD_SITE = site(CHAOSBOARD_STATE)  # which of several hosts has the files
 
 DEBUG = environment.flag("DEBUG")
 SECRET_KEY = environment.text("SECRET_KEY") or _secret_key(CHAOSBOARD_STATE / "secret_key")
+CHAOSBOARD_KEYS = fingerprint(SECRET_KEY)  # must be the same on all hosts
 ALLOWED_HOSTS = environment.hosts("ALLOWED_HOSTS", ["localhost", "127.0.0.1", "[::1]"])
 CSRF_TRUSTED_ORIGINS = environment.texts("CSRF_TRUSTED_ORIGINS")
 
@@ -88,6 +90,7 @@ MIDDLEWARE = [
     "apps.accounts.visibility.Middleware",
     "chaosboard.without_database.KeepWhoMayHalt",
     "chaosboard.middleware.LoginRequired",
+    "chaosboard.middleware.SiteAway",
     "django.contrib.messages.middleware.MessageMiddleware",
     "django.middleware.clickjacking.XFrameOptionsMiddleware",
     "django_htmx.middleware.HtmxMiddleware",
@@ -259,6 +262,7 @@ CELERY_TASK_ROUTES = {
     "runs.judge_again": {"queue": "runs"},
     "histories.judge": {"queue": "runs"},
 }
+CELERY_IMPORTS = ("apps.reports.tasks", "apps.runs.site_faults", "apps.uploads")  # what other sites ask for
 CELERY_TIMEZONE = "UTC"
 CELERY_BEAT_SCHEDULE_FILENAME = str(CHAOSBOARD_STATE / "beat")
 CELERY_BEAT_MAX_LOOP_INTERVAL = 1

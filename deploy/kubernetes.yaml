@@ -1,4 +1,4 @@
-# chaosboard in one pod, with PostgreSQL and Redis elsewhere. Change the Secret, the image and the name of the host first.
+# chaosboard in two pods, with PostgreSQL and Redis elsewhere. Change the Secret, the image and the name of the host first.
 apiVersion: v1
 kind: Namespace
 metadata: {name: chaosboard}
@@ -9,6 +9,8 @@ metadata: {name: chaosboard, namespace: chaosboard}
 stringData:
   DATABASE_URL: postgres://chaosboard:PASSWORD@postgres.example.com:5432/chaosboard
   REDIS_URL: redis://:PASSWORD@redis.example.com:6379/0
+  SECRET_KEY: ""  # both keys: the output of `openssl rand -hex 32`
+  CHAOSBOARD_SEAL_KEY: ""
   CHAOSBOARD_URL: https://chaosboard.example.com
   ALLOWED_HOSTS: chaosboard.example.com,localhost
   CHAOSBOARD_HTTPS: "1"
@@ -39,7 +41,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: chaosboard, namespace: chaosboard}
 spec:
-  replicas: 1  # the parts share a state directory; for more runs at once, add containers
+  replicas: 2  # any number: each pod has all parts and a state directory of its own
   serviceName: chaosboard
   selector: {matchLabels: {app.kubernetes.io/name: chaosboard}}
   template:

@@ -33,6 +33,11 @@ def seal(text: str) -> str:
     return SEALED + base64.urlsafe_b64encode(_cipher(_key()).encrypt(text.encode(), None)).decode()
 
 
+def fingerprint(secret: str) -> str:
+    """Eight characters that are equal on hosts with the same key and the same `secret`, and reveal neither."""
+    return hmac.digest(_key(), secret.encode(), "sha256").hex()[:8]
+
+
 def references(value: object) -> Iterator[str]:
     """The texts in `value`, also within lists and mappings, that name a secret of this host."""
     if isinstance(value, str):

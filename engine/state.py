@@ -290,7 +290,9 @@ def give_room(state: Path) -> None:
         (state / "reserve").unlink(missing_ok=True)
 
 
-def halt(state: Path, by: str, reason: str, through: str = "terminal", address: str = "") -> bool:
+def halt(
+    state: Path, by: str, reason: str, through: str = "terminal", address: str = "", at: str = ""
+) -> bool:
     """Halts everything that works on `state`: runs and the warden look for the file that is written here.
 
     False where it was halted already: the first reason stays. On a full disk without room for the text, the file is
@@ -300,7 +302,7 @@ def halt(state: Path, by: str, reason: str, through: str = "terminal", address: 
         return False
     file = state / "halt"
     try:
-        write(file, asdict(Halt(datetime.now(UTC).isoformat(), by, reason, through, address)))
+        write(file, asdict(Halt(at or datetime.now(UTC).isoformat(), by, reason, through, address)))
     except OSError:
         file.touch()
     return True

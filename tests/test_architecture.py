@@ -58,6 +58,8 @@ APPS = {  # what each app may import of the other apps
     "paging": set(),
     "hours": set(),
     "rows": set(),
+    "sites": {"live"},
+    "uploads": set(),
     "spreadsheet": set(),
     "unlisted": set(),
 }
@@ -80,7 +82,9 @@ SHARED = {
     "paging",
     "rights",
     "rows",
+    "sites",
     "spreadsheet",
+    "uploads",
     "unlisted",
 }  # single files that every app may use
 FRAMEWORKS = {"django", "celery", "channels", "channels_redis", "ninja", "apps", "chaosboard"}

@@ -25,6 +25,7 @@ from engine.undo import warden
 MAX_CLOCK_OFFSET = 1.0  # seconds; leases last three
 MAX_WAIT = timedelta(seconds=15)  # for a run whose service is free
 LOW_DISK = 5  # times the space that must stay free: a warning comes first
+WORKERS = ("runs", "control")  # by their queues
 
 OK, WARN, BAD = "ok", "warn", "bad"
 
@@ -62,7 +63,7 @@ def read() -> State:
     parts = [_database(), redis_part, _disk(), _warden(alive)]
     if redis_part.state == OK:
         parts += [_workers(alive, "runs"), _workers(alive, "control"), _scheduler(alive), _monitoring(alive)]
-        parts += [*_clocks(alive), *_versions(alive), *_directories(alive)]
+        parts += [*_clocks(alive), *_versions(alive), *_hosts(alive)]
     if parts[0].state == OK:
         parts += [_queue(), *(_agents(alive) if redis_part.state == OK else ())]
     return State(tuple(parts), tuple(processes))
@@ -160,17 +161,32 @@ def _versions(alive: list[Process]) -> Iterator[Part]:
         yield Part("Versions", OK, versions.pop())
 
 
-def _directories(alive: list[Process]) -> Iterator[Part]:
-    """Workers for runs, monitors and schedulers may have one of their own; the others must see the same halt."""
-    own = presence.directory()
-    apart = {
-        f"{process.kind} on {process.host}"
-        for process in alive
-        if process.directory not in ("", own) and (process.kind == "web" or "control" in process.queues)
-    }
-    if apart:
-        remedy = "Run these parts on one host with the same CHAOSBOARD_STATE."
-        yield Part("State directory", BAD, f"Not shared by {text.join(sorted(apart))}", remedy)
+def _hosts(alive: list[Process]) -> Iterator[Part]:
+    """The hosts of a board that has several; those with only agents or schedulers store nothing."""
+    hosts: dict[str, list[Process]] = {}
+    for process in alive:
+        if process.directory and (process.kind in ("web", "monitor") or {*process.queues} & {*WORKERS}):
+            hosts.setdefault(process.directory, []).append(process)
+    if len(hosts) < 2:
+        return
+    first = [processes[0] for processes in hosts.values()]
+    names = text.join(sorted({process.host for process in first}))
+    missing = [
+        f"worker-{queue} on {processes[0].host}"
+        for processes in hosts.values()
+        for queue in WORKERS
+        if not any(queue in process.queues for process in processes)
+    ]
+    if len({process.keys for process in first}) > 1:
+        remedy = "Set the same SECRET_KEY and CHAOSBOARD_SEAL_KEY on all hosts."
+        yield Part("Hosts", BAD, f"Different keys on {names}", remedy)
+    elif len({process.site for process in first}) < len(first):
+        remedy = "Start each further host with an empty state directory."
+        yield Part("Hosts", BAD, f"Copies of one state directory on {names}", remedy)
+    elif missing:
+        yield Part("Hosts", WARN, f"Not running: {text.join(missing)}", "Start both workers on each host.")
+    else:
+        yield Part("Hosts", OK, names)
 
 
 def _queue() -> Part:

@@ -23,6 +23,7 @@ class History(models.Model):
     note = models.TextField(blank=True)
     filename = models.CharField(max_length=200)
     size = models.BigIntegerField(help_text="bytes")
+    site = models.CharField(max_length=20, blank=True, db_default="", help_text="where its file is")
     uploaded_by = models.CharField(max_length=150, blank=True)
     created_at = models.DateTimeField(default=timezone.now)
 

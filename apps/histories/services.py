@@ -17,6 +17,7 @@ from django.db.models import Q
 from django.utils import timezone
 from kombu.exceptions import KombuError, OperationalError
 
+from apps import sites, uploads
 from apps.histories.judge_process import Unreadable, judge
 from apps.histories.models import History
 from apps.live.publish import reachable
@@ -45,6 +46,7 @@ def keep(chunks: Iterable[bytes], filename: str, by: str = "", **given: Any) -> 
         size=0,
         note=str(given.get("note") or "").strip(),
         uploaded_by=by,
+        site=settings.CHAOSBOARD_SITE,
         **choices,
     )
     folder = Path(settings.CHAOSBOARD_STATE) / "histories"
@@ -141,7 +143,7 @@ def describe(history: History, name: str, note: str) -> None:
 def delete(history: History) -> None:
     directory = history.directory
     history.delete()
-    shutil.rmtree(directory, ignore_errors=True)
+    uploads.delete(history.site, directory)
 
 
 # From a row to a worker
@@ -157,7 +159,7 @@ def _send(pk: int) -> None:
     if settings.REDIS_URL and not reachable():
         log.warning("history %s waits, the broker is away", pk)
         return
-    queue = f"site.{settings.CHAOSBOARD_SITE}"  # where its file is
+    queue = sites.queue("runs", History.objects.filter(pk=pk).values_list("site", flat=True).first() or "")
     try:
         current_app.send_task("histories.judge", args=[pk], queue=queue, retry=False, expires=30)
     except (OperationalError, KombuError, OSError) as error:

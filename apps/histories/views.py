@@ -3,11 +3,11 @@ from typing import Any
 from django import forms
 from django.conf import settings
 from django.contrib import messages
-from django.http import FileResponse, Http404, HttpRequest, HttpResponse, JsonResponse
+from django.http import HttpRequest, HttpResponse, JsonResponse, StreamingHttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
-from apps import paging
+from apps import paging, uploads
 from apps.histories import services, story_page
 from apps.histories.models import History
 from engine.checkers import REGISTRY as CHECKERS
@@ -139,19 +139,17 @@ def delete(request: HttpRequest, pk: int) -> HttpResponse:
 
 
 @require_GET
-def file(request: HttpRequest, pk: int) -> FileResponse:
+def file(request: HttpRequest, pk: int) -> StreamingHttpResponse:
     history = get_object_or_404(LISTED, pk=pk)
-    if not history.file.exists():
-        raise Http404
-    return FileResponse(history.file.open("rb"), as_attachment=True, filename=history.filename)
+    return uploads.download(history.site, history.file, history.filename)
 
 
 @require_GET
-def result(request: HttpRequest, pk: int) -> HttpResponse | FileResponse | JsonResponse:
+def result(request: HttpRequest, pk: int) -> StreamingHttpResponse | JsonResponse:
     """All that was found, as `engine check --json --story` says it."""
     history = get_object_or_404(LISTED, pk=pk)
     if history.state != History.State.JUDGED:
         return JsonResponse(
             {"error": f"history {pk} has no verdict: {history.state}", "problems": []}, status=409
         )
-    return FileResponse((history.directory / "result.json").open("rb"), content_type="application/json")
+    return uploads.download(history.site, history.directory / "result.json", content_type="application/json")

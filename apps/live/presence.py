@@ -18,7 +18,7 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 KEY = "chaosboard:processes"
-DIRECTORIES = "chaosboard:directories"  # apart: earlier versions read KEY too, and know no more fields
+SITES = "chaosboard:sites"  # apart: earlier versions read KEY too, and know no more fields
 INTERVAL = 2.0  # seconds between two signs of life
 SILENT_AFTER = 10.0  # seconds after which a process counts as dead or stuck
 FORGOTTEN_AFTER = 900.0  # seconds for which a dead process is still listed
@@ -31,7 +31,8 @@ log = logging.getLogger(__name__)
 class Process:
     """`queues` are those from which a worker takes its tasks; `warden`: whether one watches its state directory.
 
-    `directory` is equal for processes with the same state directory, also in containers.
+    `site` names its state directory, also a copy of that; `directory` is equal only for the very same one.
+    `keys` is equal for processes with the same secret keys.
 
     Times are Redis's, in seconds; `clock` is how far the clock of its host is ahead of them.
     """
@@ -45,7 +46,9 @@ class Process:
     silent: float = 0.0
     queues: tuple[str, ...] = ()
     warden: bool = True
+    site: str = ""
     directory: str = ""
+    keys: str = ""
 
     @property
     def alive(self) -> bool:
@@ -92,10 +95,10 @@ def sign(
     process = Process(
         kind, socket.gethostname(), os.getpid(), version, clock, now, queues=queues, warden=warden
     )
-    fields = asdict(process)
-    del fields["directory"]
+    site = {"site": settings.CHAOSBOARD_SITE, "directory": directory(), "keys": settings.CHAOSBOARD_KEYS}
+    fields = {name: value for name, value in asdict(process).items() if name not in site}
     with connection.pipeline() as both:
-        both.hset(KEY, _name(), orjson.dumps(fields)).hset(DIRECTORIES, _name(), directory()).execute()
+        both.hset(KEY, _name(), orjson.dumps(fields)).hset(SITES, _name(), orjson.dumps(site)).execute()
 
 
 def directory() -> str:
@@ -110,7 +113,7 @@ def _withdraw(connection: redis.Redis) -> None:
     """A process that ends in order is not missed."""
     with suppress(redis.RedisError):
         connection.hdel(KEY, _name())
-        connection.hdel(DIRECTORIES, _name())
+        connection.hdel(SITES, _name())
 
 
 def _name() -> str:
@@ -121,14 +124,11 @@ def processes() -> list[Process]:
     """All that were heard lately, by kind and host. Raises redis.RedisError."""
     with client() as connection:
         now, stored = _time(connection), connection.hgetall(KEY)
-        directories = {name: place.decode() for name, place in connection.hgetall(DIRECTORIES).items()}
-        known = {
-            name: Process(**_read(data, now), directory=directories.get(name, ""))
-            for name, data in stored.items()
-        }
+        sites = {name: orjson.loads(site) for name, site in connection.hgetall(SITES).items()}
+        known = {name: Process(**_read(data, now), **sites.get(name, {})) for name, data in stored.items()}
         if forgotten := [name for name, process in known.items() if process.silent > FORGOTTEN_AFTER]:
             connection.hdel(KEY, *forgotten)
-            connection.hdel(DIRECTORIES, *forgotten)
+            connection.hdel(SITES, *forgotten)
     listed = [process for name, process in known.items() if name not in forgotten]
     return sorted(listed, key=lambda process: (process.kind, process.queues, process.host, process.pid))
 

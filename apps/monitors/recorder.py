@@ -9,6 +9,7 @@ from django.db.models import CharField, Q
 from django.db.models.functions import Cast
 from django.utils import timezone
 
+from apps import sites
 from apps.monitors import rollup
 from apps.monitors.incidents import ServiceCheck
 from apps.monitors.models import Watcher
@@ -16,7 +17,6 @@ from apps.targets import services
 from apps.targets.models import Target
 from engine.inspection import Check
 from engine.run.monitor import Settings
-from engine.state import state_id
 
 WRITE_INTERVAL = timedelta(seconds=30)  # while no node changes; a change is written at once
 HOLD = timedelta(seconds=45)  # for which another host leaves the monitoring to this one
@@ -32,13 +32,14 @@ class Recorder:
         )  # services that need more checks soon, to know whether there is an incident
         self._taken: deque[tuple[int, datetime, Check, bool]] = deque()
         self._waiting: deque[ServiceCheck] = deque(maxlen=MAX_WAITING)
-        self._versions: tuple[tuple[int, str], ...] | None = None
+        self._basis: object = None  # what decided last which services are checked
+        self._several_sites = True
         self._every: dict[int, float] = {}
         self._maintenance: dict[int, datetime] = {}  # until when
         self._seen: dict[int, list[tuple[object, object]]] = {}  # health and leadership of each node
         self._changed = False
         self._written_at: datetime | None = None
-        self._holder = f"{socket.gethostname()} {state_id(settings.CHAOSBOARD_STATE)}"
+        self._holder = f"{socket.gethostname()} {settings.CHAOSBOARD_SITE}"
         self._holds_until: datetime | None = None
 
     def take(self, target: int, check: Check, planned: bool) -> None:
@@ -51,15 +52,13 @@ class Recorder:
         if self._changed or self._is_due(now):
             self.write()
             self._written_at = now
-        if not self._hold(now):
-            self._versions = None
-            return {}
         changed_at = Cast("updated_at", CharField())  # as a text, since many times take long to convert
         versions = tuple(Target.objects.order_by("pk").values_list("pk", changed_at))
-        if versions == self._versions:
+        holds, others = self._hold(now), sites.others("monitor") if self._several_sites else []
+        if (versions, holds, others) == self._basis:
             return None
-        watched = self._watched()
-        self._versions = versions
+        watched = self._watched(holds, others)
+        self._basis = versions, holds, others
         return watched
 
     def write(self) -> None:
@@ -97,8 +96,17 @@ class Recorder:
                 )
             )
 
-    def _watched(self) -> dict[int, Settings]:
-        targets = [target for target in services.complete() if not target.paused]
+    def _watched(self, holds: bool, others: list[str]) -> dict[int, Settings]:
+        """Each site checks what only it reaches. The one that `holds` checks the rest, also for sites that are off."""
+
+        def is_ours(target: Target) -> bool:
+            if holds:
+                return not (target.site in others and target.local)
+            return target.site == settings.CHAOSBOARD_SITE and target.local
+
+        active = [target for target in services.complete() if not target.paused]
+        self._several_sites = any(target.site not in sites.here() for target in active)
+        targets = [target for target in active if is_ours(target)]
         self._every = {target.pk: target.look_every for target in targets}
         self._maintenance = {t.pk: t.maintenance_until for t in targets if t.maintenance_until}
         self._seen = {pk: seen for pk, seen in self._seen.items() if pk in self._every}

@@ -3,19 +3,20 @@
 from dataclasses import dataclass
 from functools import cached_property
 
-from apps.reports import contents, statistics
+import numpy as np
+
+from apps import sites
+from apps.reports import contents, statistics, tasks
 from apps.reports.statistics import Difference, Latencies
 from apps.runs.metrics import target_print, target_version
 from apps.runs.models import Run
 from engine import text
 from engine.document import dump
-from engine.errors import EngineError
-from engine.judge import recording
+from engine.errors import Unreachable
 from engine.judge.result import Result
 from engine.text import document_changes
 
 MAX_RUNS = 6  # on one chart
-MAX_READINGS = 20_000  # of a run, for the bootstrap; of more, every second, third, ... is taken
 PARTS = (("before", "before the fault"), ("during", "during the fault"), ("after", "after the fault"))
 TIMES = (
     ("time_to_detect", "Time to detect"),
@@ -71,24 +72,15 @@ class Compared:
     def latencies(self) -> tuple[Latencies, Latencies] | None:
         """Seconds of the good readings before the first injection and from it on; None without the files."""
         try:
-            recorded = recording.load(self.run.directory)
-            readings = next(iter(recorded.readings.values()))
-        except (EngineError, OSError, ValueError, TypeError, KeyError, StopIteration):
+            parts = sites.ask(self.run.site, tasks.latencies, self.run.pk, self.zero)
+        except Unreachable:
             return None
-        start = recorded.ns(self.zero)
-        seconds = (readings.completed - readings.scheduled) / 1e9
-        parts = [readings.good & (readings.scheduled < start), readings.good & (readings.scheduled >= start)]
-        before, since = (_fewer(seconds[chosen]) for chosen in parts)
-        return before, since
+        return (np.array(parts[0]), np.array(parts[1])) if parts else None
 
     @property
     def drawn(self) -> dict[str, object]:
         columns = statistics.aligned(contents.events(self.run), self.zero)
         return {"name": f"run {self.run.pk}", **statistics.thinned(columns), "windows": self.windows}
-
-
-def _fewer(series: Latencies) -> Latencies:
-    return series[:: -(-len(series) // MAX_READINGS) or 1]
 
 
 def differences(base: Compared, other: Compared) -> list[Difference]:

@@ -88,6 +88,7 @@ class Attachment(models.Model):
     run = models.ForeignKey("runs.Run", models.CASCADE, related_name="attachments")
     filename = models.CharField(max_length=200)
     size = models.PositiveIntegerField(help_text="bytes")
+    site = models.CharField(max_length=20, blank=True, db_default="", help_text="where its file is")
     by = models.CharField(max_length=150, blank=True)
     at = models.DateTimeField(default=timezone.now)
 

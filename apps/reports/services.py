@@ -8,6 +8,7 @@ from django.conf import settings
 from django.db import transaction
 from django.utils import timezone
 
+from apps import uploads
 from apps.reports.models import Attachment, Note, Share
 from apps.runs.models import Run
 from engine.errors import BadInput, Problem, Refused
@@ -68,7 +69,7 @@ def attach(run: Run, chunks: Iterable[bytes], filename: str, by: str) -> Attachm
     if run.attachments.count() >= FILES:
         raise Refused(f"This report already has {FILES} files.", "Remove one first.")
     with transaction.atomic():
-        row = Attachment.objects.create(run=run, filename=name, size=0, by=by)
+        row = Attachment.objects.create(run=run, filename=name, size=0, by=by, site=settings.CHAOSBOARD_SITE)
         row.file.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         try:
             row.size = _write(row.file, chunks)
@@ -89,7 +90,7 @@ def _write(file: Path, chunks: Iterable[bytes]) -> int:
 def detach(row: Attachment) -> None:
     file = row.file
     row.delete()
-    file.unlink(missing_ok=True)
+    uploads.delete(row.site, file)
 
 
 def _over(run: Run) -> None:

@@ -4,10 +4,11 @@ from collections.abc import Callable
 from django.contrib import messages
 from django.contrib.auth.decorators import login_not_required
 from django.core.cache import cache
-from django.http import FileResponse, Http404, HttpRequest, HttpResponse, JsonResponse
+from django.http import Http404, HttpRequest, HttpResponse, JsonResponse, StreamingHttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_GET, require_POST
 
+from apps import uploads
 from apps.reports import contents, services
 from apps.reports.exports import FORMATS
 from apps.reports.models import Attachment, Note, Share
@@ -194,17 +195,10 @@ def attach(request: HttpRequest) -> HttpResponse:
 
 
 @require_GET
-def attachment(request: HttpRequest, pk: int) -> FileResponse:
+def attachment(request: HttpRequest, pk: int) -> StreamingHttpResponse:
     """Always a download: whatever it says it is, no browser runs it."""
     row = get_object_or_404(Attachment, pk=pk)
-    if not row.file.exists():
-        raise Http404
-    response = FileResponse(
-        row.file.open("rb"),
-        as_attachment=True,
-        filename=row.filename,
-        content_type="application/octet-stream",
-    )
+    response = uploads.download(row.site, row.file, row.filename)
     response["Content-Security-Policy"] = "default-src 'none'; sandbox"
     return response
 

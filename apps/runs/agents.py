@@ -4,23 +4,17 @@ The warden of this host cannot reach them, since it knows no broker. Their fault
 healed from here, again and again, until the agent answers.
 """
 
-import json
-import logging
 import time
-import uuid
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
-from functools import cache
 from pathlib import Path
 
-import redis
 from celery import current_app
-from celery.exceptions import CeleryError
 from django.conf import settings
-from kombu.exceptions import KombuError
-from redis.backoff import NoBackoff
-from redis.retry import Retry
 
+from apps import sites
+from apps.live import answers
+from apps.live.answers import BROKER_ERRORS
 from apps.live.publish import reachable
 from apps.runs.injections import state_directory
 from engine import state as files
@@ -30,13 +24,10 @@ from engine.drivers import RemoteAnswer, RemoteDriver
 from engine.errors import Unreachable
 
 AGENTS = "agents"  # in the state directory
-ANSWER_PREFIX = "chaosboard:answer:"  # of the names of lists in Redis, each for one answer
 MESSAGE_LIFETIME = 2.0  # seconds until a message without an answer is dropped, such as a renewal of a lease
 PAGE_QUERIES = {"hello", "refusal", "victim"}  # sent for a page, for many nodes one after another
 SILENCE_PAUSE = 5.0  # seconds for which a page does not ask an agent again that did not answer
-BROKER_ERRORS = (CeleryError, KombuError, redis.RedisError, OSError)
 
-log = logging.getLogger(__name__)
 _silent: dict[str, float] = {}  # host -> when its agent last did not answer, in monotonic seconds
 
 
@@ -60,35 +51,21 @@ def post(host: str, message: Mapping[str, object], seconds: float) -> RemoteAnsw
         raise Unreachable(f"Can't reach the agent on {host}: Redis is down.", "Start Redis and try again.")
     if message["do"] in PAGE_QUERIES and time.monotonic() - _silent.get(host, -SILENCE_PAUSE) < SILENCE_PAUSE:
         raise _no_answer(host)
-    to = f"{ANSWER_PREFIX}{uuid.uuid4().hex}" if seconds else ""
+    to = answers.address() if seconds else ""
     lifetime = seconds or MESSAGE_LIFETIME
     try:
         current_app.send_task(
             "runs.far", args=[message, to], queue=queue(host), retry=False, expires=lifetime
         )
-        item = _redis(settings.REDIS_URL).blpop([to], seconds) if to else (to, b"{}")
+        answer: RemoteAnswer | None = answers.wait(to, seconds) if to else {}
     except BROKER_ERRORS as error:
         raise Unreachable(
             f"Can't reach the agent on {host}: {error}.", "Start Redis and try again."
         ) from None
-    if not item:
+    if answer is None:
         _silent[host] = time.monotonic()
         raise _no_answer(host)
-    answer: RemoteAnswer = json.loads(item[1])
     return answer
-
-
-def reply(to: str, answer: Mapping[str, object]) -> None:
-    """Puts the answer of this host into the list `to` for a minute; "" where no answer is wanted."""
-    if to:
-        with _redis(settings.REDIS_URL).pipeline() as both:
-            both.rpush(to, json.dumps(answer)).expire(to, 60).execute()
-
-
-@cache
-def _redis(url: str) -> redis.Redis:
-    """A client whose timeout is longer than any answer may take: see `engine.drivers.patience`."""
-    return redis.Redis.from_url(url, socket_connect_timeout=2, socket_timeout=60, retry=Retry(NoBackoff(), 1))
 
 
 def _no_answer(host: str) -> Unreachable:
@@ -108,11 +85,8 @@ def overdue() -> list[undo.UndoRecord]:
 
 def enqueue_healing() -> None:
     """Heals in a task of its own, since an agent that is away would delay the tick."""
-    if overdue() and settings.REDIS_URL and reachable():
-        try:
-            current_app.send_task("runs.heal_remote", retry=False, expires=MESSAGE_LIFETIME)
-        except BROKER_ERRORS as error:
-            log.warning("what other hosts should have healed is asked for later: %s", error)
+    if overdue():
+        sites.tell(settings.CHAOSBOARD_SITE, "runs.heal_remote", lifetime=MESSAGE_LIFETIME)
 
 
 def heal() -> int:

@@ -4,13 +4,15 @@ import re
 import shutil
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from itertools import product
 from pathlib import Path
 
 from django.conf import settings
 from django.db import transaction
 from django.db.models import QuerySet
 
-from apps.runs import rejudge, sites
+from apps import sites
+from apps.runs import rejudge
 from apps.runs.models import Injection, Label, Run
 from engine.errors import BadInput, Problem, Refused
 
@@ -88,20 +90,20 @@ def delete(runs: QuerySet[Run]) -> tuple[int, list[Kept]]:
     gone = 0
     for pks in _batches(runs.filter(state=Run.State.DONE)):
         pks = [pk for pk in pks if pk not in held]
-        places = dict(Run.objects.filter(pk__in=pks).values_list("pk", "site"))
+        places = {*Run.objects.filter(pk__in=pks).values_list("site", "attachments__site")}
         with transaction.atomic():
             Run.objects.filter(pk__in=pks, state=Run.State.DONE).delete()
-        remove_files([pk for pk in pks if places.get(pk, "") in sites.here()])
-        for site in sorted({*places.values()} - {*sites.here()}):
-            sites.ask(site, "runs.remove_files", [pk for pk in pks if places.get(pk) == site])
+        remove_files(pks)
+        for site in sorted({site for pair in places for site in pair} - {None, *sites.here()}):
+            sites.tell(site, "runs.remove_files", pks)
         gone += len(pks)
     return gone, kept
 
 
 def remove_files(pks: Iterable[int]) -> None:
     """Removes the directories of runs from this host; of a symbolic link only the link itself."""
-    for pk in pks:
-        path = Path(settings.CHAOSBOARD_STATE) / "runs" / str(pk)
+    for folder, pk in product(("runs", "attachments"), pks):
+        path = Path(settings.CHAOSBOARD_STATE) / folder / str(int(pk))
         if path.is_symlink():
             path.unlink()
         else:

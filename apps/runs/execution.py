@@ -13,9 +13,11 @@ from django.db.models import Max, Q
 from django.db.models.functions import Now
 from django.utils import timezone
 
-from apps.runs import sites, transitions, worker_shutdown
+from apps import sites
+from apps.runs import transitions, worker_shutdown
+from apps.runs.halt import reconcile
 from apps.runs.injections import state_directory
-from apps.runs.models import Halt, Run
+from apps.runs.models import Run
 from apps.runs.recorder import Recorder
 from apps.targets.services import watched_by
 from engine import state as files
@@ -41,15 +43,13 @@ def execute(run_id: int, perform: Perform = runner.run) -> None:
     """Performs the run if it can be claimed; a message that comes twice does nothing the second time."""
     if worker_shutdown.requested():
         return
+    reconcile()  # another site may just have halted or resumed
     if halt := files.halted(state_directory()):
         transitions.cancel(run_id, "halted", not_started(str(halt)))
         return
     waiting = Run.objects.filter(pk=run_id).first()
     if waiting is None or why_waiting(waiting):
         return  # it is sent again until it can begin
-    if halt := Halt.objects.filter(lifted_at=None, at__gte=waiting.created_at).first():  # on another host
-        transitions.cancel(run_id, "halted", not_started(str(halt)))
-        return
     run = transitions.claim(run_id)
     if run is None:
         return

@@ -1,15 +1,24 @@
 """The halt: stops every run, heals everything and refuses new runs; by a file, so that it needs nothing else."""
 
 import logging
+import threading
+from contextlib import suppress
+from dataclasses import asdict
 from datetime import datetime
 
+from celery import current_app
+from django.conf import settings
 from django.db import DatabaseError, transaction
+from django.db.models import QuerySet
 from django.utils import timezone
 
+from apps import sites
 from apps.accounts.visibility import everything
 from apps.audit.log import record
 from apps.audit.models import Entry
 from apps.audit.origin import Origin, origin
+from apps.live import presence
+from apps.live.answers import BROKER_ERRORS
 from apps.runs import transitions
 from apps.runs.injections import refresh, state_directory
 from apps.runs.models import Halt, Run
@@ -38,6 +47,8 @@ def halt(reason: str, by: str) -> list[Healed]:
         files.halt(state_directory(), by, reason, source.through, source.address)
     except OSError:
         log.exception("the halt cannot be stored; all runs are stopped and all faults rolled back")
+    telling = threading.Thread(target=_tell_other_sites, daemon=True)  # a silent Redis delays no rollback
+    telling.start()
     healed = undo.heal_all(state_directory())  # before the database is asked, which may be away or hang
     files.give_room(state_directory())  # the database may be on the same full disk
     try:
@@ -48,12 +59,31 @@ def halt(reason: str, by: str) -> list[Healed]:
         refresh()
     except DatabaseError:
         log.exception("healed, but it could not be written into the database; the tick does that later")
+    telling.join(presence.TIMEOUT)
     return healed
+
+
+def _tell_other_sites() -> None:
+    """By Redis, at once. Where that is away, their runs stop by the database."""
+    if (current := files.halted(state_directory())) and sites.others():
+        try:
+            current_app.control.broadcast("halt_site", arguments=asdict(current))
+        except BROKER_ERRORS as error:
+            log.warning("the other hosts learn of the halt from the database: %s", error)
+
+
+def adopt(halt: files.Halt) -> None:
+    """Puts the halt of another site into force here; runs and the warden then roll back their faults."""
+    files.halt(state_directory(), **asdict(halt))
 
 
 @everything()
 def _stop_runs(reason: str, by: str) -> None:
     reconcile()
+    if not halted():  # the file was that of a halt which another site had just lifted, or can't be written
+        with suppress(OSError):
+            files.halt(state_directory(), by, reason)
+        reconcile()
     why = str(files.Halt("", by, reason))
     Run.objects.filter(state=Run.State.RUNNING, stop_reason="").update(stop_reason=why)
     for run_id in Run.objects.filter(state=Run.State.QUEUED).values_list("pk", flat=True):
@@ -61,26 +91,41 @@ def _stop_runs(reason: str, by: str) -> None:
 
 
 def resume(by: str) -> bool:
-    """Lifts the halt; False where there was none."""
+    """Lifts the halt, at other sites with their next tick; False where there was none."""
+    reconcile()  # other sites lift only what has a row
     with transaction.atomic():
-        _lift(by)
+        _lift(Halt.objects.all(), by)
         return files.resume(state_directory())
 
 
-def _lift(by: str = "") -> None:
-    if Halt.objects.filter(lifted_at=None).update(lifted_at=timezone.now(), lifted_by=by):
+def _lift(halts: QuerySet[Halt], by: str = "") -> None:
+    if halts.filter(lifted_at=None).update(lifted_at=timezone.now(), lifted_by=by):
         record(Entry.Action.RESUMED, "", "all experiments", by=by)
 
 
 def reconcile() -> None:
-    """Brings the database in line with the file, which may have changed while the database was away."""
+    """Brings the file of this site and the database in line: either may have changed without the other."""
+    stored = Halt.objects.filter(
+        lifted_at=None
+    ).first()  # before the file is read, which is written before the row
     if current := files.halted(state_directory()):
-        at = datetime.fromisoformat(current.at)
-        if Halt.objects.filter(at=at).exists():
-            return
-        with transaction.atomic():
-            Halt.objects.create(at=at, by=current.by, reason=current.reason)
-            source, reason = Origin(current.by, current.through, current.address), [None, current.reason]
+        if _row_of(current).lifted_at and files.halted(state_directory()) == current:
+            files.resume(state_directory())
+    elif stored and stored.site == settings.CHAOSBOARD_SITE:  # `python -m engine resume` has removed the file
+        _lift(Halt.objects.filter(pk=stored.pk))
+    elif stored:
+        adopt(files.Halt(stored.at.isoformat(), stored.by, stored.reason))
+
+
+def _row_of(halt: files.Halt) -> Halt:
+    """Stored, and recorded in the audit log, by the first site that asks."""
+    at = datetime.fromisoformat(halt.at)
+    if row := Halt.objects.filter(at=at).first():
+        return row
+    with transaction.atomic():
+        fields = {"by": halt.by, "reason": halt.reason, "site": settings.CHAOSBOARD_SITE}
+        row, new = Halt.objects.get_or_create(at=at, defaults=fields)
+        if new:
+            source, reason = Origin(halt.by, halt.through, halt.address), [None, halt.reason]
             record(Entry.Action.HALTED, "", "all experiments", {"reason": reason}, at=at, source=source)
-    else:
-        _lift()
+    return row

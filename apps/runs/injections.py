@@ -7,9 +7,9 @@ from typing import TypedDict
 from django.conf import settings
 from django.urls import reverse
 
+from apps import sites
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
-from apps.runs import sites
 from apps.runs.models import Injection, Run
 from engine import undo
 from engine.json_object import Json

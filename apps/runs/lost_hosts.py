@@ -6,13 +6,14 @@ from datetime import timedelta
 from django.db.models import Max
 from django.db.models.functions import Now
 
-from apps.runs import sites, transitions
+from apps import sites
+from apps.runs import transitions
 from apps.runs.execution import end_without_files, finish
 from apps.runs.models import Injection, Run
 from apps.runs.recorder import Recorder
 from engine.judge.result import Result
 
-TIMEOUT = timedelta(seconds=60)  # for the host to end the run itself, see `sites.ask_others`
+TIMEOUT = timedelta(seconds=60)  # for the host to end the run itself
 ROLLS_BACK = ("injecting", "active", "healing")  # states of faults that the warden of that host rolls back
 
 log = logging.getLogger(__name__)

@@ -203,16 +203,20 @@ class Injection(models.Model):
 
 
 class Halt(models.Model):
-    """A halt of everything, for the history; the file `halt` in the state directory is what stops the runs."""
+    """A halt of everything, for all sites; the file `halt` in each state directory is what stops the runs."""
 
     at = models.DateTimeField(default=timezone.now)
     by = models.CharField(max_length=150)
     reason = models.TextField()
+    site = models.CharField(max_length=20, blank=True, db_default="", help_text="that stored this row")
     lifted_at = models.DateTimeField(null=True)
     lifted_by = models.CharField(max_length=150, blank=True)
 
     class Meta:
         ordering = ["-at"]
+        constraints = [
+            models.UniqueConstraint(fields=["at"], condition=~Q(site=""), name="one_row_of_a_halt")
+        ]
 
     def __str__(self) -> str:
         return str(files.Halt(self.at.isoformat(), self.by, self.reason))

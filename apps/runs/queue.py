@@ -9,6 +9,7 @@ from django.db.models import Exists, OuterRef, Q
 from django.utils import timezone
 from kombu.exceptions import KombuError, OperationalError
 
+from apps import sites
 from apps.live.publish import reachable
 from apps.runs.models import Run
 
@@ -25,9 +26,11 @@ def enqueue(run_id: int) -> bool:
     if settings.REDIS_URL and not reachable():  # Celery would try for six seconds
         log.warning("run %s waits in the database, the broker is away", run_id)
         return False
+    site = Run.objects.filter(pk=run_id).values_list("site", flat=True).first()
+    queue = sites.queue("runs", site) if site else "runs"
     try:
         current_app.send_task(
-            "runs.execute", args=[run_id], queue="runs", retry=False, expires=MESSAGE_LIFETIME
+            "runs.execute", args=[run_id], queue=queue, retry=False, expires=MESSAGE_LIFETIME
         )
     except (OperationalError, KombuError, OSError) as error:
         log.warning("run %s waits in the database, the broker is away: %s", run_id, error)

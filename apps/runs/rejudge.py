@@ -8,8 +8,9 @@ from django.conf import settings
 from django.db import transaction
 from kombu.exceptions import KombuError, OperationalError
 
+from apps import sites
 from apps.live.publish import reachable
-from apps.runs import metrics, sites
+from apps.runs import metrics
 from apps.runs.models import Judgement, Run
 from engine import judge, verdict
 from engine.errors import EngineError, Refused
@@ -25,7 +26,7 @@ def enqueue(pk: int, by: str) -> None:
         if not (settings.REDIS_URL and reachable()):
             raise OperationalError("Redis is down")
         site = Run.objects.values_list("site", flat=True).get(pk=pk)
-        current_app.send_task("runs.judge_again", args=[pk, by], queue=sites.queue(site), retry=False)
+        current_app.send_task("runs.judge_again", args=[pk, by], queue=sites.queue("runs", site), retry=False)
     except (OperationalError, KombuError, OSError) as error:
         raise Refused(
             f"Can't queue the analysis of run {pk}: {error}.", "Start Redis and try again."

@@ -7,12 +7,12 @@ from typing import Any
 from django.db import transaction
 from django.utils import timezone
 
-from apps import rights
+from apps import rights, sites
 from apps.accounts.visibility import everything
 from apps.audit.log import record
 from apps.audit.models import Entry
 from apps.audit.origin import acting
-from apps.runs import agents, approvals, injections, lost_hosts, metrics, sites, transitions
+from apps.runs import agents, approvals, injections, lost_hosts, metrics, transitions
 from apps.runs.execution import execute, reap, why_waiting
 from apps.runs.halt import halt, halted, reconcile, resume
 from apps.runs.injections import active_faults
@@ -20,6 +20,7 @@ from apps.runs.models import Approval, Run
 from apps.runs.queue import enqueue, requeue
 from apps.runs.transitions import claim, finish
 from apps.targets import guard_rails
+from apps.targets.models import Target
 from engine import state as files
 from engine.errors import Refused
 from engine.experiment.privileges import of_experiment
@@ -72,6 +73,7 @@ def request_run(
     if why := guard_rails.why_not_at(timezone.now(), experiment.target.environment):
         raise Refused(f"Run not started: {why}", "Try again then.")
     rights.refuse_unlisted([*of_experiment(definition), *experiment.target.privileges()])
+    site = _site_for(experiment.target)
     if approval is None:
         approvals.require(
             version, confirmation=confirmation, by=by, trigger=trigger, target_version=target_version
@@ -83,6 +85,7 @@ def request_run(
             version=version,
             target=experiment.target,
             target_document=document,
+            site=site,
             requested_by=by,
             trigger=trigger,
             target_version=target_version,
@@ -90,6 +93,17 @@ def request_run(
         metrics.label_faults(run, definition)
         transaction.on_commit(partial(enqueue, run.pk))
     return run
+
+
+def _site_for(target: Target) -> str:
+    """The only site that can perform runs of the service; "" where any can. Raises Refused while that site is off."""
+    site = target.site if target.local else ""
+    if site not in sites.here() and site not in sites.others():
+        raise Refused(
+            f"Run not started: the host that controls {target.name} is not responding.",
+            "Start chaosboard there, or save the service again.",
+        )
+    return site
 
 
 @transaction.atomic
@@ -123,6 +137,7 @@ def waits_for(run: Run) -> Run | None:
 
 
 def refuse_while_halted() -> None:
+    reconcile()  # another site may just have halted or resumed
     if halt := files.halted(injections.state_directory()):
         raise Refused(
             f"Run not started: {halt.by} halted all experiments at {halt.at[:19]}: {halt.reason}.",
@@ -143,7 +158,14 @@ def abort(run: Run, by: str) -> bool:
 
 
 def tick() -> None:
-    """Repairs what other processes left behind; called about once a second, from any process.
+    """Repairs what other processes left behind, at each site; called about once a second, at any site."""
+    for site in sites.others():
+        sites.tell(site, "runs.look_after", lifetime=MAX_TICK)
+    look_after()
+
+
+def look_after() -> None:
+    """The tick of this site.
 
     After the database was away, workers get until a later tick to report: silence then says nothing about them.
     """
@@ -154,7 +176,6 @@ def tick() -> None:
     requeue()
     agents.enqueue_healing()
     injections.refresh()
-    sites.ask_others()
     _database_answered = time.monotonic() - began < MAX_TICK
     if answered and _database_answered:
         reap()

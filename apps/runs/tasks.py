@@ -1,8 +1,10 @@
 import logging
 
 from celery import shared_task
+from celery.worker.control import control_command
 
-from apps.runs import agents, annotations, bulk_actions, injections, rejudge, retention, services
+from apps.live import answers
+from apps.runs import agents, annotations, bulk_actions, halt, rejudge, retention, services
 from engine import state
 from engine.drivers import Message
 from engine.errors import Refused, to_answer
@@ -30,15 +32,15 @@ def far(message: Message, to: str) -> None:
         answer = to_answer(
             Refused("This is chaosboard, not an agent.", "Start one: python manage.py agent NAME")
         )
-    agents.reply(to, answer)
+    if to:
+        answers.send(to, answer)
 
 
-@shared_task(name="runs.look_after")
-def look_after() -> None:
-    """What the tick does for the runs of its own host."""
-    agents.enqueue_healing()
-    injections.refresh()
-    services.reap()
+@control_command()
+def halt_site(_worker: object, **fields: str) -> None:
+    """A halt at another site. Not a task: it must not wait behind tasks that wait for the database."""
+    if not agents.serves():  # nothing would lift it there
+        halt.adopt(state.Halt(**fields))
 
 
 @shared_task(name="runs.remove_files")

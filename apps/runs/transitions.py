@@ -16,6 +16,7 @@ from django.db.models.functions import Now
 from django.urls import reverse
 from django.utils import timezone
 
+from apps import sites
 from apps.live.publish import publish
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
@@ -57,7 +58,8 @@ def claim(run_id: int, role: str = "worker") -> Run | None:
     token = new_claim(role)
     try:
         with transaction.atomic():
-            claimed = Run.objects.filter(pk=run_id, state=Run.State.QUEUED, stop_reason="").update(
+            waiting = Run.objects.filter(state=Run.State.QUEUED, stop_reason="", site__in=sites.here())
+            claimed = waiting.filter(pk=run_id).update(
                 state=Run.State.RUNNING,
                 worker=token,
                 site=settings.CHAOSBOARD_SITE,

@@ -166,7 +166,9 @@ def _halt_page(request: HttpRequest, error: EngineError | None = None) -> HttpRe
 
 def _in_words(healed: list[Healed]) -> str:
     if not healed:
-        return "No faults were active."
+        return (
+            "Active faults are being rolled back." if services.active_faults() else "No faults were active."
+        )
     return "; ".join(f"{h.record.line}: {shown(h.state)}, {h.text}" for h in healed) + "."
 
 
@@ -190,13 +192,17 @@ def hurt(request: HttpRequest) -> HttpResponse:
 
 @require_POST
 def heal(request: HttpRequest, record: str) -> HttpResponse:
-    healed = active_faults.heal(record)
+    try:
+        healed = active_faults.heal(record)
+    except EngineError as error:
+        messages.error(request, str(error))
+        return redirect("runs:hurt")
     if healed is None:
         messages.info(request, "Already rolled back.")
     elif healed.state == "clean":
-        messages.success(request, f"{healed.record.line}: {shown(healed.state)}, {healed.text}.")
+        messages.success(request, f"{healed.line}: {shown(healed.state)}, {healed.text}.")
     else:
-        messages.error(request, f"{healed.record.line}: {shown(healed.state)}, {healed.text}.")
+        messages.error(request, f"{healed.line}: {shown(healed.state)}, {healed.text}.")
     return redirect("runs:hurt")
 
 

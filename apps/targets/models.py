@@ -4,7 +4,7 @@ from django.db import models
 from django.utils import timezone
 
 from apps.accounts.visibility import VisibleManager, team_of_new_rows
-from engine.drivers import privileges_of
+from engine.drivers import is_local, privileges_of
 from engine.parameters import Privilege, build
 from engine.target import Node as EngineNode
 from engine.target import Target as EngineTarget
@@ -114,6 +114,9 @@ class Target(models.Model):
     )
     paused = models.BooleanField(default=False, db_default=False, help_text="whether monitoring is off")
     maintenance_until = models.DateTimeField(null=True, help_text="until then, nothing counts as an incident")
+    site = models.CharField(
+        max_length=20, blank=True, db_default="", help_text="that local drivers mean by “this host”"
+    )
     created_by = models.CharField(max_length=150, blank=True)
     created_at = models.DateTimeField(auto_now_add=True)
     updated_at = models.DateTimeField(auto_now=True)
@@ -144,6 +147,11 @@ class Target(models.Model):
     def privileges(self) -> list[Privilege]:
         """What the drivers of its nodes have chaosboard do with its own rights."""
         return [taken for node in self.nodes.all() for taken in privileges_of(node.to_engine(), "driver")]
+
+    @property
+    def local(self) -> bool:
+        """Whether only the host of `site` reaches its nodes."""
+        return any(is_local(node.to_engine()) for node in self.nodes.all())
 
     @property
     def found_by(self) -> str:

@@ -6,11 +6,12 @@ from contextvars import ContextVar
 from dataclasses import replace
 from typing import Any, TypedDict
 
+from django.conf import settings
 from django.core.exceptions import ValidationError
 from django.db import IntegrityError, models, transaction
 from django.utils import timezone
 
-from apps import rights
+from apps import rights, sites
 from apps.accounts import teams
 from apps.accounts.models import Team
 from apps.rights import By
@@ -390,6 +391,8 @@ def _store(
         target.dashboard = own["dashboard"]
     if "team" in own:
         target.team = own["team"]
+    if target.site in sites.here() or target.site not in sites.others():
+        target.site = settings.CHAOSBOARD_SITE
     target.save()
     if own["names_needed"]:
         target.depends_on.set(Target.objects.filter(name__in=described.depends_on))

@@ -29,7 +29,7 @@ class FaultState(Schema):
 
     @staticmethod
     def resolve_record(fault: ActiveFault) -> str | None:
-        return fault.record.id if fault.record else None
+        return fault.id or None
 
     @staticmethod
     def resolve_service(fault: ActiveFault) -> str | None:

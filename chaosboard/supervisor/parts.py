@@ -100,7 +100,7 @@ def board(state: Path, host: str, port: int) -> list[Part]:
         ),
         Part(
             "worker-control",
-            (*worker, "-Q", "control", "-c", "2", "-P", "threads", "-n", "control@%h", *quick),
+            (*worker, "-Q", "control", "-c", "8", "-P", "threads", "-n", "control@%h", *quick),
             _worker_is_up,
         ),
         Part("beat", beat, lambda log: "beat: Starting" in log),

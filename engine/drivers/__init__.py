@@ -54,6 +54,7 @@ class Driver:
     kinds: ClassVar[tuple[str, ...]] = ()
     beside: ClassVar[tuple[str, ...]] = ()
     shows_effect: ClassVar[bool] = False  # what it reads back tells at any time whether a fault is in effect
+    anywhere: ClassVar[bool] = False  # its parameters mean the same node on every host
     finder: ClassVar[type[Selector] | None] = None  # the selector of nodes that this driver controls
 
     def offers(self, capability: type) -> bool:
@@ -180,6 +181,7 @@ class RemoteDriver(Driver, ABC):
     """
 
     local: dict[str, Json] = param(help="Driver on that host, for example {process: {pid_file: …}}.")
+    anywhere: ClassVar[bool] = True
 
     def __post_init__(self) -> None:
         if len(self.local) != 1:
@@ -287,6 +289,13 @@ def privileges_of(node: Node, where: str) -> list[Privilege]:
     """What the driver of `node` has chaosboard do with its own rights. Raises BadInput."""
     own = control(node)
     return own.privileges(f"{where}.{node.control}") if own else []
+
+
+def is_local(node: Node) -> bool:
+    """Whether `node` is named relative to one host, as by a pid or a link: another host would hit something else."""
+    if node.upstream or node.address.startswith(("127.", "localhost:", "[::1]")):
+        return True
+    return node.control in REGISTRY and not REGISTRY.get(node.control).anywhere
 
 
 def addresses(node: Node) -> list[str]:

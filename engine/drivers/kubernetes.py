@@ -66,6 +66,7 @@ class Kubernetes(Driver):
         privilege="program",
         help="the kubeconfig file; if empty, the cluster it runs in, else ~/.kube/config",
     )
+    anywhere: ClassVar[bool] = True
     shows_effect: ClassVar[bool] = True
     finder: ClassVar[type[Selector] | None] = Pods
 

@@ -14,7 +14,6 @@ from django.urls.resolvers import RegexPattern
 
 from apps.accounts.models import Token
 from apps.live import consumer
-from apps.runs import agents
 from apps.runs.models import Run
 from chaosboard.api import api
 from chaosboard.asgi import application
@@ -68,10 +67,11 @@ TOKENS = {  # what they may do, at most what their user may
 STRANGERS = (
     "stranger", "ended session", "user switched off", "wrong token", "expired token", "token of user switched off",
 )  # fmt: skip
-TASKS = {  # each takes numbers of rows, or nothing; those of other hosts are for agents alone
+TASKS = {  # each names rows, faults or uploads; only agents take what names a program
     "board.telemetry", "board.tick", "histories.judge", "notifications.send", "runs.execute", "runs.far", "runs.heal_remote",
     "runs.annotate", "runs.judge_again", "runs.look_after", "runs.remove_files", "runs.sweep",
-    "schedules.read_calendars", "weekly.tick",
+    "schedules.read_calendars", "weekly.tick", "sites.answer", "reports.latencies", "uploads.read", "uploads.remove",
+    "uploads.size", "faults.acknowledge", "faults.active", "faults.heal", "faults.recent",
 }  # fmt: skip
 Call = tuple[str, str]  # method and path
 
@@ -256,7 +256,7 @@ def test_tasks_take_json_and_only_agents_act_for_other_hosts() -> None:
     assert list(app.conf.accept_content) == ["json"]
     answers: list[Any] = []
     with pytest.MonkeyPatch.context() as patched:
-        patched.setattr(agents, "reply", lambda to, answer: answers.append(answer))
+        patched.setattr("apps.live.answers.send", lambda to, answer: answers.append(answer))
         node = {
             "name": "a",
             "address": "127.0.0.1:1",

@@ -1,6 +1,5 @@
 """A deployment without the supervisor: its files start the parts that there are, and the parts make a whole."""
 
-import os
 import re
 import shlex
 import subprocess
@@ -100,16 +99,11 @@ def test_the_parts_make_a_whole_without_the_supervisor(deployment: Deployment) -
 
 @needs_root
 @pytest.mark.systems
-def test_the_documented_steps_for_systemd_lead_to_a_board_behind_tls(tmp_path: Path) -> None:
-    apart = ["unshare", "--mount", "--net", "--propagation", "private"]
+def test_the_documented_steps_lead_to_a_board_that_survives_a_host_and_a_restore() -> None:
     done = subprocess.run(
-        [*apart, sys.executable, "-m", "tests.support.bare_machine", str(tmp_path)],
-        cwd=ROOT,
-        env={"PATH": f"{os.environ['PATH']}:/usr/sbin"},
-        capture_output=True,
-        text=True,
+        [sys.executable, "-m", "tests.deployment"], cwd=ROOT, capture_output=True, text=True
     )
-    assert done.stdout.endswith('{"status": "ok", "problems": {}}'), done.stdout + done.stderr
+    assert done.stdout.endswith("monitoring goes on\n"), done.stdout + done.stderr
 
 
 def test_a_part_without_redis_is_refused_in_words(tmp_path: Path) -> None:

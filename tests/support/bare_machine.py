@@ -1,81 +1,97 @@
-"""`python -m tests.support.bare_machine FOLDER`: follows the steps for systemd in docs/deployment.md, as they are written.
+"""Bare machines on which the steps of docs/deployment.md are followed as they are written.
 
-The machine is this one, as root in mounts and a network of its own: what the steps write is gone afterwards.
+Each is this machine, booted with systemd in mounts of its own: what the steps write is gone afterwards.
 """
 
-import os
 import re
 import subprocess
-import sys
+from collections.abc import Mapping
 from pathlib import Path
 
 from engine import ROOT
 from engine.lab.programs import POSTGRES
 from tests.support import systemd_host
 
-PASSWORD = "letters0and1digits"
-WRITTEN = ("/etc", "/opt", "/var/lib", "/root")  # by the steps; /root for a Python that is there
+NAME, PASSWORD = "chaosboard.example.com", "letters0and1digits"
+OVERLAYS = """
+for place in /etc /opt /var/lib /root; do  # /root for a Python that is there
+    mkdir -p $0/upper$place $0/work$place
+    mount -t overlay overlay -o lowerdir=$place,upperdir=$0/upper$place,workdir=$0/work$place $place
+    chmod 755 $place
+done
+exec "$@"
+"""
 SERVERS = f"""
-mkdir -p /run/lock /etc/ssl/chaosboard
+mkdir -p /etc/ssl/chaosboard
 install -d -o postgres /run/postgresql /var/lib/pg
-su postgres -c "{{bin}}/initdb -D /var/lib/pg --auth-local=peer --auth-host=scram-sha-256 >/dev/null"
-su postgres -c "{{bin}}/pg_ctl -D /var/lib/pg -l /var/lib/pg/log -w start >/dev/null"
-redis-server --requirepass {PASSWORD} --dir /run --daemonize yes >/dev/null
-openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=chaosboard.example.com -addext subjectAltName=DNS:chaosboard.example.com \
-  -keyout /etc/ssl/chaosboard/privkey.pem -out /etc/ssl/chaosboard/fullchain.pem 2>/dev/null
+su postgres -c "$BIN/initdb -D /var/lib/pg --auth-local=peer --auth-host=scram-sha-256"
+echo "listen_addresses = '*'" >> /var/lib/pg/postgresql.conf
+echo "host all all samenet scram-sha-256" >> /var/lib/pg/pg_hba.conf
+redis-server --requirepass {PASSWORD} --dir /run --daemonize yes
+openssl req -x509 -newkey rsa:2048 -nodes -subj /CN={NAME} -addext subjectAltName=DNS:{NAME} \
+  -keyout /etc/ssl/chaosboard/privkey.pem -out /etc/ssl/chaosboard/fullchain.pem
 rm -f /etc/nginx/sites-enabled/*
 systemctl start nginx
-echo 127.0.0.1 chaosboard.example.com >> /etc/hosts
 """
 PEOPLE = {  # what people do at a step, as a command
     "createuser --pwprompt chaosboard": f"(echo {PASSWORD}; echo {PASSWORD}) | createuser --pwprompt chaosboard",
-    "make install": f"ln -s {(ROOT / '.venv').resolve()} .venv",
+    "make install": f"ln -s {(ROOT / '.venv').resolve()} .venv; .venv/bin/python -m compileall -q apps chaosboard engine",
     "editor .env": f"sed -i 's/PASSWORD/{PASSWORD}/; /EMAIL/d' .env",
     "editor /etc/nginx/conf.d/chaosboard.conf": "true",
+    ":PASSWORD@": f":{PASSWORD}@",
 }
-CHECK = "curl -sf --retry 90 --retry-delay 1 --retry-all-errors --cacert /etc/ssl/chaosboard/fullchain.pem"
 
 
-def steps() -> list[str]:
+def steps(heading: str) -> list[str]:
+    """The blocks of commands in one section of the page."""
     page = (ROOT / "docs" / "deployment.md").read_text()
-    section = page.partition("\n## systemd\n")[2].partition("\n## ")[0]
-    blocks = re.findall(r"^ +```\n(.*?)^ +```$", section, re.MULTILINE | re.DOTALL)
-    (check,) = re.findall(r"`curl (https:.*?)`", section)
-    return [*blocks, f"{CHECK} {check}"]
+    section = page.partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
+    blocks = re.findall(r"^ *```\n(.*?)^ *```$", section, re.MULTILINE | re.DOTALL)
+    assert blocks, heading
+    return blocks
 
 
-def sh(script: str) -> None:
-    subprocess.run(["sh", "-ec", script], check=True)
+class Machine(systemd_host.Booted):
+    """Its host name is that of `folder`. Without `own_network`, it is in the network of this process."""
 
+    def __init__(self, folder: Path, *, own_network: bool = False) -> None:
+        folder.mkdir()
+        units = dict.fromkeys(
+            ("network.target", "network-online.target", "nss-lookup.target"), systemd_host.TARGET
+        )
+        units["nginx.service"] = Path("/usr/lib/systemd/system/nginx.service").read_text()
+        apart = ["unshare", "--mount", *["--net"] * own_network, "sh", "-ec", OVERLAYS, str(folder)]
+        super().__init__(folder, systemd_host.MODES[0], more_units=units, within=apart)
+        self.run(f"hostname {folder.name}; echo 127.0.1.1 {folder.name} >> /etc/hosts; ip link set lo up")
 
-def main(folder: Path) -> None:
-    sh(f"ip link set lo up; mount -t tmpfs tmpfs {folder}")
-    for place in WRITTEN:
-        upper, work = folder / f"upper{place}", folder / f"work{place}"
-        sh(f"mkdir -p {upper} {work}; chmod 755 {upper}")
-        sh(f"mount -t overlay overlay -o lowerdir={place},upperdir={upper},workdir={work} {place}")
-        os.chmod(place, 0o755)
-    sh(
-        f"mkdir /opt/chaosboard-0.1.0; cd {ROOT}; git ls-files -z | tar -c --null -T - | tar -x -C /opt/chaosboard-0.1.0"
-    )
-    sh("chmod -R go+rX /opt/chaosboard-0.1.0")
-    targets = dict.fromkeys(
-        ("network.target", "network-online.target", "nss-lookup.target"), systemd_host.TARGET
-    )
-    nginx = Path("/usr/lib/systemd/system/nginx.service").read_text()
-    systemd_host.UNITS = {**systemd_host.UNITS, **targets, "nginx.service": nginx}
-    host = systemd_host.Booted(folder, systemd_host.MODES[0])
-    try:
-        for script in (SERVERS.format(bin=Path(POSTGRES.get()).resolve().parent), *steps()):
-            for words, command in PEOPLE.items():
+    def run(self, script: str) -> str:
+        """What the commands print, run as root."""
+        before = f"BIN={Path(POSTGRES.get()).resolve().parent}; cd /opt/chaosboard 2>/dev/null || cd /"
+        done = subprocess.run(self.inside("sh", "-ec", f"{before}\n{script}"), capture_output=True, text=True)
+        assert done.returncode == 0, script + done.stdout + done.stderr
+        return done.stdout.strip()
+
+    def follow(self, *scripts: str, people: Mapping[str, str] = {}) -> None:
+        for script in scripts:
+            for words, command in {**PEOPLE, **people}.items():
                 script = script.replace(words, command)
-            print(script, flush=True)
-            subprocess.run(
-                host.inside("sh", "-ec", f"cd /opt/chaosboard 2>/dev/null || true\n{script}"), check=True
-            )
-    finally:
-        host.stop()
+            self.run(script)
 
+    def python(self, code: str) -> str:
+        """What `code` prints, run with the board's models."""
+        return self.run(f"runuser -u chaosboard -- .venv/bin/python manage.py shell -v0 -c '{code}'")
 
-if __name__ == "__main__":
-    main(Path(sys.argv[1]))
+    def unpack(self, source: Path, version: str) -> None:
+        to = f"/opt/chaosboard-{version}"
+        files = "git ls-files -z --cached --others --exclude-standard"
+        self.run(
+            f"mkdir {to}; cd {source}; {files} | tar -c --null -T - | tar -x -C {to}; chmod -R go+rX {to}"
+        )
+
+    def start_servers(self) -> None:
+        """PostgreSQL, Redis and nginx, which the page takes for granted."""
+        self.run(SERVERS)
+        self.postgres("start")
+
+    def postgres(self, order: str) -> None:
+        self.run(f'su postgres -c "$BIN/pg_ctl -D /var/lib/pg -l /var/lib/pg/log -w {order}"')

@@ -7,6 +7,7 @@ import os
 import shutil
 import subprocess
 import sys
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 import psutil
@@ -61,15 +62,19 @@ UNITS = {
 
 
 class Booted:
-    def __init__(self, folder: Path, mode: str) -> None:
+    """`within` is a command that runs its arguments, such as `unshare --net`."""
+
+    def __init__(
+        self, folder: Path, mode: str, *, more_units: Mapping[str, str] = {}, within: Sequence[str] = ()
+    ) -> None:
         if os.geteuid() != 0 or not Path(INIT).exists() or not shutil.which("unshare"):
             assert os.environ.get("CI") != "true", "systemd cannot be started: it takes root and systemd"
             pytest.skip("starting a systemd of its own takes root, unshare and systemd")
         self.mode, self.log = mode, folder / "boot.log"
-        self.name = f"chaosboard-test-{os.getpid()}-{mode}"
+        self.name = f"chaosboard-test-{os.getpid()}-{mode}-{folder.name}"
         units = folder / "units"
         units.mkdir()
-        for name, text in UNITS.items():
+        for name, text in {**UNITS, **more_units}.items():
             (units / name).write_text(text)
         (units / "masked.service").symlink_to("/dev/null")
         # in every hierarchy: systemd mounts those that it finds, and must not see this machine's root
@@ -86,7 +91,7 @@ class Booted:
             else V1.format(names=" ".join(root.name for root in _hierarchies() if root.name not in OWN)),
         )
         with self.log.open("wb") as log:
-            self.process = subprocess.Popen(["sh", "-c", script], stdout=log, stderr=log)
+            self.process = subprocess.Popen([*within, "sh", "-c", script], stdout=log, stderr=log)
         try:
             until(self._up)
         except BaseException:

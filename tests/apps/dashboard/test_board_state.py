@@ -92,18 +92,33 @@ def test_a_clock_that_is_off_and_a_second_version_are_told(
     assert parts["Versions"] == "Different versions are running: 1.0 and 1.1"
 
 
-def test_a_part_with_another_state_directory_is_named(
-    redis: Any, monkeypatch: pytest.MonkeyPatch, settings: Any, tmp_path: Path
+@pytest.mark.parametrize(
+    ("differs", "queues", "told"),
+    [
+        (["SITE"], ("runs", "control"), "ok"),
+        (["SITE"], ("runs",), "warn Not running: worker-control on"),
+        (["SITE", "KEYS"], ("runs", "control"), "bad Different keys"),
+        ([], ("runs", "control"), "bad Copies of one state directory"),
+        (["SITE", "KEYS"], ("host.db-3",), "one host"),
+    ],
+)
+def test_what_is_wrong_with_a_second_host_is_named(
+    redis: Any,
+    monkeypatch: pytest.MonkeyPatch,
+    settings: Any,
+    tmp_path: Path,
+    differs: list[str],
+    queues: tuple[str, ...],
+    told: str,
 ) -> None:
     start_everything(redis, monkeypatch)
-    assert "State directory" not in problems()
-    own, other = settings.CHAOSBOARD_STATE, tmp_path / "other"
-    other.mkdir()
-    for queue, told in (("host.db-3", False), ("runs", False), ("control", True)):
-        settings.CHAOSBOARD_STATE = other
-        presence.sign(redis, "worker", "1.0", (queue,))
-        settings.CHAOSBOARD_STATE = own
-        assert ("State directory" in problems()) is told
+    settings.CHAOSBOARD_STATE = tmp_path / "other"
+    settings.CHAOSBOARD_STATE.mkdir()
+    for name in differs:
+        setattr(settings, f"CHAOSBOARD_{name}", "other")
+    presence.sign(redis, "worker", "1.0", queues)
+    hosts = (f"{part.state} {part.text}" for part in board_state.read().parts if part.name == "Hosts")
+    assert next(hosts, "one host").startswith(told)
 
 
 def test_an_agent_that_is_missing_is_named(redis: Any) -> None:

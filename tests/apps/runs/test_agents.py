@@ -14,6 +14,8 @@ import pytest
 import redis
 from celery import Celery
 
+from apps import sites
+from apps.live.answers import PREFIX
 from apps.runs import agents, services
 from apps.runs.models import Injection
 from engine import ROOT, drivers, undo
@@ -95,6 +97,7 @@ def board(server: Server, state: Path, settings, monkeypatch) -> Iterator[Celery
     app.config_from_object("django.conf:settings", namespace="CELERY")
     app.conf.broker_url = server.url
     monkeypatch.setattr(agents, "current_app", app)
+    monkeypatch.setattr(sites, "current_app", app)
     monkeypatch.setattr(agents, "_silent", {})
     yield app
     app.close()
@@ -150,7 +153,7 @@ def test_renewals_leave_nothing_behind(worker: Worker, server: Server, state: Pa
         wire_agent.post("far-away", {"do": "renew", "id": "none"}, 0)
     wire_agent.post("far-away", {"do": "hello"}, 10)
     until(lambda: client.llen(agents.queue("far-away")) == 0)
-    assert list(client.scan_iter(f"{agents.ANSWER_PREFIX}*")) == []
+    assert list(client.scan_iter(f"{PREFIX}*")) == []
     wire_agent.post("nobody", {"do": "renew", "id": "none"}, 0)
     waiting = json.loads(client.lindex(agents.queue("nobody"), 0))
     assert waiting["headers"]["expires"] is not None

@@ -1,14 +1,20 @@
 """Runs on several hosts: each has the files of its own runs, and the others ask it."""
 
+from collections.abc import Callable
 from datetime import timedelta
+from pathlib import Path
 from typing import Any
 
 import pytest
 from django.test import Client
 from django.utils import timezone
 
-from apps.runs import bulk_actions, injections, lost_hosts, rejudge, services, sites
+from apps import sites, uploads
+from apps.reports.models import Attachment
+from apps.runs import bulk_actions, halt, injections, lost_hosts, queue, rejudge, services
 from apps.runs.models import Halt, Injection, Run
+from engine import state as files
+from engine.errors import Refused
 from tests.support import factories
 
 pytestmark = pytest.mark.django_db(transaction=True)
@@ -19,7 +25,7 @@ def asked(monkeypatch: pytest.MonkeyPatch, settings: Any) -> list[tuple[str, str
     """The tasks that were sent, each with its queue."""
     tasks: list[tuple[str, str]] = []
     settings.REDIS_URL = "redis://127.0.0.1:1/0"
-    for module in (sites, rejudge):
+    for module in (sites, rejudge, queue):
         monkeypatch.setattr(module, "reachable", lambda: True)
     monkeypatch.setattr(sites.current_app, "send_task", lambda name, queue, **_: tasks.append((name, queue)))
     return tasks
@@ -43,14 +49,12 @@ def silent_for(run: Run, seconds: float) -> None:
 def test_a_host_is_asked_to_end_its_own_run(
     elsewhere: Run, asked: list[tuple[str, str]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    sites.ask_others()
-    assert asked == []
     silent_for(elsewhere, 10)
-    sites.ask_others()
-    assert asked == [("runs.look_after", "site.b")]
-    monkeypatch.setattr(sites, "waiting", lambda site: 1)
-    sites.ask_others()
-    assert len(asked) == 1, "a host that is off gets no heap of messages"
+    services.tick()
+    assert asked == [], "a host that is off gets no heap of messages"
+    monkeypatch.setattr(sites, "others", lambda: ["b"])
+    services.tick()
+    assert asked == [("runs.look_after", "site.b.control")]
     assert services.reap() == lost_hosts.end_runs() == 0, "its files are on the other host"
 
 
@@ -88,4 +92,79 @@ def test_what_needs_the_files_of_a_run_is_done_where_they_are(
     Run.objects.filter(pk=elsewhere.pk).update(state="done")
     rejudge.enqueue(elsewhere.pk, "ada")
     assert bulk_actions.delete(Run.objects.all()) == (1, [])
-    assert asked == [("runs.judge_again", "site.b"), ("runs.remove_files", "site.b")]
+    assert asked == [("runs.judge_again", "site.b.runs"), ("runs.remove_files", "site.b.control")]
+
+
+@pytest.fixture
+def tick_at(settings: Any, tmp_path: Path) -> Callable[[str], Path]:
+    """Goes on at the named site, after a tick there; returns its state directory."""
+
+    def tick(site: str) -> Path:
+        settings.CHAOSBOARD_SITE, settings.CHAOSBOARD_STATE = site, tmp_path / site
+        halt.reconcile()
+        return tmp_path / site
+
+    return tick
+
+
+def test_a_halt_of_one_host_holds_on_all_until_any_of_them_resumes(tick_at: Callable[[str], Path]) -> None:
+    tick_at("a")
+    services.halt("too hot", "ada")
+    assert [files.halted(tick_at(site)).reason for site in "bca"] == ["too hot"] * 3
+    tick_at("b")
+    assert services.resume("bob")
+    assert [files.halted(tick_at(site)) for site in "acb"] == [None] * 3
+    assert Halt.objects.get().lifted_by == "bob"
+
+
+def test_a_halt_holds_that_comes_before_its_host_knows_of_a_resume(tick_at: Callable[[str], Path]) -> None:
+    tick_at("a")
+    services.halt("first", "ada")
+    Halt.objects.update(lifted_at=timezone.now())
+    services.halt("second", "ada")
+    assert [files.halted(tick_at(site)).reason for site in "ab"] == ["second"] * 2
+
+
+def test_the_engine_alone_resumes_where_it_has_halted(tick_at: Callable[[str], Path]) -> None:
+    files.halt(tick_at("a"), "ada", "too hot")
+    first = tick_at("a")
+    files.resume(tick_at("b"))
+    assert files.halted(tick_at("b"))
+    files.resume(first)
+    assert [files.halted(tick_at(site)) for site in "ab"] == [None] * 2
+
+
+def test_processes_of_one_host_are_never_looked_for_on_another(
+    asked: list[tuple[str, str]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    experiment = factories.experiment()
+    experiment.target.site = "b"
+    with pytest.raises(Refused, match="the host that controls orders is not responding"):
+        services.request_run(experiment)
+    monkeypatch.setattr(sites, "others", lambda: ["b"])
+    run = services.request_run(experiment)
+    assert asked == [("runs.execute", "site.b.runs")]
+    assert services.claim(run.pk) is None
+
+
+def test_a_download_from_a_host_that_is_off_says_so(elsewhere: Run, admin_client: Client) -> None:
+    file = Attachment.objects.create(run=elsewhere, filename="a.log", size=1, site="b")
+    answer = admin_client.get(f"/attachments/{file.pk}/")
+    assert answer.status_code == 503
+    assert "is not responding" in answer.content.decode()
+
+
+def test_the_attachments_of_a_run_are_deleted_with_it() -> None:
+    file = Attachment.objects.create(run=factories.run(state="done"), filename="a.log", size=1).file
+    files.write(file, "a")
+    bulk_actions.delete(Run.objects.all())
+    assert not file.exists()
+
+
+@pytest.mark.parametrize(
+    "path", ["secret_key", "histories/../secret_key", "/histories/1", "undo/1.json", "histories"]
+)
+def test_a_host_gives_out_nothing_but_uploads(path: str) -> None:
+    for task in (uploads.size, uploads.remove, lambda path: uploads.read(path, 0)):
+        with pytest.raises(Refused):
+            task(path)

@@ -7,6 +7,7 @@ from celery import current_app
 from django.conf import settings
 from django.core.management.base import BaseCommand, CommandError, CommandParser
 
+from apps.live.answers import BROKER_ERRORS
 from apps.runs import agent_unit, agents
 from engine import state as files
 from engine.errors import EngineError
@@ -55,7 +56,7 @@ def _alone(state: Path, name: str) -> IO[str]:
         raise CommandError(f"Agent {name} already runs on this host.")
     try:
         answered = current_app.control.ping(destination=[f"agent@{name}"], timeout=1.0)
-    except agents.BROKER_ERRORS as error:
+    except BROKER_ERRORS as error:
         raise CommandError(f"Can't reach Redis: {error}. Check REDIS_URL.") from None
     if answered:
         raise CommandError(f"Agent {name} already runs on another host. Choose another name.")
