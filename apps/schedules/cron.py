@@ -1,6 +1,8 @@
 """Cron lines in a time zone: fire times, correct when clocks change, and the line in words. Pure."""
 
+import itertools
 import random
+import re
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -12,6 +14,7 @@ from cron_descriptor.Exception import FormatError
 from cronsim import CronSim, CronSimError
 
 from apps import hours
+from apps.schedules import phrases
 from engine.errors import BadInput, Problem
 
 EXAMPLE = "30 2 * * 1-5"
@@ -27,6 +30,9 @@ NICKNAMES = {
     "@annually": "0 0 1 1 *",
 }
 ONCE = "%Y-%m-%d %H:%M"
+EVERY = re.compile(r"@every ([1-9]\d{0,5})([mhd])")
+UNITS = {"m": "minutes", "h": "hours", "d": "days"}
+EPOCH = datetime.fromtimestamp(0, UTC)
 MAX_LISTED = 100  # missed fire times that are recorded one by one
 MAX_STEPS = 20_000  # fire times computed from the start of an absence: 14 days of every minute
 LISTED_SPAN = timedelta(days=1)  # the end of a longer absence, of which fire times are recorded
@@ -64,9 +70,9 @@ def check(cron: str, zone: str) -> None:
 
 
 def fields(line: str) -> str:
-    """The five fields of a line, also of a nickname such as @daily."""
+    """The five fields of a line, also of a nickname such as @daily and of plain words."""
     line = " ".join(line.split())
-    return NICKNAMES.get(line.lower(), line)
+    return NICKNAMES.get(line.lower()) or phrases.line(line) or line
 
 
 def once(line: str) -> datetime | None:
@@ -77,14 +83,22 @@ def once(line: str) -> datetime | None:
         return None
 
 
+def interval(line: str) -> timedelta | None:
+    """The time between two fire times of a line such as `@every 45m`; None for other lines."""
+    every = EVERY.fullmatch(line)
+    return timedelta(minutes=int(every[1]) * phrases.MINUTES[every[2]]) if every else None
+
+
 def _wrong(cron: str) -> str:
+    if step := interval(cron):
+        return "Use at most 365 days." if step.days > 365 else ""
     if once(cron):
         return ""
     if cron.startswith("@"):
         return f"Unknown expression {cron}. Use {', '.join(NICKNAMES)} or five fields like {EXAMPLE}"
     parts = cron.split()
-    if len(parts) != len(FIELDS):
-        return f"Enter five fields: {', '.join(FIELDS)}. Example: {EXAMPLE}"
+    if len(parts) != len(FIELDS) or parts[0].isalpha():
+        return f"Enter words like “weekdays at 9:30”, or five fields: {', '.join(FIELDS)}. Example: {EXAMPLE}"
     try:
         next(CronSim(cron, datetime.now(UTC)))
     except CronSimError as error:
@@ -99,6 +113,8 @@ def words(cron: str) -> str:
     """`At 02:30, Monday through Friday`; the line itself if there are no words for it."""
     if moment := once(cron):
         return f"Once, on {moment:%a %-d %b %Y at %H:%M}"
+    if every := EVERY.fullmatch(cron):
+        return f"Every {every[1]} {UNITS[every[2]]}"
     options = Options()
     options.use_24hour_time_format = True
     options.verbose = False
@@ -146,6 +162,10 @@ def _exactly(cron: str, zone: str, moment: datetime) -> Iterator[datetime]:
         if time > last:
             yield time
         return
+    if step := interval(
+        cron
+    ):  # counted from 1970, so that all schedulers agree, whatever clocks do in the zone
+        yield from (EPOCH + n * step for n in itertools.count((last - EPOCH) // step + 1))
     for local in CronSim(cron, moment.astimezone(ZoneInfo(zone))):
         time = local.astimezone(UTC)
         if time > last:  # when clocks go back, a local time comes twice: only the first counts

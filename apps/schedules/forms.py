@@ -19,9 +19,11 @@ class ScheduleForm(forms.Form):
     cron = forms.CharField(
         label="When",
         max_length=100,
-        help_text="Minute, hour, day, month, weekday. Or @daily, or once: 2026-12-24 03:00.",
-        error_messages={"required": "Enter a cron expression, for example 30 2 * * 1-5"},
-        widget=forms.TextInput(attrs={"class": "mono", "autocomplete": "off", "placeholder": "30 2 * * 1-5"}),
+        help_text="Words (every 45 minutes), cron (30 2 * * 1-5) or one time (2026-12-24 03:00).",
+        error_messages={"required": "Enter a time, for example weekdays at 9:30."},
+        widget=forms.TextInput(
+            attrs={"class": "mono", "autocomplete": "off", "placeholder": "weekdays at 9:30"}
+        ),
     )
     timezone = forms.CharField(
         label="Time zone",

@@ -125,3 +125,52 @@ def test_a_step_begins_again_each_hour() -> None:
 def test_a_nickname_stands_for_five_fields(nickname: str, line: str) -> None:
     assert cron.fields(nickname) == line
     cron.check(cron.fields(nickname), "UTC")
+
+
+@pytest.mark.parametrize(
+    ("phrase", "fires"),
+    [
+        ("Weekdays at 9:30", ["01-01 09:30", "01-04 09:30"]),
+        ("every day at 12am", ["01-02 00:00", "01-03 00:00"]),
+        ("3:15 pm on Tuesdays and Thurs", ["01-05 15:15", "01-07 15:15"]),
+        ("sat to sun at 7", ["01-02 07:00", "01-03 07:00"]),
+        ("last Friday of the month at noon", ["01-29 12:00", "02-26 12:00"]),
+        ("second tuesday of every month", ["01-12 00:00", "02-09 00:00"]),
+        ("monthly on the 15th at 04:00", ["01-15 04:00", "02-15 04:00"]),
+        ("last day of the month", ["01-31 00:00", "02-28 00:00"]),
+        ("hourly", ["01-01 01:00", "01-01 02:00"]),
+        ("every 10 min", ["01-01 00:10", "01-01 00:20"]),
+        ("every 45 minutes", ["01-01 00:45", "01-01 01:30"]),
+        ("@every 90m", ["01-01 01:30", "01-01 03:00"]),
+    ],
+)
+def test_plain_words_are_understood(phrase: str, fires: list[str]) -> None:
+    line = cron.fields(phrase)
+    cron.check(line, "UTC")
+    assert cron.fields(line) == line != cron.words(line)
+    assert [f"{time:%m-%d %H:%M}" for time in cron.following(line, "UTC", at("2027-01-01"), 2)] == fires
+
+
+@pytest.mark.parametrize(
+    "phrase",
+    [
+        "every",
+        "every second tuesday",
+        "daily at 9 and 17",
+        "at 13pm",
+        "at 25",
+        "at 9:75",
+        "weekdays except friday",
+        "every 0 minutes",
+        "every 99999 weeks",
+        "every 2 days at 9",
+    ],
+)
+def test_words_are_never_understood_in_part(phrase: str) -> None:
+    with pytest.raises(BadInput):
+        cron.check(cron.fields(phrase), "UTC")
+
+
+def test_an_interval_stays_the_same_when_clocks_change() -> None:
+    fires = cron.following(cron.fields("every 5 hours"), BERLIN, at("2026-10-24"), 12)
+    assert {later - time for time, later in pairwise(fires)} == {timedelta(hours=5)}

@@ -32,7 +32,7 @@ def test_saving_a_schedule_that_is_off_says_so(ada: Client, dies: Experiment) ->
 def test_an_empty_form_is_answered_in_words(ada: Client, dies: Experiment) -> None:
     html = ada.post("/schedules/add/", {}).content.decode()
     assert "Select an experiment." in html
-    assert "Enter a cron expression" in html
+    assert "Enter a time" in html
     assert not Schedule.objects.exists()
 
 
