@@ -51,6 +51,8 @@ ifndef FAST
 	@.ci/package rabbitmq-server rabbitmq-server 'the lab'
 	@.ci/package mariadb-server mariadbd 'the lab'
 	@.ci/package kubernetes-client kubectl 'the tests of the kubernetes driver' kubernetes-client
+	@.ci/package prometheus promtool 'the test of alerts'
+	@.ci/package prometheus-alertmanager prometheus-alertmanager 'the test of alerts'
 	@.ci/package poppler-utils pdftotext 'the tests of reports, which read the PDF'
 	@.ci/npm tests/clients
 endif

@@ -269,6 +269,7 @@ class Note(TypedDict):
     level: Annotated[str, "info, warn, error or person"]
     text: str
     by: Annotated[NotRequired[str], "the person who wrote it"]
+    alert: Annotated[NotRequired[str], "the name of the alert that arrived"]
     until: Annotated[NotRequired[float], "the end of a time without checks"]
     node: Annotated[NotRequired[str], "the node that ended or started"]
     running: Annotated[NotRequired[bool], "whether it runs since"]

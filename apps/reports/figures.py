@@ -33,6 +33,7 @@ def figures(result: Result) -> list[Figure]:
         *_verdict(result),
         *_judged(result),
         *_recovery(result.recovery),
+        *_alert(result.time_to_alert),
         *_services(result),
         *_phases(result.phases_measured),
         *_faults(result.faults),
@@ -43,6 +44,11 @@ def figures(result: Result) -> list[Figure]:
 
 def as_dicts(result: Result) -> list[dict[str, object]]:
     return [asdict(figure) for figure in figures(result)]
+
+
+def _alert(after: float | None) -> Iterator[Figure]:
+    if after is not None:
+        yield Figure("time_to_alert", "Time to alert", after, seconds(after))
 
 
 def _verdict(result: Result) -> Iterator[Figure]:

@@ -1,5 +1,6 @@
 """What people ask of a run while it goes on: stored here, fetched by the run's recorder, answered by the engine."""
 
+import time
 from collections.abc import Mapping
 
 from django.utils import timezone
@@ -12,6 +13,7 @@ from engine.units import parse
 
 KINDS: dict[str, type[interventions.Intervention]] = {
     "note": interventions.Note,
+    "alert": interventions.Alert,
     "extension": interventions.Extension,
 }
 
@@ -24,6 +26,12 @@ def note(run: Run, text: str, by: str, at: str | float | None = None) -> None:
     if len(text) > interventions.MAX_NOTE_LENGTH:
         raise BadInput([Problem("text", f"Use at most {interventions.MAX_NOTE_LENGTH} characters.")])
     _store(run, "note", by, {"text": text, "at": None if at in (None, "") else _moment(at)})
+
+
+def alert(run: Run, name: str) -> None:
+    """Notes when an alert arrived first; Alertmanager sends it again while it fires."""
+    if not run.interventions.filter(kind="alert", by=name).exists():
+        Intervention.objects.create(run=run, kind="alert", by=name, data={"arrived": time.time()})
 
 
 def extend(run: Run, what: str, seconds: str | float, by: str) -> None:

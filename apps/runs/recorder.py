@@ -124,7 +124,7 @@ class Recorder:
         batch = list(self._pending)
         try:
             transitions.store(self.run, batch)
-            self._stop_reason = Run.objects.values_list("stop_reason", flat=True).get(pk=self.run.pk)
+            stop_reason = Run.objects.values_list("stop_reason", flat=True).get(pk=self.run.pk)
             taken = interventions.take(self.run)
         except (Lost, Run.DoesNotExist) as error:
             with self._changed:
@@ -139,6 +139,7 @@ class Recorder:
         with self._changed:
             del self._pending[: len(batch)]
             self._interventions += taken
+            self._stop_reason = stop_reason  # not before the alert that caused it
             self.stored = batch[-1].n if batch else self.stored
             self._urgent = False
             self._changed.notify_all()

@@ -1,14 +1,17 @@
+from contextlib import suppress
 from typing import Any
 
 from django.http import HttpRequest
 from ninja import Router, Schema
 
-from apps.runs import services
+from apps.runs import interventions, services
 from apps.runs.models import Run
+from apps.targets.services import watched_by
 from chaosboard.api.answers import body, request_schema
 from engine.errors import BadInput, Problem
 
 router = Router()
+MAX_ALERTS = 20  # of one message that are noted in a run
 LABELS = {"type": "object", "additionalProperties": {"type": "string"}}
 ALERT = {"type": "object", "properties": {"status": {"type": "string"}, "labels": LABELS}}
 
@@ -22,17 +25,33 @@ class Aborted(Schema):
 @router.post(
     "/alerts",
     response=Aborted,
-    summary="Webhook of Alertmanager: firing alerts abort the runs of the services in their label `service`",
+    summary="Webhook of Alertmanager: firing alerts are noted in the runs that watch their `service`, and abort them",
     openapi_extra=request_schema({"alerts": {"type": "array", "items": ALERT}}, ["alerts"]),
 )
-def receive(request: HttpRequest) -> Any:
+def receive(request: HttpRequest, abort: bool = True) -> Any:
     alerts = body(request).get("alerts")
     if not isinstance(alerts, list) or not all(
         isinstance(alert, dict) and isinstance(alert.get("labels", {}), dict) for alert in alerts
     ):
         raise BadInput([Problem("alerts", "must be a list of alerts, as Alertmanager sends them")])
     firing = [alert.get("labels", {}) for alert in alerts if alert.get("status") == "firing"]
-    names = {str(labels.get("service")): str(labels.get("alertname") or "unnamed")[:100] for labels in firing}
-    runs = Run.objects.exclude(state=Run.State.DONE).filter(target__name__in=names).select_related("target")
-    aborted = [run.pk for run in runs if services.abort(run, f"alert {names[run.target.name]}")]
+    aborted = []
+    for run in Run.objects.exclude(state=Run.State.DONE).select_related("target", "version"):
+        watched = _services_of(run)
+        names = [
+            str(labels.get("alertname") or "unnamed")[:100]
+            for labels in firing
+            if labels.get("service") in watched
+        ]
+        for name in names[:MAX_ALERTS]:
+            interventions.alert(run, name)
+        if names and abort and services.abort(run, f"alert {names[0]}"):
+            aborted.append(run.pk)
     return {"aborted": aborted}
+
+
+def _services_of(run: Run) -> list[str]:
+    names = [run.target.name]
+    with suppress(BadInput):  # a watched service was deleted, or is one of another team
+        names += [service.name for service in watched_by(run.version.to_engine(), run.target)]
+    return names

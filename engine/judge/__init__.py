@@ -67,6 +67,7 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
         unmeasured=tuple(run.gaps),
         recovery=figures,
         services=tuple(sorted(services, key=_first_unwell)) if run.watched else (),
+        time_to_alert=_time_to_alert(run),
         phases_measured=_phases_measured(run, main),
         leadership=tuple(views),
         leader_changes=tuple(leader_changes(views)),
@@ -224,6 +225,13 @@ def _recovery(run: Recording, main: SteadyState, worst: Recovery | None) -> resu
         time_to_recover_from_healed=_seconds(worst.from_healed),
         uncertainty=_seconds(worst.uncertainty),
     )
+
+
+def _time_to_alert(run: Recording) -> float | None:
+    """An alert from before the first injection is not about the faults."""
+    began = min((fault.injected_at for fault in run.faults), default=float("inf"))
+    alerts = (event.at for event in run.events if event.kind == "note" and "alert" in event.data)
+    return min((round(at - began, 6) for at in alerts if at >= began), default=None)
 
 
 def _outage(run: Recording, outage: Outage) -> result.Outage:

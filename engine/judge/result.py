@@ -246,6 +246,9 @@ class Result(JsonObject):
     services: Annotated[
         tuple[Recovery, ...], "of the target and each watched service, the first affected first"
     ] = ()
+    time_to_alert: Annotated[
+        float | None, "from the first injection to the first alert of your own alerting"
+    ] = None
     phases_measured: tuple[PhaseFigures, ...] = ()
     leadership: tuple[LeaderView, ...] = ()
     leader_changes: tuple[LeaderChange, ...] = ()

@@ -1,10 +1,13 @@
 """What a run does when people ask for something while it goes on."""
 
+import time
+
 from engine.errors import EngineError, Refused
 from engine.run.injector import Injector
 from engine.run.interventions import (
     MAX_EXTENSION,
     RECOVERY,
+    Alert,
     Extension,
     Intervention,
     Interventions,
@@ -36,6 +39,11 @@ class InterventionHandler:
             now = self._report.at()
             at = now if intervention.at is None else min(max(intervention.at, 0.0), now)
             self._report.log.add("note", at, level="person", text=intervention.text, by=intervention.by)
+            return
+        if isinstance(intervention, Alert):
+            age = max(time.time() - intervention.arrived, 0.0)
+            at, name = max(self._report.at() - age, 0.0), intervention.by
+            self._report.log.add("note", at, level="warn", text=f"Alert {name} fired", alert=name)
             return
         try:
             text = self._extend(intervention)

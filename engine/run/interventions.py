@@ -29,7 +29,15 @@ class Extension:
     seconds: float
 
 
-Intervention = Note | Extension
+@dataclass(frozen=True)
+class Alert:
+    """An alert of the team's own alerting; `by` is its name, and `arrived` is in epoch seconds."""
+
+    by: str
+    arrived: float
+
+
+Intervention = Note | Extension | Alert
 Interventions = Callable[[], list[Intervention]]
 
 

@@ -339,7 +339,9 @@ class _Run:
         self.emitted_at = time.monotonic()
         self.report.measurements(self.metrics)
         self.report.log.flush()
-        if why := self.stop():
+        why = self.stop()
+        self.interventions.handle_new()  # also the alert that stops the run
+        if why:
             raise _Ended("halted" if why.startswith("halted") else "aborted", capitalize(why))
         if halt := files.halted(self.state):
             raise _Ended("halted", capitalize(str(halt)))
@@ -349,7 +351,6 @@ class _Run:
         self.observers.check()
         self.follow_nodes()
         self.check_abort_conditions()
-        self.interventions.handle_new()
 
     def follow_nodes(self) -> None:
         for service, texts in self.nodes.moved():

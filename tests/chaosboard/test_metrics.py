@@ -46,3 +46,16 @@ def test_a_firing_alert_aborts_the_run_of_its_service(admin_client: Client) -> N
         assert answer.json() == {"aborted": aborted}
     run.refresh_from_db()
     assert run.stop_reason == "aborted by alert TooManyErrors"
+
+
+def test_an_alert_of_a_watched_service_is_noted_once_and_need_not_abort(admin_client: Client) -> None:
+    run = factories.run(state="running")
+    factories.target("shop").depends_on.add(run.target)
+    for service in ("shop", "shop", "other"):
+        alerts = {
+            "alerts": [{"status": "firing", "labels": {"alertname": f"{service} slow", "service": service}}]
+        }
+        assert admin_client.post("/api/v1/alerts?abort=no", alerts, "application/json").json() == {
+            "aborted": []
+        }
+    assert [alert.by for alert in run.interventions.all()] == ["shop slow"]
