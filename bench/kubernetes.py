@@ -3,6 +3,7 @@
 A cluster of two nodes is started, which takes root. With `--own`, that of KUBECONFIG is used, on whose network this must
 run; the namespace chaosboard-bench is made there and deleted. chaosboard signs in as a service account with the roles of
 deploy/kubernetes-faults.yaml. Printed are what kubectl sees during each fault, and what is not as before after it.
+The FAULT `deaths` kills what carries out a fault inside a pod.
 """
 
 import argparse
@@ -13,6 +14,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import ExitStack
@@ -21,23 +23,28 @@ from pathlib import Path
 from typing import Any
 
 import django
+import psutil
 import yaml
 
-from engine import ROOT
+from engine import ROOT, undo
+from engine.drivers import find
 from engine.errors import EngineError
 from engine.events import Event
 from engine.experiment import Experiment
+from engine.faults import REGISTRY as FAULTS
+from engine.host import mounts, networks, nft
 from engine.host.namespaces import enter_network
 from engine.json_object import Json
 from engine.judge.result import Result
 from engine.run import runner
 from engine.target import Target
 from tests.support import kubernetes_real as real
+from tests.support.deadline import until
 from tests.support.wardens import end_warden
 
 PORT = 8080
 SPACE, ACCOUNT, CONTEXT = "chaosboard-bench", "chaosboard", "bench"
-ROLES = ("view", "kill", "evict", "bare-pods", "isolate", "scale", "exec")
+ROLES = ("view", "kill", "evict", "bare-pods", "isolate", "scale", "exec", "ephemeral")
 CLUSTER_ROLES = ("view", "evict", "cordon")  # to drain a Kubernetes node
 SERVE = f"trap 'exit 0' TERM; mkdir -p /www; echo ok > /www/index.html; httpd -f -p {PORT} -h /www & wait"
 
@@ -52,7 +59,7 @@ class Case:
     params: Json = field(default_factory=dict)
     lasts: str = "4s"
     first: str = ""  # what kubectl does before it
-    inside: bool = False  # by the agent of the Kubernetes node
+    inside: Json = field(default_factory=dict)  # what the selector needs for a fault inside the pod
 
 
 PODCHAOS: Json = {"resource": {"kind": "PodChaos", "spec": {"action": "pod-failure"}}}
@@ -60,6 +67,7 @@ INSIDE: dict[str, Json] = {
     "cpu": {},
     "memory": {"size": "64 MB"},
     "disk-fill": {"directory": "/", "size": "10 MB"},
+    "slow-disk": {},
     "dns-failure": {},
     "clock-skew": {"by": "1h"},
     "latency": {"delay": "300ms"},
@@ -67,6 +75,7 @@ INSIDE: dict[str, Json] = {
     "loss": {},
     "partition": {},
 }
+WAYS_INSIDE: tuple[Json, ...] = ({"agents": True}, {"image": real.ENGINE_IMAGE})
 CASES = (
     Case("kill", "web", "web pods"),
     Case("kill", "db", "db pods"),
@@ -81,7 +90,7 @@ CASES = (
     Case("exec", "web", "web pods", {"command": "sh -c 'echo > /full'", "undo": "busybox rm /full"}),
     Case("exec", "web", "could not be started", {"command": "nosuch", "undo": "nosuch"}),
     Case("chaos-mesh", "web", "Chaos Mesh is not installed", PODCHAOS),
-    *(Case(fault, "web", "", params, inside=True) for fault, params in INSIDE.items()),
+    *(Case(fault, "web", "", params, inside=way) for way in WAYS_INSIDE for fault, params in INSIDE.items()),
     Case("cordon", "web", "node "),
     Case("cordon", "bare", "No workload would bring back chaosboard-bench/bare", {"drain": True}),
     Case("cordon", "web", "web pods", {"drain": True}, lasts="20s", first="delete pod bare"),
@@ -93,6 +102,11 @@ CASES = (
     ),
     Case("cordon", "db", "could not be drained in time", {"drain": True}, lasts="8s"),
     Case("scale", "web", "may not patch deployments", first="delete rolebinding chaosboard-bench-scale"),
+)
+DEATHS = (  # a fault by an ephemeral container, and what is killed while it is active
+    ("dns-failure", "chaosboard"),
+    ("dns-failure", "ephemeral container"),
+    ("partition", "container"),
 )
 
 
@@ -147,8 +161,11 @@ def main(names: list[str], own: bool, image: str) -> int:
         stack.callback(end_warden, folder / "state")
         if not own:
             os.environ.update(REDIS_URL=cluster.start_agents(), DJANGO_SETTINGS_MODULE="chaosboard.settings")
+            cluster.add_engine_image()
             django.setup()  # which lets the engine reach agents
         results = []
+        if not own and (not names or "deaths" in names):
+            results += [_death(fault, who, folder / "deaths") for fault, who in DEATHS]
         for number, case in enumerate(CASES):
             if case.first:
                 kubectl(*case.first.split(), f"-n={SPACE}")
@@ -220,7 +237,7 @@ def _perform(kubectl: Kubectl, folder: Path, case: Case) -> int:
     """Runs an experiment with one fault and prints what it did; 1 where that is not as it should be."""
     target = Target.from_dict(
         {"name": case.service, "kind": "http", "selector": {"kubernetes": {
-            "context": CONTEXT, "namespace": SPACE, "labels": {"app": case.service}, "port": PORT, "agents": case.inside,
+            "context": CONTEXT, "namespace": SPACE, "labels": {"app": case.service}, "port": PORT, **case.inside,
         }}}
     )  # fmt: skip
     experiment = Experiment.from_dict(
@@ -266,11 +283,54 @@ def _perform(kubectl: Kubectl, folder: Path, case: Case) -> int:
         clean and not left and (said or (tested and any(re.match(case.expected, w) for w in seen or {""})))
     )
     print(f"{'ok' if right else 'WRONG':<6}{case.fault:<16}{case.service:<5}{text}", flush=True)
-    print(f"{'':<27}seen: {', '.join(sorted(seen)) or 'nothing'}")
+    print(f"{'':<27}seen: {', '.join(sorted(seen)) or 'nothing'}", *(f"(by {way})" for way in case.inside))
     if left:
         print(f"{'':<27}LEFT: {', '.join(left)}")
         for name in left:
             print(json.dumps(before.get(name)), json.dumps(kubectl.look().get(name)), sep="\n")
+    return int(not right)
+
+
+def _death(name: str, who: str, state: Path) -> int:
+    """Reads the pod itself before and after the rollback; 1 where the fault was not seen, or is left."""
+    pods = {
+        "context": CONTEXT,
+        "namespace": SPACE,
+        "labels": {"app": "db"},
+        "port": PORT,
+        "image": real.ENGINE_IMAGE,
+    }
+    node, *peers = find(
+        Target.from_dict({"name": "db", "kind": "http", "selector": {"kubernetes": pods}})
+    ).nodes
+    record = undo.inject(
+        state, undo.prepare(state, "r", "f0", name, FAULTS.get(name)(), node, 600, peers=peers)
+    )
+    inside = [
+        p
+        for p in psutil.process_iter(["environ", "cmdline"])
+        if (p.info["environ"] or {}).get("HOSTNAME") == node.name
+    ]
+    inside = [p for p in inside if real.GROUP in Path(f"/proc/{p.pid}/cgroup").read_text()]
+    with open(f"/proc/{inside[0].pid}/ns/net") as network:
+
+        def active() -> bool:
+            rules = networks.inside(f"/proc/self/fd/{network.fileno()}", lambda: nft.read(record.id))
+            return bool(rules or mounts.holders(record.id))
+
+        seen, began = active(), time.monotonic()
+        if who == "chaosboard":  # nothing renews the lease, and no warden watches this state directory
+            until(lambda: not active())
+        else:
+            word = SERVE if who == "container" else "--idle"
+            next(p for p in inside if word in p.info["cmdline"]).kill()
+            until(lambda: not any(p.is_running() for p in inside if "--idle" in p.info["cmdline"]))
+        until(lambda: undo.heal(state, record.id) is None)
+        right = seen and not active()
+    print(
+        f"{'ok' if right else 'WRONG':<6}{name:<16}{who} killed: rolled back after {time.monotonic() - began:.0f} s",
+        flush=True,
+    )
     return int(not right)
 
 

@@ -58,6 +58,14 @@ rules:
     resources: [podchaos, networkchaos, stresschaos, iochaos, timechaos, dnschaos, httpchaos, jvmchaos, kernelchaos, blockchaos]
     verbs: [get, list, watch, create, delete]
 ---
+# Faults inside pods without agents. A privileged container has all rights on its Kubernetes node.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: chaosboard-ephemeral}
+rules:
+  - {apiGroups: [""], resources: [pods/ephemeralcontainers], verbs: [patch]}
+  - {apiGroups: [""], resources: [pods/exec], verbs: [get, create]}
+---
 # cordon. Bind it to the whole cluster; for `drain: yes` also chaosboard-view and chaosboard-evict.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

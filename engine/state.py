@@ -21,6 +21,7 @@ OWNER = "CHAOSBOARD_OWNER"  # of all of them: the state directory
 UMASK = "CHAOSBOARD_UMASK"  # of all of them: the umask of whoever started chaosboard, in octal
 PART = "CHAOSBOARD_PART"  # of its own parts, which are never victims: the part's name
 MARK = "CHAOSBOARD_MARK"  # of processes that carry out a fault: the id of its undo record
+CONTAINER = "CHAOSBOARD_CONTAINER"  # in an ephemeral container: the id of the container that faults hit
 
 SECRETS = (  # variables of the board's own, which no process gets that is not a part of it
     "SECRET_KEY", "DATABASE_URL", "REDIS_URL", "EMAIL_URL", "CHAOSBOARD_SEAL_KEY", "GRAFANA_TOKEN",

@@ -141,6 +141,7 @@ class Message(TypedDict, total=False):
     node: NodeDocument
     record: RemoteRecord
     peers: list[NodeDocument]
+    copy: Json | None
 
 
 class RemoteAnswer(TypedDict, total=False):
@@ -154,6 +155,7 @@ class RemoteAnswer(TypedDict, total=False):
     unknown: bool
     untouched: bool  # as in ReadBack
     replaced: bool  # likewise
+    copy: Json
     python: str
     host: str
 
@@ -240,8 +242,16 @@ class RemoteDriver(Driver, ABC):
         with contextlib.suppress(EngineError):  # the host is asked again at the next use
             self.ask({"do": "release", "node": self.remote_node(node)})
 
-    def prepare_remote(self, record: Any, seconds: float, together: bool, peers: Sequence[Node] = ()) -> None:
-        """Has the other host write an undo record of the same id as `record`, the UndoRecord of this host."""
+    def connect(self) -> None:
+        """Starts the engine on the other host, where that takes longer than a lease. Raises EngineError."""
+
+    def prepare_remote(
+        self, record: Any, seconds: float, together: bool, peers: Sequence[Node] = ()
+    ) -> Captured:
+        """Has the other host write an undo record of the same id as `record`, the UndoRecord of this host.
+
+        Returns what `record` is to keep.
+        """
         document: RemoteRecord = {"id": record.id, "run": record.run, "step": record.step, "fault": record.fault,
                 "params": record.params, "seconds": seconds, "together": together}  # fmt: skip
         _, params = next(iter(record.node["driver"].items()))
@@ -251,6 +261,7 @@ class RemoteDriver(Driver, ABC):
             {"name": peer.name, "address": peer.upstream or peer.address} for peer in peers
         ]
         self.ask({"do": "prepare", "record": document, "node": node, "peers": seen})
+        return {"prepared": "there"}
 
     def inject_remote(self, id: str) -> None:
         self.ask({"do": "inject", "id": id})
@@ -258,14 +269,14 @@ class RemoteDriver(Driver, ABC):
     def renew_remote(self, id: str) -> None:
         self.tell({"do": "renew", "id": id})
 
-    def look_remote(self, id: str) -> ReadBack:
-        answer = self.ask({"do": "look", "id": id})
+    def look_remote(self, record: Any) -> ReadBack:
+        answer = self.ask({"do": "look", "id": record.id, "copy": record.captured.get("copy")})
         flags = answer.get("untouched", False), answer.get("replaced", False)
         return ReadBack(answer["gone"], answer["text"], *flags)
 
     def heal_remote(self, record: Any) -> ReadBack:
         """Raises Unreachable where the host does not answer; its own warden rolls the fault back then."""
-        answer = self.ask({"do": "heal", "id": record.id})
+        answer = self.ask({"do": "heal", "id": record.id, "copy": record.captured.get("copy")})
         if answer.get("unknown") and not record.captured:
             return ReadBack(True, "its host had not been asked to do anything yet")
         return ReadBack(answer["gone"], answer["text"])

@@ -99,7 +99,7 @@ def run(api: Api, captured: Captured, command: Sequence[str], seconds: float) ->
 
     words = shlex.join(command)
     with_pod = f"`{words}` in the pod {captured['pod']}"
-    session = _open(api, captured, command)
+    session = open_session(api, captured, command)
     try:
         session.run_forever(timeout=seconds)
         if session.is_open():
@@ -115,12 +115,13 @@ def run(api: Api, captured: Captured, command: Sequence[str], seconds: float) ->
     return said
 
 
-def _open(api: Api, captured: Captured, command: Sequence[str]) -> Any:
+def open_session(api: Api, captured: Captured, command: Sequence[str], *, stdin: bool = False) -> Any:
+    """The library's WSClient for `command` in the container. Raises Refused or Unreachable."""
     import websocket
     from kubernetes.stream.ws_client import WSClient  # type: ignore[import-untyped]  # it has no types
 
     asked = [("command", word) for word in command] + [("stdout", "true"), ("stderr", "true")]
-    asked.append(("container", captured["container"]))
+    asked += [("container", captured["container"]), ("stdin", str(stdin).lower())]
     at = Place("pods", captured["namespace"], captured["pod"])
     url = f"{api.host}{at.path}/exec?{urlencode(asked)}".replace("http", "ws", 1)
     websocket.setdefaulttimeout(CONNECT_TIMEOUT)  # the library waits for ever otherwise

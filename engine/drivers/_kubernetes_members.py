@@ -28,6 +28,9 @@ class Pods(Selector):
     labels: dict[str, str] = param({}, help="For example {app: web}. In place of a workload.")
     namespace: str = param("default", help="For example shop.")
     agents: bool = param(False, help="Use the agents on the Kubernetes nodes for faults inside the pods.")
+    image: str = param(
+        "", privilege="program", help="Image of chaosboard, for faults inside the pods without agents."
+    )
     context: str = param("", help="Default: the current context of the kubeconfig file.")
     kubeconfig: str = param(  # such a file may name programs that are run for a login
         "", privilege="program", help="Default: the cluster of chaosboard, else ~/.kube/config."
@@ -65,7 +68,12 @@ class Pods(Selector):
         machine = pod["spec"].get("nodeName", "")
         zone = _zone_of(self.kubeconfig, self.context, machine) if machine else ""
         agent = machine if self.agents else ""
-        reached = {"agent": agent, "context": self.context, "kubeconfig": self.kubeconfig}
+        reached = {
+            "agent": agent,
+            "image": self.image,
+            "context": self.context,
+            "kubeconfig": self.kubeconfig,
+        }
         driver: Json = {"namespace": self.namespace, "pod": pod["metadata"]["name"]}
         return Node(
             name=name,

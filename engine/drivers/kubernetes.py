@@ -23,6 +23,7 @@ from engine.drivers._kubernetes_answers import Object
 from engine.drivers._kubernetes_api import Api, why_not_allowed
 from engine.drivers._kubernetes_members import Pods
 from engine.drivers.agent import Agent
+from engine.drivers.ephemeral import Ephemeral
 from engine.errors import EngineError, Refused
 from engine.json_object import Json
 from engine.parameters import param
@@ -60,6 +61,9 @@ class Kubernetes(Driver):
     )
     container: str = param("", help="the container in which commands are run; the pod's first if empty")
     agent: str = param("", help="the agent on the pod's Kubernetes node, for faults inside the pod")
+    image: str = param(
+        "", privilege="program", help="chaosboard's image, for faults inside the pod without an agent"
+    )
     context: str = param("", help="the context in the kubeconfig file; its current one if empty")
     kubeconfig: str = param(  # such a file may name programs that are run for a login
         "",
@@ -77,16 +81,17 @@ class Kubernetes(Driver):
             raise ValueError(f"says in {len(given)} ways which pod is meant ({', '.join(given)}); give one")
         if self.workload and (why := pods.why_not_workload(self.workload)):
             raise ValueError(why)
-        if self.agent and not self.pod:
-            raise ValueError("needs the pod's name for faults by an agent; or use a selector with agents")
+        if (self.agent or self.image) and not self.pod:
+            raise ValueError("needs the pod's name for faults inside the pod; or use a selector")
         if not self.namespace:
             raise ValueError("needs a namespace; the usual one is called default")
 
     def others(self) -> list[tuple[str, Driver]]:
-        if not self.agent:
-            return []
         pod: Json = {"pod": self.pod, "namespace": self.namespace, "container": self.container}
-        return [("agent", Agent(host=self.agent, local={"pod": pod}))]
+        if self.agent:
+            return [("agent", Agent(host=self.agent, local={"pod": pod}))]
+        inside = Ephemeral({"pod": pod}, image=self.image, context=self.context, kubeconfig=self.kubeconfig)
+        return [("ephemeral", inside)] if self.image else []
 
     def _api(self, *, quick: bool = False) -> Api:
         return Api(self.kubeconfig, self.context, quick=quick)

@@ -4,6 +4,7 @@ The kubelet keeps a link `POD_NAMESPACE_CONTAINER-ID.log` for each container, wh
 the cluster and no socket of the runtime is needed.
 """
 
+import os
 from dataclasses import dataclass
 from glob import escape
 from pathlib import Path
@@ -11,6 +12,7 @@ from typing import ClassVar
 
 import psutil
 
+from engine import state
 from engine.drivers import Driver
 from engine.drivers._kubernetes_pods import why_not_namespace
 from engine.errors import EngineError, Refused, Unreachable
@@ -66,14 +68,20 @@ class Pod(Driver):
         """The first process of the container. Raises Unreachable where it does not run here."""
         if why := why_not_namespace(self.namespace):
             raise Refused(why)
+        for id in self._ids():
+            if pids := [pid for pid in psutil.pids() if id in _groups(pid)]:
+                return min(pids, key=lambda pid: processes.identity(pid)["started"])
+        raise Unreachable(f"No container of pod {self.pod} runs on this host.", "Did the pod move?")
+
+    def _ids(self) -> list[str]:
+        """Of the containers that may be meant, also of those that have ended."""
+        if id := os.environ.get(state.CONTAINER):
+            return [id]
         if not LINKS.is_dir():
             raise Refused(f"This host has no {LINKS}.", "Run the agent as in deploy/kubernetes-agents.yaml.")
         start = escape(f"{self.pod}_{self.namespace}_{self.container}")
         links = sorted(LINKS.glob(f"{start}-*.log" if self.container else f"{start}*.log"))
-        for id in [link.stem.rpartition("-")[2] for link in links]:  # also of containers that have ended
-            if pids := [pid for pid in psutil.pids() if id in _groups(pid)]:
-                return min(pids, key=lambda pid: processes.identity(pid)["started"])
-        raise Unreachable(f"No container of pod {self.pod} runs on this host.", "Did the pod move?")
+        return [link.stem.rpartition("-")[2] for link in links]
 
 
 def _groups(pid: int) -> str:

@@ -13,7 +13,7 @@ import psutil
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import ports, processes, standing
 from engine.host.namespaces import enter_network, in_thread
-from engine.state import PART
+from engine.state import CONTAINER, PART
 
 T = TypeVar("T")
 _NAMED_NAMESPACES = ("run/netns", "run/docker/netns")  # folders of namespaces that exist without processes
@@ -187,6 +187,8 @@ def name_servers() -> list[tuple[str, int]]:
 
 def is_hosts(namespace: int) -> bool:
     """Whether a namespace is that of this process or of the host's first process, which others share."""
+    if CONTAINER in os.environ:  # both are in the pod
+        return False
     with contextlib.suppress(Unreachable):
         if number(1) == namespace:
             return True

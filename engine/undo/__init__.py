@@ -117,9 +117,7 @@ def prepare(
     a remote host has prepared the fault, the record stays and is healed.
     """
     name, driver = driver_for(node, fault.required())
-    if (
-        isinstance(driver, RemoteDriver) and name != node.control
-    ):  # an agent beside the driver that controls the node
+    if isinstance(driver, RemoteDriver) and name != node.control:  # as the agent of a pod
         if (own := control(node)) and (why := own.why_not_inject(node)):
             raise Refused(why)
         node = replace(node, control=name, control_params=dump(driver))
@@ -127,7 +125,9 @@ def prepare(
         raise Refused(why)
     _refuse_second(state, node, fault, run, step, together)
     captured = {}
-    if not isinstance(driver, RemoteDriver):
+    if isinstance(driver, RemoteDriver):
+        driver.connect()
+    else:
         others = [(other.state, other.captured) for other in records(state) if other.fault == kind]
         captured = fault.capture_beside(driver, node, peers, others)
         if ends_node(fault.required(), driver) and (lost := captured.get("why_not_restart")):
@@ -176,11 +176,11 @@ def _prepare_remote(
 ) -> UndoRecord:
     """Makes the remote host write its own record, and notes that in `captured`."""
     try:
-        driver.prepare_remote(record, record.expires_at - record.injected_at, together, peers)
+        captured = driver.prepare_remote(record, record.expires_at - record.injected_at, together, peers)
     except Refused:
         store.forget(state, record.id)  # the host has done nothing
         raise
-    prepared = replace(record, captured={"prepared": "there"})
+    prepared = replace(record, captured=captured)
     store.write(state, prepared)
     return prepared
 

@@ -46,7 +46,7 @@ def read_back(record: UndoRecord) -> ReadBack:
     try:
         fault, driver, node = parts(record)
         if isinstance(driver, RemoteDriver):
-            return driver.look_remote(record.id)
+            return driver.look_remote(record)
         result: ReadBack = fault.read_back(driver, node, record.captured, record.id)
         return result
     except (EngineError, OSError) as error:

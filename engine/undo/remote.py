@@ -8,6 +8,7 @@ Each message is one JSON mapping and has one answer; `engine.drivers.RemoteDrive
     {"do": "ready", "node": …}                       -> {"started": false}   as Driver.prepare, and its release
     {"do": "release", "node": …}                     -> {}
     {"do": "prepare", "record": …, "node": …, "peers": […]} -> {}      the undo record is on this host's disk
+    {"do": "copy", "id": …}                          -> {"copy": …}   of the record; look and heal take it, for a lost one
     {"do": "inject", "id": …}                        -> {}
     {"do": "renew", "id": …}                         -> {}       if it does not come for a lease, this host heals
     {"do": "look", "id": …}                          -> {"gone": false, "text": …}    heals nothing
@@ -22,8 +23,10 @@ import json
 import os
 import sys
 import threading
+import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import asdict
 from pathlib import Path
 
 from engine import state as files
@@ -33,7 +36,7 @@ from engine.errors import EngineError, to_answer
 from engine.faults import REGISTRY as FAULTS
 from engine.parameters import build
 from engine.target import Node
-from engine.undo import warden
+from engine.undo import store, warden
 
 LEASE = 15.0  # seconds; in this time a broken connection is noticed and opened again
 MAX_PARALLEL = 32  # messages answered at the same time
@@ -98,6 +101,22 @@ def _prepare(state: Path, message: Message) -> RemoteAnswer:
     return {}
 
 
+def _copy(state: Path, message: Message) -> RemoteAnswer:
+    record = undo.record_of(state, message["id"])
+    if (
+        record is None or files.CONTAINER not in os.environ
+    ):  # records of hosts may have passwords of processes
+        raise EngineError("Rollback data missing, so no fault was injected.")
+    return {"copy": asdict(record)}
+
+
+def _record(state: Path, message: Message) -> undo.UndoRecord | None:
+    """The record that the message is about; written again from its copy where an earlier container had it."""
+    if not undo.record_of(state, message["id"]) and (copy := message.get("copy")):
+        store.write(state, undo.UndoRecord(**copy))
+    return undo.record_of(state, message["id"])
+
+
 def _inject(state: Path, message: Message) -> RemoteAnswer:
     record = undo.record_of(state, message["id"])
     if record is None or undo.is_clean(state, record):
@@ -115,7 +134,7 @@ def _renew(state: Path, message: Message) -> RemoteAnswer:
 
 
 def _look(state: Path, message: Message) -> RemoteAnswer:
-    record = undo.record_of(state, message["id"])
+    record = _record(state, message)
     if record is None:
         return {"gone": True, "text": "nothing was done on its host"}
     if undo.is_clean(state, record):  # and what was captured for it is forgotten
@@ -128,7 +147,8 @@ def _look(state: Path, message: Message) -> RemoteAnswer:
 
 
 def _heal(state: Path, message: Message) -> RemoteAnswer:
-    undo.heal(state, message["id"])
+    if _record(state, message):
+        undo.heal(state, message["id"])
     record = undo.record_of(state, message["id"])
     if record is None:
         return {
@@ -146,6 +166,7 @@ _DO: dict[str, Callable[[Path, Message], RemoteAnswer]] = {
     "ready": _ready,
     "release": _release,
     "prepare": _prepare,
+    "copy": _copy,
     "inject": _inject,
     "renew": _renew,
     "look": _look,
@@ -182,14 +203,31 @@ def serve(state: Path) -> None:
                 pool.submit(reply, line)
 
 
+def stay(state: Path, seconds: float) -> None:
+    """Keeps an ephemeral container running, with a warden, until it had no fault for so many seconds."""
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        time.sleep(1)
+        if undo.records(state):
+            warden.ensure(state)
+            end = time.monotonic() + seconds
+
+
 def main() -> None:
-    parser = argparse.ArgumentParser(description="The engine on another host, for the ssh driver.")
+    parser = argparse.ArgumentParser(description="The engine on another host or in a pod.")
     parser.add_argument("--state", type=Path, required=True)
-    state = parser.parse_args().state.expanduser().absolute()
+    parser.add_argument(
+        "--idle", type=float, help="answer nothing, and end after so many seconds without a fault"
+    )
+    arguments = parser.parse_args()
+    state = arguments.state.expanduser().absolute()
     os.environ["CHAOSBOARD_STATE"] = str(state)
     files.keep_private(state)
     begin(state)
-    serve(state)
+    if arguments.idle:
+        stay(state, arguments.idle)
+    else:
+        serve(state)
 
 
 if __name__ == "__main__":

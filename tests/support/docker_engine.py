@@ -244,7 +244,7 @@ def root_file_system(programs: Sequence[str], files: Mapping[str, str]) -> bytes
         for program in programs:
             tar.add(program, f"bin/{os.path.basename(program)}")
         for library in {
-            library for program in (busybox, valkey, *programs) for library in _libraries(program)
+            library for program in (busybox, valkey, *programs) for library in libraries(program)
         }:
             tar.add(os.path.realpath(library), library.lstrip("/"))
         for name in ("sh", "sleep", "httpd", "wget"):
@@ -258,7 +258,7 @@ def root_file_system(programs: Sequence[str], files: Mapping[str, str]) -> bytes
     return buffer.getvalue()
 
 
-def _libraries(program: str) -> list[str]:
+def libraries(program: str) -> list[str]:
     """What a program needs where it is not a static one."""
     printed = subprocess.run(["ldd", program], capture_output=True, text=True).stdout
     return re.findall(r"(/\S+) \(0x", printed)

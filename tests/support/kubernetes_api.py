@@ -198,6 +198,13 @@ class Server:
         if sub == "eviction":
             cluster.evict(namespace, name, said.body.get("deleteOptions", {}))
             return 201, {"kind": "Status", "status": "Success"}
+        if sub == "ephemeralcontainers":
+            statuses = cluster.get(resource, namespace, name)["status"].get("ephemeralContainerStatuses", [])
+            new = said.body["spec"]["ephemeralContainers"][-1]
+            state = {"waiting": {"reason": "ErrImagePull"}} if new["image"] == "missing" else {"running": {}}
+            said.body["status"] = {
+                "ephemeralContainerStatuses": [*statuses, {"name": new["name"], "state": state}]
+            }
         if sub == "log":
             return 200, f"{name} has started\n"
         if sub == "scale":
@@ -315,11 +322,18 @@ class Server:
         outcome: Object = {"metadata": {}, "status": "Success"}
         try:
             child = await asyncio.create_subprocess_exec(
-                *query["command"], cwd=folder, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.PIPE
+                *query["command"],
+                cwd=folder,
+                stdin=asyncio.subprocess.PIPE,
+                stdout=asyncio.subprocess.PIPE,
+                stderr=asyncio.subprocess.PIPE,
             )
         except FileNotFoundError:
             outcome |= _failure("InternalError", NO_PROGRAM.format(query["command"][0]))
         else:
+            if query.get("stdin") == ["true"]:
+                await _converse(child, receive, send)
+            child.stdin.close()
             for channel, text in enumerate(await child.communicate(), 1):
                 if text:
                     await send({"type": "websocket.send", "bytes": bytes([channel]) + text})
@@ -327,6 +341,22 @@ class Server:
                 outcome |= _failure("NonZeroExitCode", str(child.returncode), reason="ExitCode")
         await send({"type": "websocket.send", "bytes": b"\3" + json.dumps(outcome).encode()})
         await send({"type": "websocket.close", "code": 1000})
+
+
+async def _converse(child: Any, receive: Any, send: Any) -> None:
+    """Passes input and output on until the program ends; in small pieces, which a line may have several of."""
+
+    async def feed() -> None:
+        try:
+            while data := (await receive()).get("bytes"):
+                child.stdin.write(data[1:])
+        finally:
+            child.stdin.close()
+
+    feeding = asyncio.create_task(feed())
+    while piece := await child.stdout.read(100):
+        await send({"type": "websocket.send", "bytes": b"\1" + piece})
+    feeding.cancel()
 
 
 def _failure(why: str, message: str, **cause: str) -> Object:

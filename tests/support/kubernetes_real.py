@@ -7,9 +7,11 @@ page. There is no DNS, no proxy for services, and nothing that enforces network 
 
 import base64
 import hashlib
+import importlib
 import io
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -27,9 +29,11 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from engine import ROOT
 from engine.lab.programs import CONDA, ETCD, VALKEY, Program
 from tests.support.deadline import until
-from tests.support.docker_engine import GROUPS, PATH, remove_group, root_file_system
+from tests.support.docker_engine import GROUPS, PATH, libraries, remove_group, root_file_system
 
 IMAGE = "chaosboard.test/web:local"
+ENGINE_IMAGE = "chaosboard.test/engine:local"
+GROUP = f"chaosboard-test-{os.getpid()}"  # the control group of all pods
 TOKEN = "the-administrator-of-the-tests"
 SERVER = Program("Kubernetes", ("kube-apiserver",), "kubernetes-server", "kubernetes-server")
 KUBELET = Program("kubelet", ("kubelet",), "kubernetes-server", "kubernetes-server")
@@ -65,7 +69,6 @@ def missing() -> str:
 class RealCluster:
     def __init__(self) -> None:
         self.folder = Path(tempfile.mkdtemp(prefix="cbk"))
-        self.group = f"chaosboard-test-{os.getpid()}"
         self.started: list[subprocess.Popen[bytes]] = []
         command = ["unshare", "--fork", "--kill-child", "--pid", "--mount-proc", "--net", "--mount", "--"]
         self.space = subprocess.Popen([*command, "sh", "-c", SCRIPT, "sh", str(self.folder)])
@@ -132,6 +135,22 @@ class RealCluster:
         until(lambda: self.kubectl(*logs, check=False).count(" ready.") == len(NODES))
         return url
 
+    def add_engine_image(self) -> None:
+        self.inside("engine.tar").write_bytes(_image(ENGINE_IMAGE, _engine_files()))
+        for name in NODES:
+            self._import(name, "engine.tar")
+
+    def _import(self, node: str, archive: str) -> None:
+        ctr = [
+            str(Path(CONTAINERD.get()).with_name("ctr")),
+            f"--address={self.folder}/{node}/containerd.sock",
+        ]
+        until(
+            lambda: self.run(
+                *ctr, "--namespace=k8s.io", "images", "import", f"{self.folder}/{archive}", check=False
+            )
+        )
+
     def _start_control(self) -> None:
         home, server = str(self.folder), Path(SERVER.get())
         self.start(ETCD.get(), "etcd", data_dir=f"{home}/etcd", unsafe_no_fsync="true", log_level="error")
@@ -173,7 +192,7 @@ class RealCluster:
 
     def _start_node(self, name: str) -> None:
         home, address = f"{self.folder}/{name}", NODES[name]
-        group = f"/{self.group}/{name}"
+        group = f"/{GROUP}/{name}"
         for controller in GROUPS.iterdir():
             if (controller / "cgroup.procs").exists():
                 Path(f"{controller}{group}").mkdir(parents=True, exist_ok=True)
@@ -206,7 +225,7 @@ conf_dir = "{home}/networks"
         )
         image = self.inside("image.tar")
         if not image.exists():
-            image.write_bytes(_image())
+            image.write_bytes(_image(IMAGE, root_file_system((), {})))
         kubelet = {
             "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration", "address": address,
             "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}},
@@ -215,8 +234,7 @@ conf_dir = "{home}/networks"
             "containerRuntimeEndpoint": f"unix://{socket}", "makeIPTablesUtilChains": False, "resolvConf": "",
             "evictionHard": {"memory.available": "0%"}, "localStorageCapacityIsolation": False,
         }  # fmt: skip
-        ctr = [str(Path(CONTAINERD.get()).with_name("ctr")), f"--address={socket}", "--namespace=k8s.io"]
-        until(lambda: self.run(*ctr, "images", "import", f"{self.folder}/image.tar", check=False))
+        self._import(name, "image.tar")
         self.start(
             KUBELET.get(), name, config=self.write(f"{name}/kubelet.yaml", json.dumps(kubelet)), kubeconfig=self.config,
             root_dir=f"{home}/kubelet", cert_dir=f"{home}/certificates", hostname_override=name, node_ip=address,
@@ -236,23 +254,42 @@ conf_dir = "{home}/networks"
         self.space.wait()
         for process in self.started:
             process.wait()
-        for group in [*sorted(GROUPS.glob(f"*/{self.group}")), GROUPS / self.group]:
+        for group in [*sorted(GROUPS.glob(f"*/{GROUP}")), GROUPS / GROUP]:
             until(lambda group=group: remove_group(group))
         shutil.rmtree(self.folder)
 
 
-def _image() -> bytes:
-    """The archive of an image, as `docker save` writes it."""
-    layer = root_file_system((), {})
-    settings = {
-        "Cmd": ["sleep", "infinity"],
-        "Env": ["PATH=/bin"],
-    }  # as the container that keeps a pod's network does
+def _engine_files() -> bytes:
+    """What the engine needs of the image of deploy/Dockerfile, from this host: Python, some packages and libnftables."""
+
+    def needed(file: tarfile.TarInfo) -> tarfile.TarInfo | None:
+        return None if re.search(r"/(test|site-packages|config-.*|.*\.opt-\d\.pyc)$", file.name) else file
+
+    python, library = os.path.realpath(sys.executable), Path(os.__file__).parent
+    nftables = next(Path("/usr/lib").glob("*/libnftables.so.1"))
+    names = ("engine", "psutil", "dns", "hpack", "hyperframe", "httptools", "pyroute2")
+    packages = [Path(importlib.import_module(name).__path__[0]) for name in names]
+    compiled = [file for folder in (library / "lib-dynload", *packages) for file in folder.rglob("*.so")]
+    linked = {path for file in (python, nftables, *compiled) for path in libraries(str(file))}
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w", dereference=True) as tar:
+        for path in (library, nftables, *linked):
+            tar.add(path, filter=needed)
+        tar.add(python, "bin/python")
+        tar.add("/tmp", recursive=False)
+        for package in packages:
+            tar.add(package, package.name)
+    return buffer.getvalue()
+
+
+def _image(tag: str, layer: bytes) -> bytes:
+    """The archive of an image, as `docker save` writes it. It sleeps, as the one that keeps a pod's network must."""
+    settings = {"Cmd": ["sleep", "infinity"], "Env": ["PATH=/bin"]}
     config = {
         "architecture": "amd64", "os": "linux", "config": settings,
         "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}"]},
     }  # fmt: skip
-    manifest = [{"Config": "config.json", "RepoTags": [IMAGE], "Layers": ["layer.tar"]}]
+    manifest = [{"Config": "config.json", "RepoTags": [tag], "Layers": ["layer.tar"]}]
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as tar:
         for name, content in {

@@ -1,23 +1,32 @@
-"""Faults inside a pod by the agent of its Kubernetes node. A container of Docker stands for the pod's."""
+"""Faults inside a pod by an agent or an ephemeral container. A container of Docker stands for the pod's."""
 # ruff: noqa: F811 - the fixtures are imported
 
+import sys
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import psutil
 import pytest
 
-from engine import drivers, undo
+from engine import ROOT, drivers, undo
+from engine.drivers import ephemeral
 from engine.drivers import pod as pods
+from engine.drivers.kubernetes import Kubernetes
 from engine.drivers.pod import Pod
 from engine.errors import Refused
 from engine.faults.slow_disk import SlowDisk
+from engine.state import CONTAINER
 from engine.target import Node, Target
 from engine.undo import remote
 from engine.wire import agent
+from tests.engine.drivers.test_kubernetes_rights import ROLES
+from tests.support.deadline import until
 from tests.support.docker_engine import DockerEngine, docker_engine  # noqa: F401 - fixture
-from tests.support.kubernetes_fixtures import params, server, state  # noqa: F401 - fixtures
+from tests.support.kubernetes_api import Server
+from tests.support.kubernetes_fixtures import in_target, params, server, state  # noqa: F401 - fixtures
 from tests.support.wardens import end_warden
 
 pytestmark = pytest.mark.systems
@@ -87,3 +96,77 @@ def test_the_agent_of_the_kubernetes_node_acts_in_the_pod(
             undo.prepare(board, "r", "f0", "slow-disk", fault, moved, 60)
     finally:
         end_warden(state)
+
+
+def run_in_db_0(server: Server, id: str) -> None:
+    status = {"name": "main", "ready": True, "state": {"running": {}}, "containerID": f"docker://{id}"}
+    server.cluster.patch("pods", "shop", "db-0", {"status": {"containerStatuses": [status]}})
+
+
+def test_a_new_ephemeral_container_rolls_back_what_a_killed_one_did(
+    container: Any,
+    server: Server,
+    params: dict[str, Any],
+    state: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    docker_engine: DockerEngine,
+) -> None:
+    inside = state.with_name("inside")
+    engine = (
+        "env",
+        f"--chdir={ROOT}",
+        f"{CONTAINER}={container.id}",
+        sys.executable,
+        *ephemeral.ENGINE[1:-1],
+        str(inside),
+    )
+    monkeypatch.setattr(ephemeral, "ENGINE", engine)
+
+    def kill_ephemeral() -> None:
+        for process in psutil.process_iter(["cmdline"]):
+            if str(inside) in (process.info["cmdline"] or ()):
+                with suppress(psutil.NoSuchProcess):
+                    process.kill()
+
+    run_in_db_0(server, container.id)
+    server.granted = ROLES["view"] | ROLES["ephemeral"]
+    node = in_target(Kubernetes(pod="db-0", image="chaosboard", **params))
+    before = docker_engine.disk_limits(container.id)
+    try:
+        record = undo.inject(
+            state, undo.prepare(state, "r", "f0", "slow-disk", SlowDisk(rate=65536), node, 60)
+        )
+        lease = undo.lease_of(inside, record)
+        until(lambda: undo.renew(state, record) or undo.lease_of(inside, record) > lease)
+        kill_ephemeral()
+        inside.rename(inside.with_name("lost"))
+        ended = [{"name": "chaosboard-1", "state": {"terminated": {}}}]
+        server.cluster.patch("pods", "shop", "db-0", {"status": {"ephemeralContainerStatuses": ended}})
+        assert "65536" in docker_engine.disk_limits(container.id)
+        assert undo.heal(state, record.id).state == "clean"
+    finally:
+        kill_ephemeral()
+    assert docker_engine.disk_limits(container.id) == before
+    added = server.cluster.get("pods", "shop", "db-0")["spec"]["ephemeralContainers"]
+    assert [one["name"] for one in added] == ["chaosboard-1", "chaosboard-2"]
+    assert ROLES["ephemeral"] <= server.used
+
+
+def test_what_keeps_an_ephemeral_container_from_starting_is_named(
+    server: Server, params: dict[str, Any], state: Path
+) -> None:
+    node = in_target(Kubernetes(pod="db-0", image="missing", **params))
+    assert "missing" in [privilege.name for privilege in drivers.privileges_of(node, "driver")]
+
+    def refusal() -> str:
+        with pytest.raises(Refused) as refused:
+            undo.prepare(state, "r", "f0", "slow-disk", SlowDisk(), node, 60)
+        return str(refused.value)
+
+    run_in_db_0(server, "1")
+    assert refusal() == "Can't start missing in pod db-0: ErrImagePull. Check the image."
+    server.granted = ROLES["view"] | ROLES["exec"]
+    assert "may not patch pods/ephemeralcontainers in namespace shop" in refusal()
+    server.cluster.patch("pods", "shop", "db-0", {"spec": {"hostNetwork": True}})
+    assert "shares the network" in refusal()
+    assert undo.records(state) == []

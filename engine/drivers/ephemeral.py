@@ -1,0 +1,179 @@
+"""A pod without an agent: the engine runs in an ephemeral container beside the processes of one of its containers.
+
+That container ends with the one that it looks into, and its undo records with it. So the record of this host keeps a
+copy, by which a new ephemeral container rolls back. Rules in the pod's network end by themselves meanwhile.
+"""
+
+import contextlib
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import count
+from typing import Any, ClassVar
+
+from engine import state
+from engine.drivers import Message, RemoteAnswer, RemoteDriver, answer_timeout
+from engine.drivers import _kubernetes_line as lines
+from engine.drivers._kubernetes_answers import Object, Place
+from engine.drivers._kubernetes_api import Api, why_not_allowed
+from engine.errors import EngineError, Refused, Unreachable
+from engine.parameters import param
+from engine.target import Node
+from engine.target.capabilities import Captured, ReadBack
+
+ENGINE = ("python", "-m", "engine.undo.remote", "--state", "/var/lib/chaosboard")
+PREFIX = "chaosboard-"  # of the containers' names, before a number
+IDLE_TIMEOUT = 600  # seconds without a fault until the container ends
+START_TIMEOUT = 120.0  # seconds, with the download of the image
+POLL_INTERVAL = 0.2  # seconds
+STARTING = (None, "ContainerCreating", "PodInitializing")  # why a container may wait
+RIGHTS = (("patch", "pods/ephemeralcontainers"), ("get", "pods/exec"), ("create", "pods/exec"))
+
+
+@dataclass(frozen=True, kw_only=True)
+class Ephemeral(RemoteDriver):
+    """An ephemeral container in a Kubernetes pod. Included with pods for which an image is named."""
+
+    image: str = param(privilege="program", help="Image of chaosboard.")
+    context: str = param("", help="Default: the current context of the kubeconfig file.")
+    kubeconfig: str = param(
+        "", privilege="program", help="Default: the cluster of chaosboard, else ~/.kube/config."
+    )
+    chosen: ClassVar[bool] = False
+
+    @property
+    def _place(self) -> Place:
+        return Place("pods", self.local["pod"]["namespace"], self.local["pod"]["pod"])
+
+    @property
+    def _key(self) -> str:
+        return repr(self)
+
+    def _api(self) -> Api:
+        return Api(self.kubeconfig, self.context)
+
+    def why_not_inject(self, node: Node) -> str:
+        """Changes nothing in the pod."""
+        try:
+            api = self._api()
+            self._target(api.call("GET", self._place))
+            return why_not_allowed(api, [(*right, self._place.namespace) for right in RIGHTS])
+        except EngineError as error:
+            return str(error)
+
+    def victim(self, node: Node) -> str:
+        return f"pod {self._place.name}, through an ephemeral container"
+
+    def prepare(self, node: Node) -> bool:
+        return False
+
+    def release(self, node: Node) -> None:
+        """The container ends by itself."""
+
+    def connect(self) -> None:
+        api, end = self._api(), time.monotonic() + START_TIMEOUT
+        pod = api.change(self._place, self._with_container, sub="ephemeralcontainers")
+        while pod and (name := self._ours(pod)) and "running" not in (status := _state(pod, name)):
+            reason = status.get("waiting", {}).get("reason")
+            if reason not in STARTING or time.monotonic() > end:
+                raise Refused(
+                    f"Can't start {self.image} in pod {self._place.name}: {reason or 'timeout'}.",
+                    "Check the image.",
+                )
+            time.sleep(POLL_INTERVAL)
+            pod = api.get(self._place)
+        self._line().ask({"do": "hello"}, START_TIMEOUT)
+
+    def exchange(self, message: Message) -> RemoteAnswer:
+        return self._line().ask(message, answer_timeout(message))
+
+    def tell(self, message: Message) -> None:
+        lines.tell(self._key, self._line, message)
+
+    def prepare_remote(
+        self, record: Any, seconds: float, together: bool, peers: Sequence[Node] = ()
+    ) -> Captured:
+        super().prepare_remote(record, seconds, together, peers)
+        uid = self._api().call("GET", self._place)["metadata"]["uid"]
+        return {"uid": uid, "copy": self.ask({"do": "copy", "id": record.id})["copy"]}
+
+    def look_remote(self, record: Any) -> ReadBack:
+        return self._gone(record) or super().look_remote(record)
+
+    def heal_remote(self, record: Any) -> ReadBack:
+        if gone := self._gone(record):
+            return gone
+        with contextlib.suppress(Unreachable):
+            return super().heal_remote(record)
+        try:
+            self.connect()
+        except Unreachable as error:  # as while Kubernetes starts the container again
+            return ReadBack(None, str(error), returning=True)
+        return super().heal_remote(record)
+
+    def _gone(self, record: Any) -> ReadBack | None:
+        if not record.captured:
+            return ReadBack(True, "nothing was done in the pod")
+        pod = self._api().get(self._place)
+        if pod is None or pod["metadata"]["uid"] != record.captured["uid"]:
+            return ReadBack(True, f"the pod {self._place.name} is gone, and the fault with it")
+        return None
+
+    def _line(self) -> lines.Line:
+        def start() -> lines.Line:
+            api = self._api()
+            if not (name := self._ours(api.call("GET", self._place))):
+                raise Unreachable(
+                    f"The ephemeral container in pod {self._place.name} has ended.", "Check its log."
+                )
+            return lines.Line(api, self._place, name, ENGINE)
+
+        return lines.kept(self._key, start)
+
+    def _target(self, pod: Object) -> tuple[str, str]:
+        """The name and the id of the container that faults hit. Raises Refused or Unreachable."""
+        if pod["spec"].get("hostNetwork") or pod["spec"].get("hostPID"):
+            raise Refused(
+                f"Pod {self._place.name} shares the network or the processes of its host.", "Use agents."
+            )
+        name = self.local["pod"].get("container") or pod["spec"]["containers"][0]["name"]
+        for status in pod.get("status", {}).get("containerStatuses", ()):
+            if status["name"] == name and "running" in status["state"]:
+                return name, status["containerID"].rpartition("/")[2]
+        raise Unreachable(f"No container {name} runs in pod {self._place.name}.")
+
+    def _wanted(self, pod: Object) -> Object:
+        name, id = self._target(pod)
+        return {
+            "image": self.image,
+            "targetContainerName": name,
+            "env": [{"name": state.CONTAINER, "value": id}],
+        }
+
+    def _ours(self, pod: Object) -> str:
+        """The name of the ephemeral container that runs or starts; "" where there is none."""
+        env = self._wanted(pod)["env"][0]
+        for container in pod["spec"].get("ephemeralContainers", ()):
+            status = _state(pod, container["name"])
+            fits = "running" in status or container["image"] == self.image
+            if env in container.get("env", ()) and fits and "terminated" not in status:
+                return str(container["name"])
+        return ""
+
+    def _with_container(self, pod: Object) -> Object | None:
+        """Kubernetes never removes one from a pod, so each gets a new name."""
+        if self._ours(pod):
+            return None
+        earlier = pod["spec"].get("ephemeralContainers", [])
+        taken = {container["name"] for container in earlier}
+        container = self._wanted(pod) | {
+            "name": next(name for number in count(1) if (name := f"{PREFIX}{number}") not in taken),
+            "command": [*ENGINE, "--idle", str(IDLE_TIMEOUT)],
+            "securityContext": {"privileged": True, "runAsUser": 0, "runAsNonRoot": False},
+        }
+        return {"spec": {"ephemeralContainers": [*earlier, container]}}
+
+
+def _state(pod: Object, name: str) -> Object:
+    statuses = pod.get("status", {}).get("ephemeralContainerStatuses", ())
+    return next((status["state"] for status in statuses if status["name"] == name), {})
