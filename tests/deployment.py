@@ -174,7 +174,8 @@ class Board:
 
     def experiment(self, service: str, faults: list[object]) -> int:
         probe = {
-            "probe": "http", "timeout": "10s",
+            "probe": "http",
+            "timeout": "10s",
             "every": "200ms",
             "tolerance": {"availability": ">= 50%"},
         }
