@@ -39,8 +39,7 @@ def far(message: Message, to: str) -> None:
 @control_command()
 def halt_site(_worker: object, **fields: str) -> None:
     """A halt at another site. Not a task: it must not wait behind tasks that wait for the database."""
-    if not agents.serves():  # nothing would lift it there
-        halt.adopt(state.Halt(**fields))
+    halt.adopt(state.Halt(**fields))
 
 
 @shared_task(name="runs.remove_files")

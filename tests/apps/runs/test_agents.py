@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -12,12 +13,15 @@ from pathlib import Path
 import psutil
 import pytest
 import redis
+import trustme
 from celery import Celery
 
 from apps import sites
+from apps.live import presence
 from apps.live.answers import PREFIX
 from apps.runs import agents, services
 from apps.runs.models import Injection
+from chaosboard import ports
 from engine import ROOT, drivers, undo
 from engine.errors import Unreachable
 from engine.faults import REGISTRY as FAULTS
@@ -81,8 +85,27 @@ def server() -> Iterator[Server]:
 
 
 @pytest.fixture(scope="module")
-def worker(server: Server, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Worker]:
-    process = Worker(tmp_path_factory.mktemp("far"), server.url)
+def own_login(server: Server, tmp_path_factory: pytest.TempPathFactory) -> str:
+    """The address of Redis for the agent far-away: with TLS, and the login that the documentation gives."""
+    folder, authority, (port,) = tmp_path_factory.mktemp("tls"), trustme.CA(), ports.choose(1)
+    authority.cert_pem.write_to_path(folder / "ca.pem")
+    authority.issue_cert("127.0.0.1").private_key_and_cert_chain_pem.write_to_path(
+        pem := f"{folder}/redis.pem"
+    )
+    (login,) = re.findall("ACL SETUSER[^`]*", (ROOT / "docs" / "drivers.md").read_text())
+    with redis.Redis.from_url(server.url) as client:
+        client.config_set(
+            "tls-cert-file", pem, "tls-key-file", pem, "tls-auth-clients", "no", "tls-port", port
+        )
+        client.execute_command(*login.replace("db1", "far-away").split())
+    return (
+        f"rediss://far-away:PASSWORD@127.0.0.1:{port}/0?ssl_cert_reqs=required&ssl_ca_certs={folder}/ca.pem"
+    )
+
+
+@pytest.fixture(scope="module")
+def worker(own_login: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Worker]:
+    process = Worker(tmp_path_factory.mktemp("far"), own_login)
     process.ready()
     yield process
     process.kill()
@@ -139,6 +162,24 @@ def test_a_process_there_is_hurt_kept_and_healed(worker: Worker, state: Path, sl
     assert undo.heal(state, record.id).state == "clean"
     assert not paused(sleeper)
     assert (undo.records(state), undo.records(worker.state)) == ([], [])
+
+
+def test_its_own_login_is_enough_and_reaches_no_other_worker(
+    worker: Worker, server: Server, own_login: str
+) -> None:
+    until(lambda: [process for process in presence.processes() if process.queues == ("host.far-away",)])
+    assert redis.Redis.from_url(server.url).acl_log() == []
+    client = redis.Redis.from_url(own_login)
+    for command in (
+        "LPUSH control x",
+        "LPUSH host.far-away-2 x",
+        "HGETALL unacked",
+        "SCAN 0",
+        "PUBLISH /0.celery.pidbox x",
+        "FLUSHALL",
+    ):
+        with pytest.raises(redis.exceptions.NoPermissionError):
+            client.execute_command(*command.split())
 
 
 def test_what_is_refused_there_is_refused_here(worker: Worker) -> None:
@@ -205,10 +246,10 @@ def test_the_tick_has_overdue_ones_healed_by_a_task(
     record = pause(state, node(sleeper))
     client = redis.Redis.from_url(server.url)
     agents.enqueue_healing()
-    assert client.llen("control") == 0
+    assert client.llen(sites.queue("control", "")) == 0
     until(lambda: undo.expired(state, record))
     agents.enqueue_healing()
-    assert json.loads(client.lpop("control"))["headers"]["task"] == "runs.heal_remote"
+    assert json.loads(client.lpop(sites.queue("control", "")))["headers"]["task"] == "runs.heal_remote"
     assert agents.heal() == 1
     assert not warden.watching(state)
 

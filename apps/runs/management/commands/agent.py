@@ -6,8 +6,9 @@ from typing import IO, Any
 from celery import current_app
 from django.conf import settings
 from django.core.management.base import BaseCommand, CommandError, CommandParser
+from redis import RedisError
 
-from apps.live.answers import BROKER_ERRORS
+from apps.live import presence
 from apps.runs import agent_unit, agents
 from engine import state as files
 from engine.errors import EngineError
@@ -38,7 +39,16 @@ class Command(BaseCommand):
         remote.begin(state)
         with _alone(state, name):
             worker = f"worker -l INFO -Q {agents.queue(name)} -n agent@{name} -P threads"
-            limits = f"-c {remote.MAX_PARALLEL} --without-gossip --without-mingle"
+            limits = f"-c {remote.MAX_PARALLEL} --without-gossip --without-mingle --without-heartbeat"
+            # Nothing that other workers share, so that a login for its own queue is enough: see docs/drivers.md
+            current_app.conf.update(
+                CELERY_WORKER_ENABLE_REMOTE_CONTROL=False,
+                CELERY_BROKER_TRANSPORT_OPTIONS=settings.CELERY_BROKER_TRANSPORT_OPTIONS
+                | {
+                    f"{key}_key": f"{agents.queue(name)}:{key}"
+                    for key in ("unacked", "unacked_index", "unacked_mutex")
+                },
+            )
             current_app.worker_main([*worker.split(), *limits.split()])
 
     def _install(self, name: str) -> None:
@@ -55,9 +65,9 @@ def _alone(state: Path, name: str) -> IO[str]:
     if isinstance(lock, str):
         raise CommandError(f"Agent {name} already runs on this host.")
     try:
-        answered = current_app.control.ping(destination=[f"agent@{name}"], timeout=1.0)
-    except BROKER_ERRORS as error:
+        others = [process for process in presence.processes() if process.site != settings.CHAOSBOARD_SITE]
+    except RedisError as error:
         raise CommandError(f"Can't reach Redis: {error}. Check REDIS_URL.") from None
-    if answered:
+    if any(process.alive and agents.queue(name) in process.queues for process in others):
         raise CommandError(f"Agent {name} already runs on another host. Choose another name.")
     return lock
