@@ -73,7 +73,8 @@ def _log(path: Path) -> bytes:
         with zipfile.ZipFile(path) as archive:
             for name in archive.namelist():
                 if PurePosixPath(name).name == LOG:
-                    return archive.read(name)[:LOG_START]
+                    with archive.open(name) as packed:
+                        return packed.read(LOG_START)
     return b""
 
 
