@@ -254,6 +254,8 @@ class Draft:
             "name": values.get("name", "").strip(),
             "target": values.get("target", ""),
         }
+        if self.base.get("target") == result["target"]:  # a login is not sent to another service
+            result["connection"] = self.base.get("connection", {})
         result["steady_state"] = states = [
             self._steady_state(),
             *deepcopy(watched_draft.states_of(self.base, "")[1:]),

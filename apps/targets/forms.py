@@ -31,6 +31,7 @@ CONNECTION_LABELS = {  # of parameters whose names are abbreviations
     "tls": "TLS", "verify": "Check certificate", "ca": "CA certificates", "certificate": "Client certificate",
     "certificate_key": "Client key", "server_name": "Name in certificate", "path": "HTTP path",
     "host": "HTTP host", "headers": "HTTP headers", "http2": "HTTP/2 only", "redirects": "Follow redirects",
+    "port": "Check port", "status": "Good statuses", "contains": "Expected text", "json": "JSON condition",
 }  # fmt: skip
 
 

@@ -27,6 +27,7 @@ from engine.probes import REGISTRY as PROBES
 from engine.probes import Probe
 from engine.target import Target, TargetDocument
 from engine.target.capabilities import Wrap, ways_of
+from engine.target.connection import Connection
 from engine.workloads import REGISTRY as WORKLOADS
 from engine.workloads import Workload
 
@@ -132,6 +133,7 @@ class Experiment:
     expect: Expect = field(default_factory=Expect)
     targets: tuple[Target, ...] = ()
     watch: tuple[Watch, ...] | None = None
+    connection: Json = field(default_factory=dict)  # parameters that replace those of the target's connection
 
     @property
     def duration(self) -> float:
@@ -175,6 +177,8 @@ class Experiment:
         result: ExperimentDocument = {"name": self.name, "target": self.target}
         if self.targets:
             result["targets"] = [_target_to_dict(t) for t in self.targets]
+        if self.connection:
+            result["connection"] = self.connection
         result["steady_state"] = [_steady_to_dict(s) for s in self.steady_state]
         if self.watch is not None:
             result["watch"] = [
@@ -266,6 +270,7 @@ class _Reader(Reader):
         "name",
         "target",
         "targets",
+        "connection",
         "steady_state",
         "watch",
         "workload",
@@ -320,10 +325,22 @@ class _Reader(Reader):
             abort_when=self.aborts(data.get("abort_when"), steady),
             expect=self.expect(data.get("expect", {})),
             watch=watch,
+            connection=self.connection(data.get("connection")),
         )
         if self.problems:
             raise BadInput(self.problems)
         return result
+
+    def connection(self, raw: Any) -> Json:
+        """The parameters that were given, also those at their default, with secrets sealed."""
+        try:
+            connection = build(Connection, raw, "connection")
+        except BadInput as error:
+            for problem in error.problems:
+                self.bad(problem.where, problem.message)
+            return {}
+        every = dump(connection, defaults=True)
+        return {name: every[name] for name in raw or ()} | dump(connection)
 
     def seed(self, value: object) -> str:
         if value is None:

@@ -51,6 +51,7 @@ class ExperimentDocument(TypedDict, total=False):
     name: str
     target: str
     targets: list[TargetDocument]
+    connection: Json  # parameters that replace those of the service's connection
     steady_state: list[SteadyStateDocument]
     watch: list[str | WatchDocument]
     workload: dict[str, Json]  # the name of one workload, with its parameters

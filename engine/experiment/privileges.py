@@ -2,11 +2,12 @@
 
 from engine.experiment import Experiment
 from engine.parameters import Privilege, privileges
+from engine.target.connection import Connection
 
 
 def of_experiment(experiment: Experiment) -> list[Privilege]:
     """Each with its place, such as `faults.0.exec.command`; the faults are numbered by their time."""
-    taken: list[Privilege] = []
+    taken = privileges(Connection().over(experiment.connection), "connection")
     for i, step in enumerate(experiment.faults):
         taken += privileges(step.fault, f"faults.{i}.{step.kind}")
     for i, state in enumerate(experiment.steady_state):

@@ -4,7 +4,7 @@ from typing import Any, ClassVar
 from urllib.parse import urljoin, urlsplit, urlunsplit
 
 from engine.parameters import param
-from engine.probes import Probe, Reading, Session, _expected, nodes_param, unanswered
+from engine.probes import Probe, Reading, Session, nodes_param, unanswered
 from engine.target import Node
 from engine.wire import (
     NO_HTTP2,
@@ -14,6 +14,7 @@ from engine.wire import (
     Lost,
     NotConnected,
     WireError,
+    expected,
     reach,
     reason,
     root,
@@ -52,8 +53,8 @@ class Http(Probe):
     _condition: Any = field(init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "_statuses", _expected.statuses(self.status))
-        object.__setattr__(self, "_condition", _expected.condition(self.json))
+        object.__setattr__(self, "_statuses", expected.statuses(self.status))
+        object.__setattr__(self, "_condition", expected.condition(self.json))
         if (
             (self.path and not self.path.startswith("/"))
             or not self.path.isascii()
@@ -64,16 +65,25 @@ class Http(Probe):
             )
 
     def session(self, node: Node) -> Session:
-        return _Http2Session(self, node) if node.connection.http2 else _Session(self, node)
+        """The port and the good response of the service's connection are those of its own path."""
+        probe, usual = self, node.connection
+        if self.path in ("", usual.path):
+            good = {
+                name: getattr(self, name) or getattr(usual, name) for name in ("status", "contains", "json")
+            }
+            probe = replace(self, **good)
+            if usual.port:
+                node = replace(node, address=f"{node.address.rpartition(':')[0]}:{usual.port}")
+        return _Http2Session(probe, node) if usual.http2 else _Session(probe, node)
 
     def reading(self, status: int, body: bytes, by: str = "", took: int = 0) -> Reading:
         """The reading for an answer of the service."""
         if status not in self._statuses if self.status else not 200 <= status < 400:
-            expected = f", not {', '.join(self.status)}" if self.status else ""
-            return Reading(False, _problem(status, body) + expected)
+            instead = f", not {', '.join(self.status)}" if self.status else ""
+            return Reading(False, _problem(status, body) + instead)
         if self.contains and self.contains.encode() not in body:
             return Reading(False, f"the answer does not contain {self.contains!r}")
-        if self._condition and (why := _expected.why_not(self.json, self._condition, body)):
+        if self._condition and (why := expected.why_not(self.json, self._condition, body)):
             return Reading(False, why)
         return Reading(True, by=by.rpartition(", ")[2], took=took)  # nginx lists all that it tried
 

@@ -75,7 +75,7 @@ class Prober:
             self.watch = LeaderWatch(probe, self.target, directory / "leaders.jsonl")
             self._schedules.append((self.watch.tick, round(float(leader["every"]) * NS), 0.0))
 
-        balancers = {name: s.connection.statistics for name, s in services.items() if s.connection.statistics}
+        balancers = {name: s.connection for name, s in services.items() if s.connection.statistics}
         if balancers:
             self.balance = BalanceWatch(balancers, directory / "balance.jsonl")
             self._schedules.append((self.balance.tick, round(BALANCE_INTERVAL * NS), 0.0))

@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import IO, Any
 from urllib.parse import quote
@@ -16,6 +17,7 @@ from engine.experiment import Experiment
 from engine.experiment.plan import plan
 from engine.host import reserves
 from engine.judge.result import Result
+from engine.run.balance_watch import why_not_readable
 from engine.run.conclusion import judged
 from engine.run.injector import Injector
 from engine.run.intervention_handler import InterventionHandler
@@ -108,7 +110,7 @@ class _Run:
         if (directory / "events.jsonl").exists():
             raise Refused(f"{directory} already contains a run.", "Use a new directory for each run.")
         directory.mkdir(parents=True, exist_ok=True)
-        target = drivers.find(target)
+        target = drivers.find(replace(target, connection=target.connection.over(experiment.connection)))
         services = map(drivers.find, (*watched, *experiment.watched_targets))
         self.watched = tuple({service.name: service for service in services}.values())
         self.experiment = experiment = experiment.watching(self.watched)
@@ -187,6 +189,11 @@ class _Run:
         warden.ensure(self.state)
         self.observers.start(self.state, self.run_id)
         self.nodes.start()
+        for service in (self.target, *self.watched):
+            if service.connection.statistics and (why := why_not_readable(service.connection)):
+                self.report.emit(
+                    "note", level="warn", text=f"Can't read the statistics of {service.name}: {why}"
+                )
         self.wait_until_steady()
 
     def lock_target(self) -> None:

@@ -34,9 +34,12 @@ def postgres_options(
         options |= {"sslcert": connection.certificate}
         options |= {"sslkey": connection.certificate_key or connection.certificate}
     if connection.tls and connection.verify:
-        options |= {"sslmode": "verify-full", "sslrootcert": connection.ca or "system"}
+        options["sslmode"] = "verify-full"
     elif connection.tls:
         options["sslmode"] = "require"
+    options |= connection.options
+    if options["sslmode"] in ("verify-ca", "verify-full"):
+        options["sslrootcert"] = connection.ca or "system"
     if connection.tls and connection.server_name:  # libpq compares the certificate with `host`
         options |= {"host": connection.server_name, "hostaddr": _address(host)}
     return options

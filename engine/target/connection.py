@@ -3,15 +3,15 @@
 import re
 import ssl
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import cache
 from typing import Any
-from urllib.parse import unquote, urlsplit
+from urllib.parse import parse_qsl, unquote, urlsplit
 
 from engine import credentials
 from engine.errors import Refused
 from engine.json_object import Json
-from engine.parameters import param
+from engine.parameters import build, dump, param
 
 SCHEMES = {  # of a node's address that is written as a URL: the kind of service, its usual port, whether it speaks TLS
     "http": ("http", 80, False),
@@ -32,6 +32,22 @@ SCHEMES = {  # of a node's address that is written as a URL: the kind of service
     "amqp": ("rabbitmq", 5672, False),
     "amqps": ("rabbitmq", 5671, True),
 }
+OPTIONS = (
+    "sslmode",
+    "sslnegotiation",
+    "channel_binding",
+    "target_session_attrs",
+    "application_name",
+    "options",
+)  # of libpq
+_IN_QUERY = {  # what the URLs of libpq, redis-py and MySQL call the parameters of `Connection`
+    "ca": ("sslrootcert", "ssl_ca_certs", "ssl-ca"),
+    "certificate": ("sslcert", "ssl_certfile", "ssl-cert"),
+    "certificate_key": ("sslkey", "ssl_keyfile", "ssl-key"),
+    "user": ("user",),
+    "password": ("password",),
+    "database": ("dbname", "db"),
+}
 _SECRET_HEADER = re.compile("auth|cookie|token|key|secret|password", re.IGNORECASE)
 
 
@@ -49,16 +65,22 @@ class Connection:
     password: str = param("", secret=True, help="its password; env:NAME or file:PATH to keep it elsewhere")
     token: str = param("", secret=True, help="bearer token, in place of user and password")
     database: str = param("", help="name or number of the database")
+    options: dict[str, str] = param({}, help="for PostgreSQL, as in {sslmode: verify-ca}")
     sentinel: str = param(
         "", help="where the nodes are Redis Sentinels: their name for the service, as in mymaster"
     )
     path: str = param("", help="HTTP path that answers when the service is well; / if empty")
+    port: int | None = param(None, help="port of HTTP checks; the node's if empty", least=1, most=65535)
+    status: list[str] = param([], unit="names", help="good HTTP statuses, as in 2xx, 401; any 2xx if empty")
+    contains: str = param("", help="text that a good HTTP response contains")
+    json: str = param("", help="JMESPath condition on a good response, as in status == 'UP'")
     host: str = param("", help="HTTP Host header; the node's address if empty")
     headers: dict[str, str] = param({}, help="more HTTP headers, as in {X-Tenant: a}")
     http2: bool = param(False, help="speak HTTP/2 only")
     statistics: str = param(
         "", help="of a balancer: URL of HAProxy's statistics page, or path of its admin socket"
     )
+    statistics_login: str = param("", secret=True, help="user:password of that page")
     redirects: bool = param(True, help="Follow HTTP redirects.")
 
     def __post_init__(self) -> None:
@@ -72,11 +94,19 @@ class Connection:
             if not re.fullmatch(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+", name) or re.search(r"[\r\n\0]", str(value)):
                 raise ValueError(f"headers: {name!r} is not a header; write them like {{X-Tenant: a}}")
         object.__setattr__(self, "headers", sealed(self.headers))
+        if unknown := sorted(self.options.keys() - set(OPTIONS)):
+            raise ValueError(f"options: {unknown[0]} is unknown; use {', '.join(OPTIONS)}")
+        if self.status or self.json:
+            from engine.wire import expected  # bare remote hosts lack its packages
+
+            expected.statuses(self.status)
+            expected.condition(self.json)
+        if url := re.fullmatch(r"(\w+://)(.*)@(.*)", self.statistics):
+            object.__setattr__(self, "statistics", url[1] + url[3])
+            object.__setattr__(self, "statistics_login", credentials.seal(unquote(url[2])))
 
     def __hash__(self) -> int:
-        return hash(
-            (*(v for k, v in vars(self).items() if k != "headers"), tuple(sorted(self.headers.items())))
-        )
+        return hash(tuple(value for value in vars(self).values() if not isinstance(value, dict | list)))
 
     def context(self) -> ssl.SSLContext | None:
         """What a TLS connection is made with; None where the service speaks none. Raises Refused for a bad file."""
@@ -101,8 +131,8 @@ class Connection:
         return headers
 
     def over(self, values: Mapping[str, Any]) -> "Connection":
-        """This connection, with the fields of `values` that say something."""
-        return replace(self, **{name: value for name, value in values.items() if value not in ("", None)})
+        """This connection with some parameters replaced, as an experiment has them. Raises BadInput."""
+        return build(Connection, {**dump(self), **values}, "connection")
 
 
 def sealed(headers: Mapping[str, Any]) -> dict[str, str]:
@@ -194,4 +224,17 @@ def from_url(url: str) -> tuple[str, str, Json]:
         given["path"] = "" if rest == "/" else rest
     else:
         given["database"] = unquote(parts.path.strip("/"))
+        given |= _from_query(dict(parse_qsl(parts.query)), kind)
     return kind, f"{host}:{port}", {name: value for name, value in given.items() if value}
+
+
+def _from_query(query: dict[str, str], kind: str) -> Json:
+    """Settings of other clients, such as the size of a pool, are left out; one about TLS never is."""
+    given: Json = {name: query.pop(key) for name, keys in _IN_QUERY.items() for key in keys if key in query}
+    if kind == "postgres":
+        given["options"] = {name: query.pop(name) for name in OPTIONS if name in query}
+    elif "ca" in given or "certificate" in given:
+        given["tls"] = True
+    if lost := [name for name in query if re.search("ssl|tls", name, re.IGNORECASE)]:
+        raise ValueError(f"{lost[0]} is not read from this URL; remove it, and set TLS in the connection")
+    return given

@@ -1,23 +1,24 @@
 """HAProxy's own statistics, by its CSV page or its admin socket."""
 
 import asyncio
+import base64
 import csv
+import ssl
 from collections import Counter
 from urllib.parse import urlsplit
 
 from engine.wire import Lost, NotConnected, reason
-from engine.wire.http import encode
-from engine.wire.once import ask
+from engine.wire.http import Http, encode
 
 SERVER = "2"  # the type of a row that is about a server, not about a frontend or a backend
 
 
-async def answers_by_server(where: str) -> dict[str, int]:
+async def answers_by_server(where: str, login: str = "", tls: ssl.SSLContext | None = None) -> dict[str, int]:
     """How many requests each server has answered since HAProxy began; connections where it balances plain TCP.
 
-    `where` is the URL of the statistics page, or the path of the admin socket. Raises WireError.
+    `where` is the URL of the statistics page, or the path of the admin socket; `login` is `user:password`. Raises WireError.
     """
-    text = await (_of_page(where) if "://" in where else _of_socket(where))
+    text = await (_of_page(where, login, tls) if "://" in where else _of_socket(where))
     _, begin, table = text.partition("# pxname,")
     if not begin:
         raise Lost(f"{where} has no statistics of HAProxy")
@@ -30,11 +31,18 @@ async def answers_by_server(where: str) -> dict[str, int]:
     return dict(counts)
 
 
-async def _of_page(url: str) -> str:
+async def _of_page(url: str, login: str, tls: ssl.SSLContext | None) -> str:
     parts = urlsplit(url)
-    path = (parts.path or "/").removesuffix(";csv") + ";csv"
-    request = encode("GET", parts.netloc, path, headers={"Connection": "close"})
-    return (await ask(parts.hostname or "", parts.port or 80, request)).decode(errors="replace")
+    path = f"{parts.path or '/'}?{parts.query}".removesuffix("?").removesuffix(";csv") + ";csv"
+    headers = {"Authorization": f"Basic {base64.b64encode(login.encode()).decode()}"} if login else {}
+    pool = Http(parts.hostname or "", parts.port or (443 if tls else 80), 1, b"", tls)
+    try:
+        answer = await pool.exchange(encode("GET", parts.netloc, path, headers=headers))
+    finally:
+        await pool.close()
+    if answer.status != 200:
+        raise Lost(f"status {answer.status}")
+    return answer.body.decode(errors="replace")
 
 
 async def _of_socket(path: str) -> str:

@@ -70,8 +70,14 @@ def started_with(process: psutil.Process) -> str:
 
 
 def test_a_board_keeps_the_password_to_itself(board: Board, redis: int) -> None:
-    board.api("POST", "services", controlled(redis, "sealed"))
-    made = board.api("POST", "experiments", experiment("sealed"))["id"]
+    described = controlled(redis, "sealed")
+    described["connection"] |= {
+        "token": SECRET,
+        "headers": {"X-Api-Key": SECRET},
+        "statistics": f"http://admin:{SECRET}@127.0.0.1:1/",
+    }
+    added = board.api("POST", "services", described)["id"]
+    made = board.api("POST", "experiments", experiment("sealed") | {"connection": {"password": SECRET}})["id"]
     run = board.api("POST", f"experiments/{made}/start")["id"]
     seen, recorded = set[int](), set[Path]()
 
@@ -89,6 +95,14 @@ def test_a_board_keeps_the_password_to_itself(board: Board, redis: int) -> None:
     assert board.api("GET", f"runs/{run}")["verdict"] == "held"
     assert telling(board.state) == []
     pages = ["services/", f"experiments/{made}/", f"runs/{run}/", f"runs/{run}/report/", "api/v1/services"]
+    pages += [
+        f"services/{added}/edit/",
+        f"experiments/{made}/edit/",
+        f"api/v1/experiments/{made}/chaostoolkit",
+        "audit/export/",
+    ]
+    pages += [f"api/v1/runs/{run}/report/{form}" for form in ("html", "json", "csv", "junit")]
+    assert "Can't read the statistics of sealed" in str(board.api("GET", f"runs/{run}/events"))
     for page in pages:
         answer = board.client.get(f"/{page}")
         assert answer.is_success, page
@@ -97,7 +111,10 @@ def test_a_board_keeps_the_password_to_itself(board: Board, redis: int) -> None:
 
 def test_a_run_from_a_file_keeps_the_password_out_of_its_state(redis: int, tmp_path: Path) -> None:
     file, state = tmp_path / "experiment.yaml", tmp_path / "state"
-    file.write_text(yaml.safe_dump({**experiment("it"), "targets": [controlled(redis, "it")]}))
+    target = controlled(redis, "it") | {"connection": {"password": "replaced by that of the experiment"}}
+    file.write_text(
+        yaml.safe_dump({**experiment("it"), "targets": [target], "connection": {"password": SECRET}})
+    )
     environ = {**os.environ, "CHAOSBOARD_STATE": str(state)}
     argv = [sys.executable, "-m", "engine", "run", str(file)]
     result = subprocess.run(argv, cwd=ROOT, env=environ, capture_output=True, text=True, check=False)

@@ -1,5 +1,6 @@
 """How a service is reached: read from a document or a URL, with its secrets sealed at once."""
 
+import asyncio
 import json
 import ssl
 from pathlib import Path
@@ -10,8 +11,11 @@ import pytest
 from engine import credentials
 from engine.errors import BadInput, Refused
 from engine.parameters import build, dump
-from engine.target import Target
-from engine.target.connection import Connection
+from engine.probes.http import Http
+from engine.target import Node, Target
+from engine.target.client_options import postgres_options
+from engine.target.connection import Connection, from_url
+from tests.support.tcp_server import answer, request, serving
 
 
 @pytest.fixture(autouse=True)
@@ -99,3 +103,38 @@ def test_certificates_that_are_none_are_named(tmp_path: Path) -> None:
     context = Connection(tls=True, verify=False).context()
     assert context is not None
     assert context.verify_mode == ssl.CERT_NONE
+
+
+@pytest.mark.parametrize("mode", ["disable", "require", "verify-ca", "verify-full"])
+def test_the_tls_mode_in_the_url_of_postgresql_is_used(mode: str) -> None:
+    _, _, given = from_url(f"postgres://app@db/shop?sslmode={mode}&sslrootcert=/ca.pem&pool=5")
+    options = postgres_options(Connection().over(given), "db", 5432)
+    assert (options["sslmode"], options.get("sslrootcert")) == (mode, "/ca.pem" if "verify" in mode else None)
+
+
+def test_what_a_url_says_of_tls_is_never_dropped() -> None:
+    with pytest.raises(ValueError, match="useSSL is not read"):
+        from_url("mysql://db/shop?useSSL=true")
+
+
+@pytest.mark.parametrize(
+    "wrong", [{"status": "fine"}, {"json": "a =="}, {"options": {"passfile": "/etc/shadow"}}]
+)
+def test_a_wrong_condition_or_option_is_named(wrong: dict[str, object]) -> None:
+    with pytest.raises(BadInput, match=next(iter(wrong))):
+        Connection().over(wrong)
+
+
+async def test_checks_expect_what_the_service_calls_a_good_response() -> None:
+    async def health(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await request(reader)
+        writer.write(answer(b'{"status": "DOWN"}'))
+        writer.close()
+
+    async with serving(health) as port:
+        for probe, good in ((Http(), False), (Http(json="status == 'DOWN'"), True)):
+            session = probe.session(
+                Node("a", "127.0.0.1:1", connection=Connection(port=port, json="status == 'UP'"))
+            )
+            assert (await session.look()).ok is good
+            await session.close()

@@ -8,9 +8,12 @@ from pathlib import Path
 
 import httpx
 import pytest
+import trustme
 
 from engine.host import ports
 from engine.lab.programs import HAPROXY
+from engine.run.balance_watch import why_not_readable
+from engine.target.connection import Connection
 from engine.wire import Lost, NotConnected
 from engine.wire.haproxy import answers_by_server
 from tests.support.deadline import until
@@ -35,6 +38,10 @@ frontend statistics
   bind 127.0.0.1:{1}
   stats enable
   stats uri /
+frontend guarded
+  bind 127.0.0.2:{1} ssl crt {folder}/page.pem
+  stats enable
+  stats auth admin:p@ss
 """
 
 
@@ -45,6 +52,9 @@ def haproxy() -> Iterator[tuple[str, str, str]]:
     with tempfile.TemporaryDirectory() as folder:  # the path of a socket must be short
         conf = Path(folder, "conf")
         conf.write_text(CONF.format(front, page, folder=folder))
+        authority = trustme.CA()
+        authority.cert_pem.write_to_path(f"{folder}/ca.pem")
+        authority.issue_cert("127.0.0.2").private_key_and_cert_chain_pem.write_to_path(f"{folder}/page.pem")
         process = subprocess.Popen([HAPROXY.get(), "-db", "-f", str(conf)])
         try:
             until(lambda: not ports.free(page))
@@ -76,3 +86,15 @@ async def test_another_page_and_a_closed_socket_say_so() -> None:
     async with serving(handler) as port:
         with pytest.raises(Lost, match="no statistics of HAProxy"):
             await answers_by_server(f"http://127.0.0.1:{port}/")
+
+
+def test_the_usual_page_is_read_behind_tls_and_a_login(haproxy: tuple[str, str, str]) -> None:
+    _, page, socket = haproxy
+    url, ca = (
+        page.replace("http://127.0.0.1", "https://{}127.0.0.2") + "haproxy?stats",
+        str(Path(socket).with_name("ca.pem")),
+    )
+    until(lambda: why_not_readable(Connection(ca=ca, statistics=url.format(""))) == "status 401")
+    connection = Connection(ca=ca, statistics=url.format("admin:p%40ss@"))
+    until(lambda: why_not_readable(connection) == "")
+    assert "admin" not in repr(connection)
