@@ -95,7 +95,7 @@ class _Changes:
     def __init__(self, ongoing: Iterable[Incident]) -> None:
         self.incidents = list(ongoing)
         self._events: list[IncidentEvent] = []
-        self._messages: list[tuple[Incident, int, str, str]] = []  # with severity, title and text
+        self._messages: list[tuple[Incident, int, str, str, bool]] = []  # with severity, title and text
 
     def log(self, incident: Incident, at: datetime, kind: str, text: str = "") -> None:
         self._events.append(IncidentEvent(incident=incident, at=at, kind=kind, text=text))
@@ -105,7 +105,9 @@ class _Changes:
         severe = Severity.CRITICAL if incident.status == Status.DOWN else Severity.WARNING
         cause = f"Run {incident.run_id}" if incident.run_id else "Not caused by an experiment"
         severity = Severity.INFO if incident.hurt else severe
-        self._messages.append((incident, severity, f"{name} is {what}", f"{incident.answer}\n{cause}"))
+        self._messages.append(
+            (incident, severity, f"{name} is {what}", f"{incident.answer}\n{cause}", bool(incident.ended_at))
+        )
 
     def save(self) -> None:
         """Those that ended before the new ones, since a service has one open incident at most."""
@@ -113,8 +115,16 @@ class _Changes:
         Incident.objects.bulk_create([i for i in self.incidents if not i.pk])
         IncidentEvent.objects.bulk_create(self._events)
         if self._messages and has_routes():
-            for incident, severity, title, text in self._messages:
-                notify(severity, title, text, target=incident.target_id, path=incident.get_absolute_url())
+            for incident, severity, title, text, ended in self._messages:
+                notify(
+                    severity,
+                    title,
+                    text,
+                    target=incident.target_id,
+                    path=incident.get_absolute_url(),
+                    incident=incident.pk,
+                    resolved=ended,
+                )
 
 
 def update(checks: Sequence[ServiceCheck], targets: Mapping[int, Thresholds]) -> set[int]:
@@ -192,6 +202,7 @@ def _continued(incident: Incident, check: ServiceCheck, name: str, changes: _Cha
     if worst != incident.status:
         incident.status = worst
         changes.log(incident, check.at, Kind.CHANGED, shown(worst))
+        changes.tell(incident, name, shown(worst).lower())
     return incident
 
 

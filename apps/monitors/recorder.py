@@ -17,6 +17,7 @@ from apps.targets import services
 from apps.targets.models import Target
 from engine.inspection import Check
 from engine.run.monitor import Settings
+from engine.state import state_id
 
 WRITE_INTERVAL = timedelta(seconds=30)  # while no node changes; a change is written at once
 HOLD = timedelta(seconds=45)  # for which another host leaves the monitoring to this one
@@ -39,7 +40,7 @@ class Recorder:
         self._seen: dict[int, list[tuple[object, object]]] = {}  # health and leadership of each node
         self._changed = False
         self._written_at: datetime | None = None
-        self._holder = f"{socket.gethostname()} {settings.CHAOSBOARD_SITE}"
+        self._holder = f"{socket.gethostname()} {state_id(settings.CHAOSBOARD_STATE)}"
         self._holds_until: datetime | None = None
 
     def take(self, target: int, check: Check, planned: bool) -> None:

@@ -12,7 +12,7 @@ from apps import rows
 from apps.monitors import incidents
 from apps.monitors.incidents import ServiceCheck
 from apps.monitors.models import Bucket, Incident
-from apps.targets import results
+from apps.targets import results, services
 from apps.targets.models import Target
 from engine.inspection import Check
 
@@ -25,11 +25,13 @@ counts = attrgetter(*COUNTS)
 
 
 def disturbed() -> dict[int, int]:
-    """The keys of the services that have an active fault or are recovering from one, each with that of the run."""
+    """The keys of the services that have an active fault or recover from one, or depend on such a one, with the run's."""
     running = Target.objects.filter(runs__state="running", runs__phase__in=DISTURBED_PHASES)
     injected = Target.objects.filter(runs__injections__state__in=DISTURBED_STATES)
     columns = ("pk", "runs__pk")
-    return dict(running.order_by().values_list(*columns).union(injected.order_by().values_list(*columns)))
+    hit = dict(running.order_by().values_list(*columns).union(injected.order_by().values_list(*columns)))
+    needed_by = services.needed_by() if hit else {}
+    return {pk: run for target, run in hit.items() for pk in services.dependent_keys(target, needed_by)} | hit
 
 
 @transaction.atomic

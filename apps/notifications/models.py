@@ -66,6 +66,10 @@ class Delivery(models.Model):
     title = models.CharField(max_length=200)
     text = models.TextField()
     state = models.CharField(max_length=10, choices=State, default=State.WAITING)
+    incident = models.BigIntegerField(null=True, help_text="the number of the incident that it is about")
+    resolved = models.BooleanField(
+        default=False, db_default=False, help_text="whether it tells the end of that"
+    )
     attempts = models.PositiveSmallIntegerField(default=0)
     due_at = models.DateTimeField(help_text="when it is sent, or sent again")
     answer = models.CharField(max_length=300, blank=True)
@@ -90,6 +94,10 @@ class Notice(models.Model):
     title = models.CharField(max_length=200)
     text = models.TextField(blank=True)
     path = models.CharField(max_length=200, blank=True, help_text="of the page about it")
+    incident = models.BigIntegerField(null=True, help_text="the number of the incident that it is about")
+    resolved = models.BooleanField(
+        default=False, db_default=False, help_text="whether it tells the end of that"
+    )
     delivery = models.ForeignKey(Delivery, models.CASCADE, null=True, related_name="notices")
 
     objects = VisibleManager()

@@ -5,14 +5,15 @@ from urllib.parse import parse_qsl, urlsplit
 
 from django.conf import settings
 
-from apps.notifications.models import Severity
+from apps.notifications.models import Delivery, Severity
 from engine import credentials
 from engine.errors import BadInput, EngineError, Problem
-from engine.wire import reach
+from engine.wire import WireError, reach, web
 
 EXAMPLE = "mailtos://user:password@example.com?to=team@example.com"
 LOCAL = {"dbus", "glib", "gnome", "kde", "macosx", "qt", "syslog", "windows"}  # act on the host itself
 FILES = ("attach", "file", "pgp", "template")  # parts of parameters that name files of the host
+PAGERS = ("pagerduty", "opsgenie")  # keep an alert open until they are told of its end
 TYPES = {Severity.INFO: "info", Severity.WARNING: "warning", Severity.CRITICAL: "failure"}
 
 
@@ -22,18 +23,40 @@ def check(url: str) -> str:
     return str(sender[0].url(privacy=True)).partition("?")[0][:300]
 
 
-def send(sealed_url: str, title: str, text: str, severity: int) -> tuple[bool, str]:
+def send(delivery: Delivery) -> tuple[bool, str]:
     """Whether the service took the message, and its answer."""
     import apprise
 
     try:
-        sender = _sender(credentials.reveal(sealed_url))
+        sender = _sender(credentials.reveal(delivery.route.url))
     except EngineError as error:
         return False, str(error)
+    if delivery.incident:
+        key = f"chaosboard-{urlsplit(settings.CHAOSBOARD_URL).hostname}-{delivery.incident}"
+        service = sender[0]
+        if service.secure_protocol == "pagerduty":
+            service.action, service.dedup = "map", key
+        elif service.secure_protocol == "opsgenie":
+            service.alias = key
+            if delivery.resolved:
+                return _close_in_opsgenie(service, delivery.title)
+    kind = "success" if delivery.resolved else TYPES[Severity(delivery.severity)]
     with apprise.LogCapture(level=apprise.logging.INFO, fmt="%(message)s") as log:
-        sent = bool(sender.notify(title=title, body=text, notify_type=TYPES[Severity(severity)]))
+        sent = bool(sender.notify(title=delivery.title, body=delivery.text, notify_type=kind))
         lines = log.getvalue().strip().splitlines()
     return sent, lines[-1][:300] if lines else ""
+
+
+def _close_in_opsgenie(service: Any, note: str) -> tuple[bool, str]:
+    """Apprise closes only alerts that it remembers in a file, and another host may have opened this one."""
+    from apprise.plugins.opsgenie import OPSGENIE_API_LOOKUP
+
+    url = f"{OPSGENIE_API_LOOKUP[service.region_name]}/{service.alias}/close?identifierType=alias"
+    try:
+        web.ask("POST", url, json={"note": note}, headers={"Authorization": f"GenieKey {service.apikey}"})
+    except WireError as error:
+        return False, str(error)
+    return True, "Alert closed."
 
 
 def _sender(url: str) -> Any:

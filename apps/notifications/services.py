@@ -7,7 +7,7 @@ from zoneinfo import ZoneInfo
 from celery import current_app
 from django.conf import settings
 from django.db import transaction
-from django.db.models import Q, QuerySet
+from django.db.models import Exists, OuterRef, Q, QuerySet
 from django.utils import timezone
 
 from apps.notifications import sender
@@ -23,7 +23,15 @@ MAX_LISTED = 20  # notices in one message
 
 
 def notify(
-    severity: int, title: str, text: str = "", *, target: int | None, path: str = "", key: str = ""
+    severity: int,
+    title: str,
+    text: str = "",
+    *,
+    target: int | None,
+    path: str = "",
+    key: str = "",
+    incident: int | None = None,
+    resolved: bool = False,
 ) -> None:
     """Tells the matching routes of the team, once for each `key`. In the transaction of what happened, if there is one."""
     service = Route.targets.rel.model._base_manager.filter(pk=target)
@@ -36,7 +44,17 @@ def notify(
     )
     now = timezone.now()
     notices = [
-        Notice(route=route, at=now, key=key, severity=severity, title=title[:200], text=text, path=path)
+        Notice(
+            route=route,
+            at=now,
+            key=key,
+            severity=severity,
+            title=title[:200],
+            text=text,
+            path=path,
+            incident=incident,
+            resolved=resolved,
+        )
         for route in routes.distinct()
     ]
     if notices:
@@ -107,15 +125,29 @@ def _loose(now: datetime, quiet: list[int]) -> QuerySet[Notice]:
 
 def _due(now: datetime, quiet: Iterable[int] = ()) -> QuerySet[Delivery]:
     waiting = Delivery.objects.filter(state=Delivery.State.WAITING, due_at__lte=now)
+    earlier = Delivery.objects.filter(
+        state=Delivery.State.WAITING,
+        route=OuterRef("route"),
+        incident=OuterRef("incident"),
+        pk__lt=OuterRef("pk"),
+    )
+    waiting = waiting.filter(~Exists(earlier))  # the end of an incident never overtakes its beginning
     return waiting.exclude(route__in=quiet, severity__lt=Severity.CRITICAL)
 
 
 @transaction.atomic
 def _group(route: Route, now: datetime, least: Severity) -> None:
-    """Puts all notices of a route into one message, from the severity `least` on."""
+    """Puts all notices of a route into one message, from the severity `least` on. A pager gets incidents one by one."""
     notices = list(route.notices.select_for_update().filter(delivery=None, severity__gte=least))
-    if not notices:
-        return  # another worker was faster
+    single = [notice for notice in notices if notice.incident and route.shown_url.startswith(sender.PAGERS)]
+    for notice in single:
+        _deliver(route, [notice], now, notice.incident)
+    if rest := [notice for notice in notices if notice not in single]:
+        _deliver(route, rest, now)
+    Delivery.objects.filter(route=route, created_at__lt=now - KEPT).delete()
+
+
+def _deliver(route: Route, notices: list[Notice], now: datetime, incident: int | None = None) -> None:
     title = (
         notices[0].title if len(notices) == 1 else f"{count(len(notices), 'notification')} from chaosboard"
     )
@@ -124,11 +156,12 @@ def _group(route: Route, now: datetime, least: Severity) -> None:
         created_at=now,
         due_at=now,
         severity=max(notice.severity for notice in notices),
+        incident=incident,
+        resolved=all(notice.resolved for notice in notices),
         title=title,
         text=_text(notices, now, ZoneInfo(route.timezone)),
     )
     Notice.objects.filter(pk__in=[notice.pk for notice in notices]).update(delivery=delivery)
-    Delivery.objects.filter(route=route, created_at__lt=now - KEPT).delete()
 
 
 def _text(notices: list[Notice], now: datetime, zone: ZoneInfo) -> str:
@@ -164,7 +197,7 @@ def _claim(delivery: Delivery, now: datetime) -> bool:
 
 
 def _send(delivery: Delivery) -> None:
-    sent, answer = sender.send(delivery.route.url, delivery.title, delivery.text, delivery.severity)
+    sent, answer = sender.send(delivery)
     delivery.answer = answer
     if sent:
         delivery.state = Delivery.State.SENT

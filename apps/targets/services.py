@@ -177,17 +177,28 @@ def dependents(target: Target) -> list[Target]:
 
 
 def _dependents(target: Target) -> list[Target]:
-    needed_by: dict[int, list[int]] = {}
-    for needing, needed in Target.depends_on.through.objects.values_list("from_target", "to_target"):
-        needed_by.setdefault(needed, []).append(needing)
-    found, nearest = {target.pk}, [target.pk]
-    order = []
-    while nearest:
-        nearest = sorted({pk for needed in nearest for pk in needed_by.get(needed, ())} - found)
-        found.update(nearest)
-        order += nearest
+    order = dependent_keys(target.pk, needed_by())
     rows = complete().in_bulk(order) if order else {}
     return [rows[pk] for pk in order if pk in rows]
+
+
+def needed_by() -> dict[int, list[int]]:
+    """The arrows of the map: for the key of each service, those of the services that need it directly."""
+    arrows: dict[int, list[int]] = {}
+    for needing, needed in Target.depends_on.through.objects.values_list("from_target", "to_target"):
+        arrows.setdefault(needed, []).append(needing)
+    return arrows
+
+
+def dependent_keys(key: int, arrows: Mapping[int, list[int]]) -> list[int]:
+    """The keys of `dependents`, by the `arrows` of `needed_by`."""
+    reached, nearest = {key}, [key]
+    order = []
+    while nearest:
+        nearest = sorted({pk for needed in nearest for pk in arrows.get(needed, ())} - reached)
+        reached.update(nearest)
+        order += nearest
+    return order
 
 
 def watched_by(experiment: Experiment, target: Target) -> list[EngineTarget]:

@@ -11,6 +11,7 @@ from apps.dashboard import attention
 from apps.monitors import rollup, uptime
 from apps.monitors.incidents import ServiceCheck
 from apps.monitors.models import Bucket, Incident
+from apps.notifications.models import Route, Severity
 from apps.runs.models import Injection
 from apps.targets.models import Target
 from engine.inspection import Health, NodeCheck
@@ -242,3 +243,20 @@ def test_old_rows_go():
     assert Bucket.objects.filter(span=60).count() == 1
     assert Bucket.objects.filter(span=3600).count() == 2
     assert Incident.objects.count() == 500
+
+
+def test_a_pager_hears_of_a_degraded_service_that_goes_down_and_of_its_return():
+    target, route = service(), Route.objects.create(name="pager", severity=Severity.CRITICAL)
+    for at, answers in enumerate([(True, False), (False, False), (True, True)]):
+        look(target, at, *answers)
+    down, up = route.notices.all()
+    assert (down.title, down.resolved, up.resolved) == ("orders is down", False, True)
+    assert down.incident == up.incident == Incident.objects.get().pk
+
+
+def test_a_run_is_the_cause_for_all_that_depend_on_its_service():
+    run = factories.run(state="running", phase="fault")
+    api, shop, _unrelated = (factories.target(name) for name in ("api", "shop", "wiki"))
+    api.depends_on.add(run.target)
+    shop.depends_on.add(api)
+    assert rollup.disturbed() == dict.fromkeys((run.target_id, api.pk, shop.pk), run.pk)

@@ -41,9 +41,10 @@ class _Answer(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"]))
-        self.server.messages.append(json.loads(body))
+        self.server.messages.append({**json.loads(body), "path": self.path})
         self.send_response(500 if len(self.server.messages) <= 2 else 200)
         self.end_headers()
+        self.wfile.write(b'{"requestId": "1"}')  # as Opsgenie answers
 
     def log_message(self, *_: object) -> None:
         pass
@@ -193,3 +194,24 @@ def test_runs_rollbacks_and_schedules_are_told_of(admin_client: Client) -> None:
         "Failed: one node pauses",
         "Scheduled run did not start: one node pauses",
     }
+
+
+@pytest.mark.parametrize("url", ["pagerduty://integration@key", "opsgenie://key"])
+def test_a_pager_is_told_the_end_of_an_incident_after_its_beginning(
+    admin_client: Client, hook: Hook, monkeypatch: pytest.MonkeyPatch, url: str
+) -> None:
+    from apprise.plugins import opsgenie, pagerduty
+
+    for addresses in (opsgenie.OPSGENIE_API_LOOKUP, pagerduty.PAGERDUTY_API_LOOKUP):
+        monkeypatch.setitem(addresses, "us", f"http://127.0.0.1:{hook.server_port}")
+    add(admin_client, url)
+    services.notify(Severity.CRITICAL, "orders is down", target=None, incident=7)
+    services.notify(Severity.CRITICAL, "orders is up again", target=None, incident=7, resolved=True)
+    for hours in range(1, 6):
+        services.send_due(timezone.now() + timedelta(hours=hours))
+    _, _, opened, closed = hook.messages
+    if url.startswith("pagerduty"):
+        assert (opened["event_action"], closed["event_action"]) == ("trigger", "resolve")
+        assert opened["dedup_key"] == closed["dedup_key"]
+    else:
+        assert closed["path"] == f"/{opened['alias']}/close?identifierType=alias"
