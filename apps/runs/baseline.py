@@ -44,6 +44,11 @@ def baseline_of(text: str) -> Figures:
     return figures
 
 
+def figures_of(run: Run) -> Figures:
+    """Of a run that measured nothing, only the verdict."""
+    return Figures.objects.filter(run=run).first() or Figures(run=run, verdict=run.verdict or "unknown")
+
+
 def worse(run: Figures, base: Figures, tolerance: Tolerance) -> list[str]:
     """Each way in which the run is worse, in words; [] where it is as good.
 

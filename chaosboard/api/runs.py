@@ -9,7 +9,7 @@ from ninja import Field, Query, Router, Schema, Status
 from pydantic import create_model
 
 from apps.reports import contents
-from apps.runs import filters, services
+from apps.runs import baseline, filters, services
 from apps.runs.models import Run
 from chaosboard.api.answers import body, request_schema, response_schema
 from engine.errors import BadInput, Problem, Refused
@@ -79,6 +79,11 @@ class Runs(Schema):
     runs: list[RunSummary]
 
 
+class Regression(Schema):
+    worse: bool
+    differences: list[str]
+
+
 class Halt(Schema):
     at: str
     by: str
@@ -144,10 +149,26 @@ def events(request: HttpRequest, pk: int, after: Annotated[int, Query(ge=0)] = 0
     "/{int:pk}/result", summary="Get the result of a run", openapi_extra=response_schema(schema(Result))
 )
 def result(request: HttpRequest, pk: int) -> Any:
+    return contents.report(_done(pk)).to_dict()
+
+
+@router.get(
+    "/{int:pk}/regression", response=Regression, summary="Compare a run with the earlier run `against`"
+)
+def regression(
+    request: HttpRequest, pk: int, against: str = "", slower: str = "10%", less_available: str = "1%"
+) -> Any:
+    figures = baseline.figures_of(_done(pk))
+    tolerance = baseline.Tolerance(baseline.share_of(slower), baseline.share_of(less_available))
+    differences = baseline.worse(figures, baseline.baseline_of(against), tolerance)
+    return {"worse": bool(differences), "differences": differences}
+
+
+def _done(pk: int) -> Run:
     run = get_object_or_404(Run.objects.select_related("version__experiment", "target"), pk=pk)
     if not run.done:
         raise Refused(f"Run {pk} is still active.", "Try again after it ends.")
-    return contents.report(run).to_dict()
+    return run
 
 
 @router.post("/{int:pk}/abort", response={202: RunSummary}, summary="Stop a run and roll back its faults")

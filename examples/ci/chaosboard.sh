@@ -1,9 +1,9 @@
 #!/bin/sh
-# Runs an experiment of chaosboard and waits for its verdict: chaosboard.sh EXPERIMENT_ID
+# Runs an experiment of chaosboard and waits for its verdict: chaosboard.sh EXPERIMENT_ID [BASELINE_RUN]
 #
 # Needs curl, CHAOSBOARD_URL, and in CHAOSBOARD_TOKEN an API token that may start runs.
 # Saves the report as chaosboard.xml (JUnit) and chaosboard.json.
-# Exit status: 0 passed, 1 failed, 2 inconclusive, 3 not started.
+# Exit status: 0 passed, 1 failed or worse than the baseline, 2 inconclusive, 3 not started.
 set -eu
 
 api() {
@@ -17,6 +17,9 @@ field() {
     tr ',{}' '\n\n\n' | sed -n "s/^ *\"$1\": *\"\{0,1\}\([^\"]*\)\"\{0,1\} *$/\1/p" | head -n 1
 }
 
+if [ -n "${2:-}" ]; then
+    known=$(api "runs/$2/regression?against=$2") || { echo "$known" >&2; exit 3; }
+fi
 started=$(api "experiments/$1/start" --request POST) || { echo "$started" >&2; exit 3; }
 run=$(echo "$started" | field id)
 echo "Run $run: $CHAOSBOARD_URL/runs/$run/"
@@ -29,7 +32,12 @@ api "runs/$run/report/junit" --output chaosboard.xml
 api "runs/$run/report/json" --output chaosboard.json
 
 case $(echo "$state" | field verdict) in
-    held) echo "Passed"; exit 0 ;;
+    held) ;;
     violated) echo "Failed: $(echo "$state" | field headline)"; exit 1 ;;
     *) echo "Inconclusive: $(echo "$state" | field headline)"; exit 2 ;;
 esac
+if [ -n "${2:-}" ]; then
+    compared=$(api "runs/$run/regression?against=$2")
+    [ "$(echo "$compared" | field worse)" = false ] || { echo "Worse than run $2: ${compared#*[}" | tr -d '"]}'; exit 1; }
+fi
+echo "Passed"

@@ -15,10 +15,14 @@ from tests.whole.test_mcp import token
 pytestmark = pytest.mark.systems
 
 
-def pipeline(board: Board, folder: Path, experiment: int, secret: str) -> "subprocess.CompletedProcess[str]":
+def pipeline(
+    board: Board, folder: Path, experiment: int, secret: str, *baseline: str
+) -> "subprocess.CompletedProcess[str]":
     environ = {**os.environ, "CHAOSBOARD_URL": board.url, "CHAOSBOARD_TOKEN": secret}
     script = str(ROOT / "examples" / "ci" / "chaosboard.sh")
-    return subprocess.run([script, str(experiment)], cwd=folder, env=environ, capture_output=True, text=True)
+    return subprocess.run(
+        [script, str(experiment), *baseline], cwd=folder, env=environ, capture_output=True, text=True
+    )
 
 
 def saved(board: Board, name: str, availability: str) -> int:
@@ -45,6 +49,17 @@ def test_a_pipeline_gets_the_verdict_and_the_report(board: Board, tmp_path: Path
     assert ElementTree.parse(tmp_path / "chaosboard.xml").findall(".//testcase")
     failed = pipeline(board, tmp_path, saved(board, "it may not fail", ">= 100%"), secret)
     assert (failed.returncode, failed.stdout.splitlines()[-1][:7]) == (1, "Failed:"), failed
+
+    steady = {"name": "no fault", "target": "deployed", "baseline": "1s", "recovery": {"stable": "500ms"}}
+    steady["steady_state"] = [{"probe": "memory", "tolerance": {"availability": ">= 0%"}}]
+    earlier = passed.stdout.split()[1].rstrip(":")
+    better = pipeline(board, tmp_path, board.api("POST", "experiments", steady)["id"], secret, earlier)
+    assert better.returncode == 0, better
+    worse = pipeline(
+        board, tmp_path, saved(board, "again", ">= 0%"), secret, better.stdout.split()[1].rstrip(":")
+    )
+    assert worse.returncode == 1
+    assert ": availability " in worse.stdout.splitlines()[-1]
 
 
 def test_what_cannot_start_says_why(board: Board, tmp_path: Path) -> None:

@@ -52,9 +52,10 @@ def test_the_exit_status_is_the_verdict(worker, verdict: str, expected: int, cap
     assert f"({verdict}): It held." in capsys.readouterr().out
 
 
-def test_the_result_is_written_as_json(worker, tmp_path: Path) -> None:
+def test_the_result_is_written_as_json_and_junit(worker, tmp_path: Path) -> None:
     experiment = factories.experiment()
-    assert status(experiment.name, json=str(tmp_path / "out.json")) == 0
+    assert status(experiment.name, json=str(tmp_path / "out.json"), junit=str(tmp_path / "out.xml")) == 0
+    assert "<testsuite " in (tmp_path / "out.xml").read_text()
     assert json.loads((tmp_path / "out.json").read_text()) == Result.from_dict(worker).to_dict()
 
 

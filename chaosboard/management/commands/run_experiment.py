@@ -10,6 +10,7 @@ from django.core.management.base import BaseCommand, CommandError, CommandParser
 
 from apps.experiments.models import Experiment
 from apps.experiments.services import import_experiment
+from apps.reports.exports import as_junit
 from apps.runs import baseline, services
 from apps.runs.models import Figures, Run
 from engine.errors import EngineError
@@ -33,6 +34,7 @@ class Command(BaseCommand):
         parser.add_argument("experiment", metavar="NAME_OR_FILE")
         parser.add_argument("--wait", action="store_true", help="wait for the verdict")
         parser.add_argument("--json", metavar="OUT", help="write the result to this file; implies --wait")
+        parser.add_argument("--junit", metavar="OUT", help="write the report as JUnit XML; implies --wait")
         parser.add_argument(
             "--baseline",
             metavar="RUN",
@@ -64,9 +66,11 @@ class Command(BaseCommand):
         except EngineError as error:
             raise CommandError(str(error), returncode=BAD_INPUT) from None
         self.stdout.write(f"run {run.pk}: {run.name}: {run.get_absolute_url()}")
-        if options["wait"] or options["json"] or base:
+        if options["wait"] or options["json"] or options["junit"] or base:
             run = self._follow(run)
             worse = self._worse(run, *base) if base else False
+            if options["junit"]:
+                Path(options["junit"]).write_text(as_junit(run))
             self._finish(run, options["json"], worse)
 
     def _baseline(self, options: Mapping[str, Any]) -> tuple[Figures, baseline.Tolerance] | None:
@@ -76,12 +80,8 @@ class Command(BaseCommand):
         return baseline.baseline_of(options["baseline"]), baseline.Tolerance(*shares)
 
     def _worse(self, run: Run, base: Figures, tolerance: baseline.Tolerance) -> bool:
-        """Prints how the run is worse than the baseline, and returns whether it is.
-
-        Of a run without figures, only the verdict is compared.
-        """
-        now = Figures.objects.filter(run=run).first() or Figures(run=run, verdict=run.verdict or "unknown")
-        differences = baseline.worse(now, base, tolerance)
+        """Prints how the run is worse than the baseline, and returns whether it is."""
+        differences = baseline.worse(baseline.figures_of(run), base, tolerance)
         for line in differences:
             self.stdout.write(f"worse than run {base.run_id}: {line}")
         if not differences:
