@@ -10,7 +10,11 @@ from django.shortcuts import render
 from django.utils.deprecation import MiddlewareMixin
 
 from apps.accounts import two_factor
+from apps.audit.log import record
+from apps.audit.models import Entry
+from apps.audit.origin import of_request
 from chaosboard import access, without_database
+from chaosboard.mcp import USER_AGENT
 from engine.errors import Unreachable
 
 API = "/api/"
@@ -66,6 +70,16 @@ class ApiErrors:
         answer = {"error": words.get(response.status_code, f"{phrase}."), "problems": []}
         kept = {name: response.headers[name] for name in ("Allow",) if name in response.headers}
         return JsonResponse(answer, status=response.status_code, headers=kept)
+
+
+class AssistantCalls(MiddlewareMixin):
+    """Records each call of an assistant, also one that only reads or is refused. Afterwards: a halt must not wait."""
+
+    def process_response(self, request: HttpRequest, response: HttpResponse) -> HttpResponse:
+        if request.headers.get("User-Agent") == USER_AGENT and hasattr(request, "token"):
+            call, status = f"{request.method} {request.path}", {"status": [None, response.status_code]}
+            record(Entry.Action.CALLED, "", call, status, source=of_request(request))
+        return response
 
 
 class SiteAway(MiddlewareMixin):

@@ -91,6 +91,7 @@ MIDDLEWARE = [
     "chaosboard.without_database.KeepWhoMayHalt",
     "chaosboard.middleware.LoginRequired",
     "chaosboard.middleware.SiteAway",
+    "chaosboard.middleware.AssistantCalls",
     "django.contrib.messages.middleware.MessageMiddleware",
     "django.middleware.clickjacking.XFrameOptionsMiddleware",
     "django_htmx.middleware.HtmxMiddleware",

@@ -24,6 +24,7 @@ class Entry(models.Model):
         RESUMED = "resumed", "Resumed"
         ROLLED_BACK = "rolled back", "Rolled back"
         RESOLVED = "resolved", "Resolved manually"
+        CALLED = "called", "Called by assistant"
         SIGNED_IN = "signed in", "Signed in"
         SIGN_IN_FAILED = "sign-in failed", "Sign-in failed"
         SIGNED_OUT = "signed out", "Signed out"

@@ -17,9 +17,9 @@ class Bearer(HttpBearer):
         known = Token.find(token)
         if known is None:
             return None
+        request.user, request.token = known.user, known  # type: ignore[attr-defined]  # the audit log names it
         if why := refusal(request, known.user, known):
             raise HttpError(403, why)
-        request.user, request.token = known.user, known  # type: ignore[attr-defined]  # the audit log names it
         return known.user
 
 

@@ -10,6 +10,7 @@ from mcp.server.mcpserver.exceptions import ToolError
 from mcp.types import ToolAnnotations
 from pydantic import Field
 
+from chaosboard.mcp import USER_AGENT
 from engine import ROOT, VERSION
 
 INSTRUCTIONS = """\
@@ -33,6 +34,7 @@ def server(connect: Connect) -> MCPServer:
 
     async def ask(ctx: Context, method: str, path: str, **how: Any) -> Any:
         async with connect(ctx) as client:
+            client.headers["User-Agent"] = USER_AGENT
             answer = await client.request(method, f"/api/v1{path}", timeout=TIMEOUT, **how)
         said = answer.json() if "json" in answer.headers.get("content-type", "") else {}
         if not answer.is_success:
@@ -100,7 +102,7 @@ def server(connect: Connect) -> MCPServer:
 
     @mcp.tool(annotations=CHANGES)
     async def halt_all(ctx: Context, reason: str) -> dict[str, Any]:
-        """Ends all runs, rolls all faults back and prevents new runs until somebody resumes them in chaosboard."""
+        """Ends all runs, rolls all faults back and prevents new runs until a person resumes them in chaosboard."""
         return await ask(ctx, "POST", "/halt", json={"reason": reason})
 
     return mcp

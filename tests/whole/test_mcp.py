@@ -74,7 +74,9 @@ def test_an_assistant_plans_and_runs_an_experiment(board: Board) -> None:
     board.api("POST", "services", {"name": "assisted", "kind": "memory", "nodes": nodes, "force": True})
     report = apart(used(over_http(board, token(board, "all"))))
     assert report["verdict"] == "held"
-    assert "assistant all" in board.client.get("/audit/").text
+    log = board.client.get("/audit/").text
+    assert "assistant all" in log
+    assert "GET /api/v1/runs/" in log
 
 
 def test_a_token_that_only_reads_starts_nothing(board: Board) -> None:
