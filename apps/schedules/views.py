@@ -17,7 +17,7 @@ from apps.schedules.models import Freeze, FreezeCalendar, Schedule, Slot
 from engine import units
 from engine.errors import BadInput, Problem
 
-MAX_FREEZES = 10  # shown
+MAX_FREEZES = 10  # shown, besides those that can be deleted here
 page = require_http_methods(["GET", "HEAD", "POST"])
 
 
@@ -30,14 +30,15 @@ def index(request: HttpRequest) -> HttpResponse:
         schedule.words = cron.words(schedule.cron)
         schedule.next = next(iter(_following(schedule, 1, freezes)), None)
     ahead = [freeze for freeze in freezes if freeze.ends_at > timezone.now()]
+    shown = [freeze for i, freeze in enumerate(ahead) if i < MAX_FREEZES or not freeze.calendar_id]
     slots = Slot.objects.select_related("schedule__experiment", "run")
     context = {
         "listing": listing,
         "schedules": schedules,
         "slots": slots.defer("run__result", "run__target_document")[:40],
         "any_experiment": Experiment.objects.exists(),
-        "freezes": ahead[:MAX_FREEZES],
-        "later_freezes": len(ahead[MAX_FREEZES:]),
+        "freezes": shown,
+        "later_freezes": len(ahead) - len(shown),
         "freeze_form": FreezeForm(),
         "calendars": FreezeCalendar.objects.select_related("environment"),
         "calendar_form": CalendarForm(initial={"timezone": settings.TIME_ZONE}),
@@ -89,13 +90,14 @@ def delete_calendar(request: HttpRequest, pk: int) -> HttpResponse:
     return redirect("schedules:list")
 
 
-def _following(schedule: Schedule, count: int, freezes: list[Freeze]) -> list[str]:
-    """The next times at which runs start, in local time."""
+def _following(schedule: Schedule, count: int, freezes: list[Freeze]) -> list[tuple[str, str]]:
+    """The next times at which runs start: as shown in the schedule's zone, and for the browser to convert."""
     try:
         times = permitted.upcoming(schedule, timezone.now(), count, freezes)
     except (BadInput, CronSimError, LookupError, ValueError):
         return []
-    return [f"{time.astimezone(ZoneInfo(schedule.timezone)):%a %-d %b %Y, %H:%M %Z}" for time in times]
+    local = (time.astimezone(ZoneInfo(schedule.timezone)) for time in times)
+    return [(f"{time:%a %-d %b %Y, %H:%M %Z}", time.isoformat()) for time in local]
 
 
 @require_safe
