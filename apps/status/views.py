@@ -5,7 +5,7 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_http_methods, require_POST, require_safe
 
-from apps import deletions
+from apps import deletions, paging
 from apps.status import contents
 from apps.status.forms import PageForm
 from apps.status.models import StatusPage
@@ -32,7 +32,10 @@ def _shown(request: HttpRequest, key: str, template: str) -> HttpResponse:
 
 @require_safe
 def index(request: HttpRequest) -> HttpResponse:
-    return render(request, "status/list.html", {"pages": StatusPage.objects.annotate(size=Count("services"))})
+    listing = paging.listing(
+        StatusPage.objects.annotate(size=Count("services")).order_by("title"), request.GET, "title"
+    )
+    return render(request, "status/list.html", {"pages": listing.rows, "listing": listing})
 
 
 @require_http_methods(["GET", "HEAD", "POST"])
