@@ -124,7 +124,7 @@ def files(*patterns: str) -> list[Path]:
         (of_script, ["static/js/*.js"]),
         (of_module, ["apps/**/*.py", "chaosboard/**/*.py", "engine/**/*.py"]),
         # docs/architecture.md and CONTRIBUTING.md speak of the code, in its names
-        (of_document, ["README.md", "CHANGELOG.md", "docs/[!a]*.md"]),
+        (of_document, ["README.md", "CHANGELOG.md", "SECURITY.md", "docs/[!a]*.md", "docs/assistants.md"]),
     ],
     ids=["templates", "scripts", "messages", "documents"],
 )
