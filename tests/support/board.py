@@ -25,7 +25,7 @@ class Command:
 
     def __init__(self, state: Path, port: int, *more: str) -> None:
         environ = {k: v for k, v in os.environ.items() if not k.startswith(("DJANGO_", "CHAOSBOARD_"))}
-        environ |= {"CHAOSBOARD_STATE": str(state), "REDIS_URL": "", PORTS: os.environ[PORTS]}
+        environ |= {"CHAOSBOARD_STATE": str(state), "REDIS_URL": "", PORTS: os.environ.get(PORTS, "")}
         self.output = state.with_name(f"{state.name}-{port}-{len(list(state.parent.iterdir()))}.txt")
         with self.output.open("wb") as output:
             self.process = subprocess.Popen(
