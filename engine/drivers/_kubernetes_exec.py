@@ -23,6 +23,10 @@ MAX_OUTPUT = 300  # characters of what a command printed that are told
 NOT_STARTED = re.compile(
     r"unable to start container process: (.*?)(: unknown)?$|(executable file .* not found.*)", re.DOTALL
 )
+SHELL_TIMEOUT = 10.0  # seconds
+# Without this shell itself, and without processes of other containers or of the host, which a pod may see
+MATCHING = """for p in /proc/[0-9]*; do [ $p/ns/mnt -ef /proc/self/ns/mnt ] || continue
+case "$({ tr '\\0' ' ' <$p/cmdline; } 2>/dev/null)" in *"$0"*) ;; *"$1"*) echo ${p#/proc/} ;; esac; done"""
 
 
 class NotStarted(EngineError):
@@ -61,7 +65,7 @@ def execute(
     if now is None or marks.of(now) != mark:
         raise Unreachable(f"The pod {captured['pod']} is gone, so nothing was run in it.")
     try:
-        return run(api, captured, command, seconds)
+        return run(api, captured, command, seconds)[-MAX_OUTPUT:]
     except NotStarted:  # so there is nothing to undo, perhaps by a program that is missing too
         api.change(at, lambda pod: _unmarked(pod, mark))
         raise
@@ -93,6 +97,26 @@ def unexecuted(api: Api, captured: Captured, mark: str) -> ReadBack:
     return ReadBack(True, f"the pod {captured['pod']} carries no mark of ours")
 
 
+def matching(api: Api, captured: Captured, container: str, text: str) -> list[int] | None:
+    """The processes with `text` in their command line; None where the pod was replaced. Raises EngineError."""
+    printed = shell(api, captured, container, MATCHING, text)
+    return None if printed is None else [int(word) for word in printed.split() if word.isdecimal()]
+
+
+def shell(api: Api, captured: Captured, container: str, script: str, *arguments: str) -> str | None:
+    """What `script` prints in the captured pod; None where that was replaced. Raises Refused without a shell."""
+    pod = api.get(Place("pods", captured["namespace"], captured["pod"]))
+    if pod is None or pod["metadata"]["uid"] != captured["uid"]:
+        return None
+    within = captured | {"container": container or pod["spec"]["containers"][0]["name"]}
+    try:
+        return run(api, within, ["sh", "-c", script, "chaosboard-shell", *arguments], SHELL_TIMEOUT)
+    except NotStarted:
+        raise Refused(
+            f"Pod {captured['pod']} has no shell to find its processes.", "Use the fault kill."
+        ) from None
+
+
 def run(api: Api, captured: Captured, command: Sequence[str], seconds: float) -> str:
     """What `command` printed in the pod; raises EngineError where it failed or took longer than `seconds`."""
     from websocket import WebSocketException
@@ -105,13 +129,15 @@ def run(api: Api, captured: Captured, command: Sequence[str], seconds: float) ->
         if session.is_open():
             raise EngineError(f"{with_pod} did not end within {seconds:g} s; it may still run there.")
         status = _status(session, with_pod)
-        said = str(session.read_all()).strip()[-MAX_OUTPUT:]
+        said = str(session.read_all()).strip()
     except (OSError, WebSocketException) as error:
         raise Unreachable(f"The connection broke during {with_pod}: {error}.") from None
     finally:
         session.close(timeout=CONNECT_TIMEOUT)
     if status:
-        raise EngineError(f"{with_pod} ended with status {status}: {said or 'it printed nothing'}.")
+        raise EngineError(
+            f"{with_pod} ended with status {status}: {said[-MAX_OUTPUT:] or 'it printed nothing'}."
+        )
     return said
 
 

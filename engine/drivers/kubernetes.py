@@ -42,6 +42,7 @@ RIGHTS: dict[type, tuple[tuple[str, str], ...]] = {  # verb and resource, in the
         ("delete", "networkpolicies"),
     ),
     capabilities.Cordon: (("get", "nodes"), ("patch", "nodes")),
+    capabilities.Shell: (("get", "pods/exec"), ("create", "pods/exec")),
     capabilities.Exec: (  # a websocket is opened by a GET, for which older clusters ask one right, newer ones both
         ("get", "pods"), ("patch", "pods"), ("get", "pods/exec"), ("create", "pods/exec"),
     ),
@@ -248,6 +249,14 @@ class Kubernetes(Driver):
 
     def unexecuted(self, captured: Captured, mark: str) -> ReadBack:
         return commands.unexecuted(self._api(), captured, mark)
+
+    # Shell
+
+    def matching(self, captured: Captured, text: str) -> list[int] | None:
+        return commands.matching(self._api(), captured, self.container, text)
+
+    def signal_within(self, captured: Captured, pids: Sequence[int], signal: str) -> None:
+        commands.shell(self._api(), captured, self.container, 'kill -s "$@"', signal, *map(str, pids))
 
     # Apply
 

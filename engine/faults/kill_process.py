@@ -11,7 +11,7 @@ from engine.host import processes
 from engine.host.processes import SIGNALS, Identity
 from engine.parameters import param
 from engine.target import Node
-from engine.target.capabilities import Captured, Contained, Needs, ReadBack, Restart
+from engine.target.capabilities import Captured, Contained, Either, Needs, ReadBack, Restart, Shell
 from engine.text import join
 
 
@@ -19,7 +19,7 @@ from engine.text import join
 class KillProcess(Fault):
     """Kill a process within a container, such as a worker.
 
-    If nothing in the container has started it again when the fault ends, the container is restarted.
+    If nothing in the container has started it again when the fault ends, the container is restarted, or its pod replaced.
     """
 
     process: str = param(help="Part of the command line of the process, for example gunicorn: worker.")
@@ -28,7 +28,7 @@ class KillProcess(Fault):
     )
     grace: float = param(10.0, unit="duration", help="Grace period of a restart before SIGKILL.")
 
-    needs: ClassVar[Needs] = (Contained, Restart)
+    needs: ClassVar[Needs] = Either(((Contained, Restart), (Shell, Restart)))
     ends_by_record: ClassVar[bool] = True
 
     def line(self, nodes: Sequence[str]) -> str:
@@ -36,14 +36,22 @@ class KillProcess(Fault):
 
     def capture(self, driver: Any, node: Node) -> Captured:
         captured = driver.capture(node)
-        main, *others = driver.family(captured)
-        if not (victims := [process for process in others if self._is_meant(process)]):
-            if self._is_meant(main):
+        is_main, victims = self._meant(driver, captured)
+        if not victims:
+            if is_main:
                 raise Refused(f"“{self.process}” is the main process of {node.name}.", "Use the fault kill.")
             raise Refused(
-                f"No process “{self.process}” runs in {node.name}.", "Check them with `docker top`."
+                f"No process “{self.process}” runs in {node.name}.", "Check them with `ps` in the container."
             )
         return {**captured, "victims": victims}
+
+    def _meant(self, driver: Any, captured: Captured) -> tuple[bool, list[Any]]:
+        """Whether the main process of the container is meant, and which others are."""
+        if isinstance(driver, Shell):
+            pids = driver.matching(captured, self.process) or []
+            return 1 in pids, [pid for pid in pids if pid != 1]
+        main, *others = driver.family(captured)
+        return self._is_meant(main), [process for process in others if self._is_meant(process)]
 
     def _is_meant(self, process: Identity) -> bool:
         with contextlib.suppress(psutil.Error):
@@ -51,12 +59,17 @@ class KillProcess(Fault):
         return False
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
+        if isinstance(driver, Shell):
+            driver.signal_within(captured, captured["victims"], self.signal)
+            return
         for process in captured["victims"]:
             processes.send(process, SIGNALS[self.signal])
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
         """Restarts the container once at most: what it runs may take a while to come up."""
-        if not self._runs(driver, captured) and driver.running(node, captured).untouched:
+        if not self._runs(driver, captured) and (
+            isinstance(driver, Shell) or driver.running(node, captured).untouched
+        ):
             driver.stop(captured, self.grace)
         driver.start(node, captured)
 
@@ -67,6 +80,9 @@ class KillProcess(Fault):
         return ReadBack(state.gone, f"“{self.process}” runs again; {state.text}") if state.gone else state
 
     def _runs(self, driver: Any, captured: Captured) -> bool:
+        """A new pod has it when it is ready."""
         with contextlib.suppress(EngineError):  # the container has ended
-            return any(self._is_meant(process) for process in driver.family(captured)[1:])
+            if isinstance(driver, Shell):
+                return driver.matching(captured, self.process) not in ([], [1])
+            return bool(self._meant(driver, captured)[1])
         return False

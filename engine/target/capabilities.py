@@ -289,6 +289,14 @@ class Exec(Protocol):
 
 
 @runtime_checkable
+class Shell(Protocol):
+    """Find and signal processes by the shell of a container. `matching` is None where its pod was replaced."""
+
+    def matching(self, captured: Captured, text: str) -> list[int] | None: ...
+    def signal_within(self, captured: Captured, pids: Sequence[int], signal: str) -> None: ...
+
+
+@runtime_checkable
 class Apply(Protocol):
     """Have the cluster's own chaos operator inject a fault; `resource` is {kind, spec}, without selector and end."""
 
@@ -355,7 +363,7 @@ WORDS: dict[type, str] = {
     Wrap: "change the surroundings of",
     Limit: "limit the resources of", Isolate: "take the networks of",
     Evict: "evict", Scale: "scale", Cordon: "close the machine of", Exec: "run a command in",
-    Apply: "apply a chaos resource to",
+    Apply: "apply a chaos resource to", Shell: "run a shell in",
     Lead: "change the leader of", Members: "change the members of", Follow: "detach",
     Act: "call actions on",
 }  # fmt: skip

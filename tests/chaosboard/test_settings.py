@@ -19,6 +19,7 @@ NOT_SET_BY_PEOPLE = {  # by chaosboard itself, for its processes and exported fi
     "CHAOSBOARD_UMASK",
     "CHAOSBOARD_PART",
     "CHAOSBOARD_MARK",
+    "CHAOSBOARD_CONTAINER",
     "CHAOSBOARD_LAB",
     "CHAOSBOARD_ROOT",
 }

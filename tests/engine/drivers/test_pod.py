@@ -1,6 +1,8 @@
 """Faults inside a pod by an agent or an ephemeral container. A container of Docker stands for the pod's."""
 # ruff: noqa: F811 - the fixtures are imported
 
+import signal
+import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
@@ -17,6 +19,7 @@ from engine.drivers import pod as pods
 from engine.drivers.kubernetes import Kubernetes
 from engine.drivers.pod import Pod
 from engine.errors import Refused
+from engine.faults.kill_process import KillProcess
 from engine.faults.slow_disk import SlowDisk
 from engine.state import CONTAINER
 from engine.target import Node, Target
@@ -170,3 +173,21 @@ def test_what_keeps_an_ephemeral_container_from_starting_is_named(
     server.cluster.patch("pods", "shop", "db-0", {"spec": {"hostNetwork": True}})
     assert "shares the network" in refusal()
     assert undo.records(state) == []
+
+
+def test_a_pod_that_does_not_start_a_killed_process_again_is_replaced(
+    server: Server, params: dict[str, Any], state: Path
+) -> None:
+    node, uid = (
+        in_target(Kubernetes(pod="db-0", **params)),
+        server.cluster.get("pods", "shop", "db-0")["metadata"]["uid"],
+    )
+    server.granted = ROLES["view"] | ROLES["kill"] | ROLES["exec"]
+    with subprocess.Popen([f"worker of {uid}", "120"], executable="sleep") as worker:
+        record = undo.inject(
+            state, undo.prepare(state, "r", "f0", "kill-process", KillProcess(process=uid), node, 60)
+        )
+    assert worker.returncode == -signal.SIGKILL
+    assert undo.read_back(record).gone is False
+    until(lambda: undo.heal(state, record.id).state == "clean")
+    assert server.cluster.get("pods", "shop", "db-0")["metadata"]["uid"] != uid
