@@ -1,28 +1,41 @@
-"""Ready-made experiments on a compose application of six containers: `python -m bench.compose [TEMPLATE …]`.
+"""The most used experiments on a compose application of six containers: `python -m bench.compose [FAULT …]`.
 
-A Docker engine is started for it, with a balancer, three API servers, a database and a cache. They are found as *Add
-service* finds them. Each template runs on the first service that it fits. Printed are its verdict and whether all was
-rolled back; afterwards all containers must run, with the settings that they had. It takes root, haproxy and ten minutes.
+A Docker engine is started for it, with a balancer, three API servers, a database and a cache. They are added to a board
+in Chromium. Each fault of the table in docs/drivers.md then hits an API server. Printed are its verdict and whether it was
+rolled back; afterwards all containers must run, with the settings that they had. It takes root, haproxy and chromium.
 """
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
 from typing import Any
 
-from engine import ROOT
-from engine.errors import EngineError
-from engine.experiment import Experiment
-from engine.experiment.templates import templates
-from engine.inspection.discovery import discover
-from engine.run import runner
-from engine.target import Target
-from tests.support import docker_engine
+from playwright.sync_api import sync_playwright
 
-COUNT = 10  # experiments, unless they are named
+from engine import ROOT
+from tests.support import docker_engine
+from tests.support.board import PORTS, Board
+from tests.whole.conftest import DEADLINE, FLAGS, log_in
+
+FAULTS: dict[str, dict[str, object]] = {
+    "kill": {},
+    "pause": {},
+    "cpu": {"workers": 1, "load": "50%"},
+    "memory": {"size": "64 MB"},
+    "partition": {},
+    "latency": {"delay": "300ms"},
+    "loss": {},
+    "dns-failure": {},
+    "http-abort": {},
+    "disk-fill": {"directory": "/", "size": "10 MB"},
+    "slow-disk": {},
+    "clock-skew": {"by": "1h"},
+}
 PROJECT = "shop"
 BALANCER = """global
   maxconn 1000
@@ -105,46 +118,44 @@ def _own(container: Any) -> tuple[str, str]:
 
 
 def experiments(folder: Path, names: list[str]) -> int:
-    """Finds the services and runs the templates, where the containers can be reached."""
-    found = discover()
-    services = [Target.from_dict(one.document()) for one in found.services if one.project == PROJECT]
-    for service in services:
-        print(f"{service.name}: {service.kind}, {len(service.nodes)} nodes, needs {list(service.depends_on)}")
-    failed = int(sum(len(service.nodes) for service in services) != 6)
-    done = 0
-    for template in templates():
-        if done == COUNT or (names and template.name not in names):
-            continue
-        for service in sorted(services, key=lambda service: -len(service.nodes)):
-            try:
-                document = template.fitted(service, rehearse=True)
-            except EngineError:
-                continue
-            done += 1
-            failed += _perform(document, service, folder / template.name)
-            break
-    return int(failed > 0 or done < min(COUNT, len(names) or COUNT))
-
-
-def _perform(document: Any, service: Target, folder: Path) -> int:
-    """Runs an experiment and prints its result; 1 where it came to no verdict or left something behind."""
-    name = f"{document['name']:<20}{service.name:<10}"
+    """Starts a board where the containers can be reached."""
+    os.environ[PORTS] = "80,6379"
+    board = Board(folder / "state")
     try:
-        result = runner.run(
-            Experiment.from_dict(document),
-            service,
-            directory=folder,
-            state=Path(os.environ["CHAOSBOARD_STATE"]),
-            emit=lambda events: None,
-            stop=lambda: "",
-            run_id=folder.name,
-        )
-    except EngineError as error:
-        print(f"{name}{error}", flush=True)
-        return 1
-    rollback = "clean" if result.clean else f"NOT CLEAN: {result.clean_text}"
-    print(f"{name}{result.verdict:<10}{rollback:<8}{result.headline}", flush=True)
-    return int(not result.clean or result.verdict == "unknown")
+        with sync_playwright() as playwright:
+            page = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=FLAGS).new_page()
+            page.set_default_timeout(DEADLINE)
+            log_in(page, board)
+            page.goto(f"{board.url}/services/add/")
+            page.get_by_role("button", name="Add all 4").click()
+        services = {
+            service["name"]: len(service["nodes"]) for service in board.api("GET", "services")["services"]
+        }
+        print(f"added by one click, with their nodes: {services}", flush=True)
+        api = max(services, key=services.__getitem__)
+        wrong = [name for name in names or FAULTS if not _perform(board, api, name)]
+        return int(bool(wrong) or sum(services.values()) != 6)
+    finally:
+        board.command.end()
+
+
+def _perform(board: Board, service: str, fault: str) -> bool:
+    """Runs an experiment and prints its result; False where it came to no verdict or left something behind."""
+    document = {
+        "name": fault,
+        "target": service,
+        "baseline": "2s",
+        "steady_state": [{"probe": "http", "tolerance": {"availability": ">= 99%"}}],
+        "faults": [{"at": "0s", "for": "4s", fault: {"nodes": 1, **FAULTS[fault]}}],
+        "recovery": {"stable": "2s"},
+    }
+    run = board.api("POST", f"experiments/{board.api('POST', 'experiments', document)['id']}/start")["id"]
+    while board.api("GET", f"runs/{run}")["state"] != "done":
+        time.sleep(1)
+    result = board.api("GET", f"runs/{run}/result")
+    rollback = "clean" if result["clean"] else f"NOT CLEAN: {result['clean_text']}"
+    print(f"{fault:<14}{result['verdict']:<10}{rollback:<8}{result['headline']}", flush=True)
+    return bool(result["clean"]) and result["verdict"] != "unknown"
 
 
 if __name__ == "__main__":

@@ -13,6 +13,12 @@ import psutil
 import pytest
 
 from engine import ROOT
+from engine.drivers import drivers_of
+from engine.faults import REGISTRY as FAULTS
+from engine.host import shaping
+from engine.target import Node
+from engine.target.capabilities import ways_of
+from tests.engine.drivers.test_docker import own_state
 from tests.support import docker_engine
 from tests.support.deadline import until
 from tests.support.docker_engine import DockerEngine
@@ -32,12 +38,20 @@ class Inside:
         self.engine, self.folder = engine, folder
         pool = sdk.types.IPAMPool(subnet="172.31.80.0/24")
         engine.client.networks.create("shop", driver="bridge", ipam=sdk.types.IPAMConfig(pool_configs=[pool]))
-        self.container = engine.run("web", SERVERS, network="shop", tmpfs={"/data": "size=16m"})
+        self.container = engine.run(
+            "web", SERVERS, network="shop", tmpfs={"/data": "size=16m"}, restart_policy={"Name": "always"}
+        )
         self.container.reload()
         self.address = self.container.attrs["NetworkSettings"]["Networks"]["shop"]["IPAddress"]
-        path = engine.proc(self.container.attrs["State"]["Pid"]) / "ns" / "net"
-        self.space = Space("web", self.address, str(path))
         self.start()
+
+    @property
+    def space(self) -> Space:
+        """The container has a new network after each start."""
+        self.container.reload()
+        return Space(
+            "web", self.address, str(self.engine.proc(self.container.attrs["State"]["Pid"]) / "ns" / "net")
+        )
 
     def start(self) -> None:
         inside = ["nsenter", "--all", "--target", str(self.engine.pid), f"--wd={ROOT}", "--"]
@@ -71,6 +85,12 @@ class Inside:
     def run(self, *command: str) -> str:
         """What a program of the container says."""
         return str(self.container.exec_run(["busybox", *command]).output.decode())
+
+    def ahead(self) -> int:
+        """Hours by which the cache of the container is ahead of this host."""
+        with self.engine.joined(), socket.create_connection((self.address, 6379), 10) as cache:
+            cache.sendall(b"TIME\r\n")
+            return round((int(cache.makefile().read(17).split()[2]) - time.time()) / 3600)
 
     def get(self) -> str:
         """The status and the body that the web server answers with; the error where there is none."""
@@ -158,22 +178,77 @@ def test_a_process_that_nothing_starts_again_comes_back_with_its_container(web: 
 
 
 def test_the_clock_of_a_running_container_is_wrong_until_the_end_of_the_fault(web: Inside) -> None:
-    def ahead() -> int:
-        """Hours by which the cache of the container is ahead of this host."""
-        with web.engine.joined(), socket.create_connection((web.address, 6379), 10) as cache:
-            cache.sendall(b"TIME\r\n")
-            return round((int(cache.makefile().read(17).split()[2]) - time.time()) / 3600)
-
     web.container.reload()
     started = web.container.attrs["State"]["StartedAt"]
     web.order("clock-skew", by="3h")
-    assert ahead() == 3
+    assert web.ahead() == 3
     web.heal()
-    assert ahead() == 0
+    assert web.ahead() == 0
     web.order("clock-skew", seconds=4, by="2h", direction="behind")
     web.kill_all()
-    until(lambda: ahead() == 0)
+    until(lambda: web.ahead() == 0)
     web.start()
     web.heal()
     web.container.reload()
     assert web.container.attrs["State"]["StartedAt"] == started
+
+
+VIEWS = {  # what Docker, the container and the kernel show, each with the faults that change it
+    "isolate": lambda web: own_state(web.container),
+    "kill stop pause": lambda web: web.container.reload() or web.container.status,
+    "throttle slow-disk": lambda web: (
+        web.engine.limits(web.container.id),
+        web.engine.disk_limits(web.container.id),
+    ),
+    "cpu memory kill-process": lambda web: len(web.engine.members(web.container.id)),
+    "disk-fill dns-delay dns-failure": lambda web: web.run(
+        "sh", "-c", "busybox df /data; busybox cat /etc/resolv.conf"
+    ),
+    "clock-skew clock-strobe": Inside.ahead,
+    "all others": lambda web: "chaosboard_" in tables(web.space),
+}
+PARAMETERS: dict[str, dict[str, Any]] = {
+    "cpu": {"workers": 1, "load": "5%"},
+    "memory": {"size": "16 MB"},
+    "disk-fill": {"directory": "/data"},
+    "kill-process": {"process": "valkey"},
+    "clock-skew": {"by": "1h"},
+    "clock-strobe": {"by": "1h"},
+}
+OFFERED = [
+    name
+    for name, fault in FAULTS
+    if any(
+        all(map(driver.offers, way))
+        for way in ways_of(fault.needs)
+        for _, driver in drivers_of(Node("web", "10.0.0.1:80", "", "docker", {"container": "web"}))
+    )
+]
+
+
+def everything(web: Inside) -> dict[str, object]:
+    until(lambda: web.get() == "200 ok" and ":6379" in web.run("netstat", "-ltn"))
+    return {faults: view(web) for faults, view in VIEWS.items()}
+
+
+@pytest.mark.parametrize("fault", OFFERED)
+def test_each_fault_shows_in_the_system_and_leaves_it_as_it_was(web: Inside, fault: str) -> None:
+    if fault in ("duplicate", "reorder") and "netem" not in shaping.kinds():
+        assert "netem is missing" in web.prepare(fault)["error"]
+        return
+    before, started = everything(web), web.container.attrs["State"]["StartedAt"]
+    web.order(fault, **PARAMETERS.get(fault, {}))
+    if not fault.endswith("restart"):
+        view = next((faults for faults in VIEWS if fault in faults.split()), "all others")
+        until(lambda: VIEWS[view](web) != before[view])
+        assert web.far.ask("look", id=ID)["gone"] is False
+    web.heal()
+    assert everything(web) == before
+    restarts = fault in ("kill", "kill-process", "stop", "restart", "rolling-restart")
+    assert (web.container.attrs["State"]["StartedAt"] != started) is restarts
+
+
+def test_after_all_faults_the_container_starts_with_its_engine(web: Inside) -> None:
+    before = everything(web)
+    web.engine.restart()
+    assert everything(web) == before
