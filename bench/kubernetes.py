@@ -3,7 +3,7 @@
 A cluster of two nodes is started, which takes root. With `--own`, that of KUBECONFIG is used, on whose network this must
 run; the namespace chaosboard-bench is made there and deleted. chaosboard signs in as a service account with the roles of
 deploy/kubernetes-faults.yaml. Printed are what kubectl sees during each fault, and what is not as before after it.
-The FAULT `deaths` kills what carries out a fault inside a pod.
+The FAULT `deaths` kills what carries out a fault inside a pod; `tests` runs those tests that work on any cluster.
 """
 
 import argparse
@@ -40,13 +40,12 @@ from engine.run import runner
 from engine.target import Target
 from tests.support import kubernetes_real as real
 from tests.support.deadline import until
+from tests.support.kubernetes_real import PORT, SERVE
 from tests.support.wardens import end_warden
 
-PORT = 8080
 SPACE, ACCOUNT, CONTEXT = "chaosboard-bench", "chaosboard", "bench"
 ROLES = ("view", "kill", "evict", "bare-pods", "isolate", "scale", "exec", "ephemeral")
 CLUSTER_ROLES = ("view", "evict", "cordon")  # to drain a Kubernetes node
-SERVE = f"trap 'exit 0' TERM; mkdir -p /www; echo ok > /www/index.html; httpd -f -p {PORT} -h /www & wait"
 
 
 @dataclass(frozen=True)
@@ -80,7 +79,7 @@ CASES = (
     Case("kill", "web", "web pods"),
     Case("kill", "db", "db pods"),
     Case("kill", "bare", "bare pods"),
-    Case("stop", "web", "web pods", lasts="8s"),
+    Case("stop", "web", "web pods|Stop not tested: ended after", lasts="8s"),  # its Deployment replaces it
     Case("restart", "db", "db pods", lasts="20s"),
     Case("rolling-restart", "web", "web pods", {"nodes": ["all"]}, lasts="60s"),
     Case("evict", "web", "web pods"),
@@ -89,6 +88,7 @@ CASES = (
     Case("scale", "db", "statefulset db", {"replicas": 0}),
     Case("exec", "web", "web pods", {"command": "sh -c 'echo > /full'", "undo": "busybox rm /full"}),
     Case("exec", "web", "could not be started", {"command": "nosuch", "undo": "nosuch"}),
+    Case("kill-process", "web", "web pods", {"process": "httpd"}, lasts="8s"),
     Case("chaos-mesh", "web", "Chaos Mesh is not installed", PODCHAOS),
     *(Case(fault, "web", "", params, inside=way) for way in WAYS_INSIDE for fault, params in INSIDE.items()),
     Case("cordon", "web", "node "),
@@ -164,6 +164,10 @@ def main(names: list[str], own: bool, image: str) -> int:
             cluster.add_engine_image()
             django.setup()  # which lets the engine reach agents
         results = []
+        if not names or "tests" in names:
+            tests = [sys.executable, "-m", "pytest", "-q", "tests/engine/drivers/test_kubernetes_anywhere.py"]
+            environ = {"PATH": os.environ["PATH"], "KUBECONFIG": kubeconfig, "KUBERNETES_IMAGE": image}
+            results.append(int(subprocess.run(tests, cwd=ROOT, env=environ).returncode != 0))
         if not own and (not names or "deaths" in names):
             results += [_death(fault, who, folder / "deaths") for fault, who in DEATHS]
         for number, case in enumerate(CASES):
@@ -203,9 +207,7 @@ def _remove(kubectl: Kubectl) -> None:
 
 def _objects(image: str) -> list[Json]:
     """A Deployment, a StatefulSet that no pod may leave, and a pod without a workload; an account and its rights."""
-    server: Json = {"name": "web", "image": image, "command": ["sh", "-c", SERVE]}
-    server["readinessProbe"] = {"httpGet": {"port": PORT, "path": "/index.html"}, "periodSeconds": 1}
-    spec: Json = {"containers": [server], "dnsPolicy": "Default"}
+    spec = real.web_server(image)
     account = {"kind": "ServiceAccount", "name": ACCOUNT, "namespace": SPACE}
     subjects = {"apiVersion": "rbac.authorization.k8s.io/v1", "subjects": [account]}
     objects: list[Json] = [
@@ -213,10 +215,7 @@ def _objects(image: str) -> list[Json]:
         {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": ACCOUNT}},
         {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "bare", "labels": {"app": "bare"}}, "spec": spec},
     ]  # fmt: skip
-    for kind, name, replicas in (("Deployment", "web", 3), ("StatefulSet", "db", 2)):
-        template = {"metadata": {"labels": {"app": name}}, "spec": spec}
-        how: Json = {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": template}
-        objects.append({"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": name}, "spec": how})
+    objects += [real.workload("Deployment", "web", 3, spec), real.workload("StatefulSet", "db", 2, spec)]
     for kind, roles in (("RoleBinding", ROLES), ("ClusterRoleBinding", CLUSTER_ROLES)):
         for role in roles:
             binds = {

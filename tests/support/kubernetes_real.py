@@ -27,6 +27,7 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from engine import ROOT
+from engine.json_object import Json
 from engine.lab.programs import CONDA, ETCD, VALKEY, Program
 from tests.support.deadline import until
 from tests.support.docker_engine import GROUPS, PATH, libraries, remove_group, root_file_system
@@ -34,6 +35,8 @@ from tests.support.docker_engine import GROUPS, PATH, libraries, remove_group, r
 IMAGE = "chaosboard.test/web:local"
 ENGINE_IMAGE = "chaosboard.test/engine:local"
 GROUP = f"chaosboard-test-{os.getpid()}"  # the control group of all pods
+PORT = 8080
+SERVE = f"trap 'exit 0' TERM; mkdir -p /www; echo ok > /www/index.html; httpd -f -p {PORT} -h /www & sleep 1d & wait"
 TOKEN = "the-administrator-of-the-tests"
 SERVER = Program("Kubernetes", ("kube-apiserver",), "kubernetes-server", "kubernetes-server")
 KUBELET = Program("kubelet", ("kubelet",), "kubernetes-server", "kubernetes-server")
@@ -64,6 +67,24 @@ def missing() -> str:
     if os.name != "posix" or os.geteuid() != 0:
         return "a Kubernetes cluster needs root"
     return "; ".join(f"no {program.name}: {program.remedy}" for program in PROGRAMS if not program.find())
+
+
+def web_server(image: str) -> Json:
+    """The spec of a pod that serves a page, from an image with busybox."""
+    server: Json = {"name": "web", "image": image, "command": ["sh", "-c", SERVE]}
+    server["readinessProbe"] = {"httpGet": {"port": PORT, "path": "/index.html"}, "periodSeconds": 1}
+    return {"containers": [server], "dnsPolicy": "Default"}
+
+
+def workload(kind: str, name: str, replicas: int, pod: Json) -> Json:
+    template = {"metadata": {"labels": {"app": name}}, "spec": pod}
+    spec = {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": template}
+    return {
+        "apiVersion": "apps/v1",
+        "kind": kind,
+        "metadata": {"name": name, "labels": {"app": name}},
+        "spec": spec,
+    }
 
 
 class RealCluster:
