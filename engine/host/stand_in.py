@@ -13,12 +13,16 @@ import sys
 import threading
 import time
 
+import psutil
+
 from engine import ROOT, state
 from engine.host import holding, processes, successors
 from engine.host.processes import Identity, status
 from engine.host.successors import Place
 
 POLL_INTERVAL = 0.005  # seconds between two looks: a program whose port is taken ends at once
+EXPECTED_WITHIN = 60.0  # seconds; a parent that has started nothing by then seldom does
+LATE_POLL_INTERVAL = 0.05  # seconds, from then on
 MAX_AGE = 1.0  # seconds in which a new process becomes the program that it is started for
 GRACE = 5.0  # seconds for what chaosboard started to end in good order
 
@@ -47,21 +51,35 @@ def watch(place: Place, stand_in: Identity) -> None:
 
 def main() -> None:
     place, supervisor, stand_in = json.load(sys.stdin)
-    seen: dict[int, float] = {}  # when each process below the supervisor was first seen, in monotonic seconds
-    looked = 0.0
+    last, new = _last_pid(), range(0)
+    began = looked = time.monotonic()
+    young = dict.fromkeys(processes.descendants(supervisor["pid"]), began)  # when each was first seen
     while True:
         now = time.monotonic()
         if now - looked > 1:
             if "gone" in (status(supervisor), status(stand_in)):
                 return
             looked = now
-        seen = {pid: seen.get(pid, now) for pid in processes.descendants(supervisor["pid"])}
-        young = any(now - since < MAX_AGE for since in seen.values())
-        if young and (heir := successors.newest_child(place, stand_in["pid"])):
+        before, last = last, _last_pid()
+        again, new = new, range(before + 1 if last >= before else 1, last + 1)
+        for pid in (*again, *new):  # a process has its pid a moment before it can be seen
+            above = processes.ancestors(pid) if psutil.pid_exists(pid) else []  # not for a thread
+            if supervisor["pid"] in above and stand_in["pid"] not in above:
+                young[pid] = now
+        if any(successors.is_alike(place, pid) for pid in young) and (
+            heir := successors.newest_child(place, stand_in["pid"])
+        ):
             holding.hold(heir)  # until this process ends
             _end(stand_in)
             return
-        time.sleep(POLL_INTERVAL)
+        young = {pid: since for pid, since in young.items() if now - since < MAX_AGE}
+        time.sleep(POLL_INTERVAL if now - began < EXPECTED_WITHIN else LATE_POLL_INTERVAL)
+
+
+def _last_pid() -> int:
+    """The pid that the kernel gave out last. To list all processes at each look would take a whole core."""
+    with open("/proc/loadavg", "rb", buffering=0) as file:
+        return int(file.read(100).split()[-1])
 
 
 def _end(process: Identity) -> None:

@@ -76,9 +76,7 @@ def successor(place: Place, since: int | None = None) -> int:
     """
     young = _started_since(place["since"] if since is None else since)
     supervisor = supervisor_of(place)
-    heirs = [
-        pid for pid in young if supervisor and _line(pid) == place["line"] and started_by(supervisor, pid)
-    ]
+    heirs = [pid for pid in young if supervisor and is_alike(place, pid) and started_by(supervisor, pid)]
     if len(heirs) == 1 or not place["endpoints"]:
         return next(iter(_eldest(heirs)), 0)
     serving = _serving(place)
@@ -98,10 +96,15 @@ def newest_child(place: Place, stand_in: int = 0) -> int:
     young = []
     for pid in processes.descendants(supervisor):
         with contextlib.suppress(Unreachable):
-            if identity(pid)["started"] >= place["since"] and _line(pid) == place["line"]:
+            if identity(pid)["started"] >= place["since"] and is_alike(place, pid):
                 young.append(pid)
     heirs = [pid for pid in young if started_by(supervisor, pid) and stand_in not in (pid, *ancestors(pid))]
     return next(iter(_eldest(heirs)), 0)
+
+
+def is_alike(place: Place, pid: int) -> bool:
+    """Whether a process has the command line of the one of the place."""
+    return _line(pid) == place["line"]
 
 
 def listens(place: Place, pid: int) -> bool:
