@@ -29,6 +29,7 @@ import psutil
 import redis
 
 from chaosboard import processes
+from engine import undo
 from engine.undo import LEASE
 from tests.support import small_disk, victims
 from tests.support.board import Board, Command, clear
@@ -146,9 +147,8 @@ class Torture:
         if f"{TARGET} killed" in killed:
             self.look_after(victim, at)
         self.revive(killed)
-        time.sleep(
-            max(0.0, at + max(FAULT_DURATION - wait, 0.0) + LEASE + ROLLBACK_MARGIN - time.monotonic())
-        )
+        end = max(at, at + FAULT_DURATION - wait, *self.planned_ends())
+        time.sleep(max(0.0, end + LEASE + ROLLBACK_MARGIN - time.monotonic()))
         wrong = self.wrong()
         for part in killed:
             self.relieve(part)
@@ -162,6 +162,16 @@ class Torture:
             self.judge(waiting, summary, [])
         self.mend(wrong)
         return summary
+
+    def planned_ends(self) -> list[float]:
+        """Of the active faults, in monotonic seconds. Where an injection restarts a node, the duration counts from then."""
+        until(
+            lambda: all(
+                r.state != "injecting" or undo.expired(self.state, r) for r in undo.records(self.state)
+            )
+        )
+        active = [record for record in undo.records(self.state) if record.state == "active"]
+        return [time.monotonic() + min(undo.remaining(record) - LEASE, FAULT_DURATION) for record in active]
 
     def wrong(self) -> list[str]:
         """What faults have left on the machine and on all victims, not only the one of this round."""

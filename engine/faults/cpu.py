@@ -33,6 +33,7 @@ class Cpu(Fault):
     workers: int | None = param(None, help="Number of cores to load. Default: all.", least=1)
 
     breaks: ClassVar[Part] = "Resources"
+    setup: ClassVar[float] = 30.0
     needs: ClassVar[Needs] = Either((IsHere, Contained))
     ends_by_record: ClassVar[bool] = True
 

@@ -38,6 +38,7 @@ class Memory(Fault):
     )
 
     breaks: ClassVar[Part] = "Resources"
+    setup: ClassVar[float] = 30.0
     needs: ClassVar[Needs] = Either((IsHere, Contained))
     ends_by_record: ClassVar[bool] = True
 

@@ -16,6 +16,7 @@ class Restart(Fault):
 
     grace: float = param(5.0, unit="duration", help="Grace period before SIGKILL.")
 
+    setup: ClassVar[float] = 30.0  # a supervisor is waited for
     needs: ClassVar[type] = CanRestart
 
     def line(self, nodes: Sequence[str]) -> str:

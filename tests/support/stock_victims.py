@@ -21,6 +21,11 @@ def application(environ, start_response):
     start_response("200 OK", [("Content-Type", "text/plain")])
     return [b"up"]
 """
+OF_ANOTHER_USER: Faults = {  # where processes of a victim do not run as root
+    name: parameters
+    for name, parameters in (ON_PROCESSES | ON_LINKS).items()
+    if name != "descriptors" or standing.holds(CAP_SYS_RESOURCE)
+}
 
 
 class Stock(Single):
@@ -48,6 +53,7 @@ class Nginx(Stock):
     """With a master that goes to the background, and a worker for each processor."""
 
     name, kind = "nginx", "http"
+    faults = OF_ANOTHER_USER
 
     def command(self) -> list[str]:
         site = self.folder / "site"
@@ -79,11 +85,7 @@ class Postgres(Stock):
     """Another user's, whose limits not every root may change."""
 
     name, kind = "postgres", "postgres"
-    faults: ClassVar[Faults] = {
-        name: parameters
-        for name, parameters in Stock.faults.items()
-        if name != "descriptors" or standing.holds(CAP_SYS_RESOURCE)
-    }
+    faults = OF_ANOTHER_USER
 
     def __init__(self, folder: Path) -> None:
         (folder / "postgres-data").mkdir()
