@@ -62,7 +62,12 @@ class Pod(Driver):
     def groups(self, captured: Captured) -> list[str]:
         (main, *_) = self.family(captured)
         groups = (hierarchies.place(main["pid"], name) for name in cgroups.CONTROLLERS)
-        return sorted({str(group) for group in groups if group})
+        if not (seen := sorted({str(group) for group in groups if group})):
+            raise Refused(
+                f"The control groups of pod {self.pod} can't be seen.",
+                "Run the agent as a privileged container.",
+            )
+        return seen
 
     def _main(self) -> int:
         """The first process of the container. Raises Unreachable where it does not run here."""

@@ -1,5 +1,7 @@
 """Control groups of v1 and v2: where their hierarchies are mounted, and which group a process is in."""
 
+import contextlib
+import ctypes
 import errno
 import os
 import sys
@@ -116,6 +118,16 @@ def counted_by(group: Path) -> list[str]:
 
 def mounted() -> list[Mount]:
     return mounts(read(Path("/proc/self/mountinfo")))
+
+
+def mount_whole() -> None:
+    """In a privileged container, mounts the hierarchies of v1 whole: its runtime shows only the container's own groups."""
+    whole = {mount.controllers - {"rw", "ro"} for mount in mounted() if mount.root == "/"}
+    for mount in mounted():
+        if mount.version == 1 and (options := mount.controllers - {"rw", "ro"}) not in whole:
+            with contextlib.suppress(OSError):  # without the rights, faults that need a group are refused
+                os.makedirs(at := f"{mount.at}.whole", exist_ok=True)
+                ctypes.CDLL(None).mount(b"cgroup", at.encode(), b"cgroup", 0, ",".join(options).encode())
 
 
 def _controllers(mount: Mount) -> set[str]:

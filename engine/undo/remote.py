@@ -34,6 +34,7 @@ from engine import undo
 from engine.drivers import Message, RemoteAnswer, control
 from engine.errors import EngineError, to_answer
 from engine.faults import REGISTRY as FAULTS
+from engine.host import hierarchies
 from engine.parameters import build
 from engine.target import Node
 from engine.undo import store, warden
@@ -183,6 +184,8 @@ def _node(message: Message) -> Node:
 def begin(state: Path) -> None:
     """Starts a warden if faults were left behind, as by a host that went down during a run: heal first."""
     state.mkdir(parents=True, exist_ok=True, mode=0o700)
+    if sys.platform == "linux":
+        hierarchies.mount_whole()
     if undo.records(state):
         warden.ensure(state)
 
