@@ -242,7 +242,8 @@ class Torture:
     def wait_for_the_fault(self, run: int) -> None:
         def begun() -> bool:
             now = self.patiently("GET", f"runs/{run}")
-            return now["phase"] in ("fault", "recovery", "judging", "done") or now["state"] == "done"
+            over = now["phase"] in ("recovery", "judging", "done") or now["state"] == "done"
+            return over or any(record.run == str(run) for record in undo.records(self.state))
 
         until(begun)
 

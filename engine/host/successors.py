@@ -28,8 +28,10 @@ from engine.host.processes import (
 )
 
 RESTART_TIMEOUT = 10.0  # seconds that a supervisor gets to start a process again
+PARENT_TIMEOUT = 2.0  # the same for a parent that is not known to do so; if it does later, see `stand_in`
 REAP_TIMEOUT = 1.0  # seconds in which a parent notices the end of a process, if it looks for it
 SUPERVISORS = re.compile(r"supervis|runsv|circus|pm2")  # which do look for it, on a busy machine later
+RESTARTERS = re.compile(rf"{SUPERVISORS.pattern}|gunicorn|\b(ba|da|z|k)?sh\b")  # a shell may have a loop
 SETTLED = 0.2  # seconds; one that goes to the background ends sooner, and listens until then
 MIN_AGE = 1.0  # seconds after which a new process without ports counts as one that works
 START_TIMEOUT = 5.0  # seconds after which one counts as such although it does not listen yet
@@ -155,9 +157,10 @@ def awaited(place: Place, ended: Identity, killed: int) -> bool:
     """
     elapsed = (ticks() - killed) / TICKS_PER_SECOND
     supervisor = supervisor_of(place)
-    if _is_zombie(ended) and not (supervisor and SUPERVISORS.search(processes.describe(supervisor))):
+    name = processes.describe(supervisor) if supervisor else ""
+    if _is_zombie(ended) and not SUPERVISORS.search(name):
         return elapsed < REAP_TIMEOUT
-    return elapsed < RESTART_TIMEOUT and supervisor > 0
+    return supervisor > 0 and elapsed < (RESTART_TIMEOUT if RESTARTERS.search(name) else PARENT_TIMEOUT)
 
 
 def supervisor_of(place: Place) -> int:
