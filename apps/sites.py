@@ -55,6 +55,11 @@ def tell(site: str, task: str, *arguments: object, lifetime: float | None = None
     return True
 
 
+def tick_now() -> None:
+    """Has the board tick at once, since something has begun that should not wait for the next tick."""
+    tell(settings.CHAOSBOARD_SITE, "board.tick", lifetime=settings.CHAOSBOARD_TICK)
+
+
 def ask(site: str, task: Task, *arguments: object, seconds: float = TIMEOUT) -> Any:
     """What `task` returns at a site. Raises its EngineError, or Unreachable where the site does not answer."""
     if site in here():

@@ -42,6 +42,8 @@ def _worker_lives(sender: Any, **_more: Any) -> None:
 
     queues = tuple(queue for queue in sender.app.amqp.queues.consume_from if not queue.startswith("site."))
     announce("worker", VERSION, queues, lambda: warden.watching(Path(os.environ["CHAOSBOARD_STATE"])))
+    if "control" in queues:
+        app.send_task("board.tick", expires=settings.CHAOSBOARD_TICK)
 
 
 @beat_init.connect

@@ -266,16 +266,18 @@ CELERY_TASK_ROUTES = {
 CELERY_IMPORTS = ("apps.reports.tasks", "apps.runs.site_faults", "apps.uploads")  # what other sites ask for
 CELERY_TIMEZONE = "UTC"
 CELERY_BEAT_SCHEDULE_FILENAME = str(CHAOSBOARD_STATE / "beat")
-CELERY_BEAT_MAX_LOOP_INTERVAL = 1
+CHAOSBOARD_TICK = 15.0  # seconds between two ticks while nothing is under way
+CELERY_BEAT_MAX_LOOP_INTERVAL = CHAOSBOARD_TICK
 # a tick that was not begun before the next ones are due is not worth doing
 CELERY_BEAT_SCHEDULE = {
-    "board": {"task": "board.tick", "schedule": 1.0, "options": {"expires": 5}},
+    "board": {"task": "board.tick", "schedule": CHAOSBOARD_TICK, "options": {"expires": CHAOSBOARD_TICK}},
     "retention": {"task": "runs.sweep", "schedule": crontab(hour=3, minute=30), "options": {"expires": 3600}},
     "weekly": {"task": "weekly.tick", "schedule": 300.0, "options": {"expires": 300}},
-    "annotations": {"task": "runs.annotate", "schedule": 30.0, "options": {"expires": 30}},
-    "telemetry": {"task": "board.telemetry", "schedule": 30.0, "options": {"expires": 30}},
     "calendars": {"task": "schedules.read_calendars", "schedule": 60.0, "options": {"expires": 60}},
 }
+for _task, _receiver in (("runs.annotate", GRAFANA_URL), ("board.telemetry", OTLP_ENDPOINT)):
+    if _receiver:
+        CELERY_BEAT_SCHEDULE[_task] = {"task": _task, "schedule": 30.0, "options": {"expires": 30}}
 
 LOGGING = {
     "version": 1,

@@ -1,18 +1,26 @@
-"""The tick of the board: one task per second for all light work, because a message costs more than the work."""
+"""The tick of the board: one task for all light work, because a message costs more than the work."""
 
 import logging
 import threading
+import time
 from collections.abc import Callable, Iterable
+from datetime import timedelta
 
 from celery import shared_task
+from celery.worker import state as worker
 from django.conf import settings
+from django.utils import timezone
 
 from apps.histories import services as histories
 from apps.notifications import services as notifications
 from apps.runs import services as runs
+from apps.runs.models import Injection, Run
 from apps.schedules import services as schedules
+from apps.schedules.models import Schedule
 from apps.searches import services as searches
+from apps.searches.models import Search
 
+BUSY_INTERVAL = 1.0  # seconds
 TICKS = (
     schedules.tick,
     histories.tick,
@@ -22,32 +30,48 @@ TICKS = (
 )  # the last may have a silent run to end, which takes a while
 
 log = logging.getLogger(__name__)
-_ticking = threading.Semaphore(
-    2
-)  # slow ticks leave the worker's other threads to the requests of other sites
+# Ticks that hang leave the worker's other threads to the requests of other sites.
+_ticking, _looking = threading.Lock(), threading.Lock()
 
 
 @shared_task(name="board.tick")
 def tick() -> None:
-    """Runs all ticks, also if one fails: the next task runs it again."""
-    _run(TICKS)
+    """Ticks once, and then every second while something is under way."""
+    if _ticking.acquire(blocking=False):
+        try:
+            _run(TICKS)
+            while _is_busy() and worker.should_stop is None:
+                time.sleep(BUSY_INTERVAL)
+                _run(TICKS)
+        finally:
+            _ticking.release()
 
 
 @shared_task(name="runs.look_after")
 def look_after() -> None:
     """What the tick leaves to each site."""
-    _run([runs.look_after])
+    if _looking.acquire(blocking=False):
+        _run([runs.look_after])
+        _looking.release()
 
 
 def _run(ticks: Iterable[Callable[[], object]]) -> None:
-    if not _ticking.acquire(blocking=False):
-        return
+    """All of them, also if one fails: it is tried again the next time."""
     for task_tick in ticks:
         try:
             task_tick()
         except Exception:
             log.exception("%s did not come to its end", task_tick.__module__)
-    _ticking.release()
+
+
+def _is_busy() -> bool:
+    soon = timezone.now() + timedelta(seconds=settings.CHAOSBOARD_TICK)
+    return (
+        Run.objects.filter(state__in=(Run.State.QUEUED, Run.State.RUNNING)).exists()
+        or Injection.objects.filter(state__in=Injection.UNFINISHED).exists()
+        or Search.objects.filter(state=Search.State.RUNNING).exists()
+        or Schedule.objects.filter(enabled=True, next_at__lte=soon).exists()
+    )
 
 
 @shared_task(name="board.telemetry")

@@ -19,8 +19,8 @@ from redis.retry import Retry
 
 KEY = "chaosboard:processes"
 SITES = "chaosboard:sites"  # apart: earlier versions read KEY too, and know no more fields
-INTERVAL = 2.0  # seconds between two signs of life
-SILENT_AFTER = 10.0  # seconds after which a process counts as dead or stuck
+INTERVAL = 5.0  # seconds between two signs of life
+SILENT_AFTER = 15.0  # seconds after which a process counts as dead or stuck
 FORGOTTEN_AFTER = 900.0  # seconds for which a dead process is still listed
 TIMEOUT = 1.0  # seconds for Redis to answer
 

@@ -95,6 +95,7 @@ def resume(by: str) -> bool:
     reconcile()  # other sites lift only what has a row
     with transaction.atomic():
         _lift(Halt.objects.all(), by)
+        transaction.on_commit(sites.tick_now)
         return files.resume(state_directory())
 
 

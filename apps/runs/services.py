@@ -158,7 +158,7 @@ def abort(run: Run, by: str) -> bool:
 
 
 def tick() -> None:
-    """Repairs what other processes left behind, at each site; called about once a second, at any site."""
+    """Repairs what other processes left behind, at each site; called at any site."""
     for site in sites.others():
         sites.tell(site, "runs.look_after", lifetime=MAX_TICK)
     look_after()

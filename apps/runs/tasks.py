@@ -3,6 +3,7 @@ import logging
 from celery import shared_task
 from celery.worker.control import control_command
 
+from apps import sites
 from apps.live import answers
 from apps.runs import agents, annotations, bulk_actions, halt, rejudge, retention, services
 from engine import state
@@ -15,6 +16,7 @@ log = logging.getLogger(__name__)
 
 @shared_task(name="runs.execute")
 def execute(run_id: int) -> None:
+    sites.tick_now()
     services.execute(run_id)
 
 

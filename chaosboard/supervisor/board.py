@@ -20,6 +20,7 @@ from engine.undo import warden
 
 HOME = Path(__file__).resolve().parents[2]
 POLL_INTERVAL = 0.1  # seconds
+IDLE_POLL_INTERVAL = 1.0  # seconds, while all parts are up
 # Parts that can inject faults stop before the second rollback; the warden stops after it.
 INJECTORS = ("demo", "beat", "worker-runs", "worker-control", "web")
 
@@ -122,7 +123,9 @@ class Board:
             warden.end_frozen(self.state)  # its keeper starts another
             if self.demo:
                 self.demo.check()
-            self.stopping.wait(POLL_INTERVAL)
+            self.stopping.wait(
+                IDLE_POLL_INTERVAL if self._all_up() and not (self.demo or done()) else POLL_INTERVAL
+            )
 
     def _report_start(self, password: str | None) -> None:
         if self.stopping.is_set():

@@ -21,6 +21,7 @@ requirepass {password}
 dir {directory}
 set-proc-title no
 save ""
+hz 2
 appendonly yes
 """
 
@@ -67,7 +68,7 @@ def board(state: Path, host: str, port: int) -> list[Part]:
     # The checks have passed when the database was prepared; they load every page, which takes each process a second.
     celery = (python, "-m", "celery", "-A", "chaosboard", "--skip-checks")
     worker = (*celery, "worker", "-l", "INFO")
-    quick = ("--without-gossip", "--without-mingle")
+    quick = ("--without-gossip", "--without-mingle", "--without-heartbeat")
     web = (
         python, "-m", "uvicorn", "chaosboard.asgi:application", "--host", host, "--port", str(port),
         "--ws-per-message-deflate", "false",  # would compress each message again for each browser

@@ -31,7 +31,9 @@ MAX_RETRY_DELAY = 5.0  # seconds
 LOCK_TIMEOUT = 0.3  # seconds; `watching` holds the lock for a moment
 SWEEP_INTERVAL = 2.0  # seconds between two searches for kernel rules whose record is lost
 PRUNE_INTERVAL = 3600.0  # seconds between two deletions of old records
-IDLE_TIMEOUT = 20.0  # seconds without anything to watch before the warden ends
+IDLE_TIMEOUT = 20.0  # seconds without anything to watch before the warden ends, or rests if it stays
+RESTING_POLL_INTERVAL = 1.0  # seconds; a third of a lease
+RESTING_SWEEP_INTERVAL = 120.0  # seconds; the rules that a sweep removes have no effect any more
 
 
 def ensure(state: Path) -> None:
@@ -99,17 +101,20 @@ def main(state: Path, *, stay: bool = False) -> int:
                 before = healings.get(record.id)
                 tries = before.tries + 1 if before else 1
                 healings[record.id] = Healing(pool.submit(heal, state, record), tries)
-        if records or stay:
+        if records:
             busy_at = time.monotonic()
+        resting = time.monotonic() - busy_at > IDLE_TIMEOUT
         if time.monotonic() - pruned_at > PRUNE_INTERVAL:
             pruned_at = time.monotonic()
             undo.prune(state)
-        if time.monotonic() - swept_at > SWEEP_INTERVAL and (sweep is None or sweep.done()):
+        if time.monotonic() - swept_at > (RESTING_SWEEP_INTERVAL if resting else SWEEP_INTERVAL) and (
+            sweep is None or sweep.done()
+        ):
             swept_at = time.monotonic()
             sweep = pool.submit(_sweep, sweeper)
-        if time.monotonic() - busy_at > IDLE_TIMEOUT:
+        if resting and not stay:
             break
-        time.sleep(POLL_INTERVAL if records else IDLE_POLL_INTERVAL)
+        time.sleep(POLL_INTERVAL if records else RESTING_POLL_INTERVAL if resting else IDLE_POLL_INTERVAL)
     pool.shutdown(wait=True, cancel_futures=True)
     lock.close()
     return 0
