@@ -10,7 +10,7 @@ from apps.accounts.models import Token
 from apps.accounts.roles import Role, administrators, board_role_of, role_of, sight
 
 READING = ("GET", "HEAD", "OPTIONS")
-# The first parts of addresses that every user reads, and that editors change
+# The first parts of addresses that every user reads, and that owners change
 SECTIONS = {
     "", "alerts", "approvals", "attachments", "board", "changes", "consistency", "demo", "discovery", "experiments",
     "faults", "halt", "histories", "hurt", "notifications", "resume", "retention", "runs", "schedules", "search",
@@ -32,7 +32,7 @@ FORMS = (
     "/discovery",
     "/edit",
     "/import",
-)  # ends of pages that only editors have a use for
+)  # ends of pages that only owners have a use for
 ADMINISTRATION = {"services/environments/*"}
 OF_THE_BOARD = {  # what belongs to no team: a role in a team does not change it
     "demo", "retention", "runs/retention", "schedules/calendars/*/delete", "schedules/calendars/add",
@@ -55,7 +55,7 @@ def needed(method: str | None, route: str) -> Role:
         return Role.ADMINISTRATOR
     if address in CHANGES_NOTHING or (method in READING and not address.endswith(FORMS)):
         return Role.VIEWER
-    return Role.OPERATOR if address in RUNS else Role.EDITOR
+    return Role.OPERATOR if address in RUNS else Role.OWNER
 
 
 def refusal(request: HttpRequest, user: Any, token: Token | None = None) -> str:
@@ -81,5 +81,5 @@ def refusal(request: HttpRequest, user: Any, token: Token | None = None) -> str:
 
 def allowed(user: Any) -> dict[str, bool]:
     """For templates, which offer no button that would be refused: `may.run`, `may.edit`, `may.administer`."""
-    needs = {"run": Role.OPERATOR, "edit": Role.EDITOR, "administer": Role.ADMINISTRATOR}
+    needs = {"run": Role.OPERATOR, "edit": Role.OWNER, "administer": Role.ADMINISTRATOR}
     return {name: role_of(user).includes(role) for name, role in needs.items()}

@@ -159,7 +159,7 @@ OIDC_CLIENT_ID = environment.text("OIDC_CLIENT_ID")
 OIDC_CLIENT_SECRET = environment.text("OIDC_CLIENT_SECRET")
 OIDC_SCOPES = environment.texts("OIDC_SCOPES", ["openid", "profile", "email"])
 OIDC_CREATE_USERS = environment.flag("OIDC_CREATE_USERS")
-OIDC_ROLES = environment.pairs("OIDC_ROLES", "sre=operator,platform=editor")  # the roles of groups
+OIDC_ROLES = environment.pairs("OIDC_ROLES", "sre=operator,platform=owner")  # the roles of groups
 SOCIALACCOUNT_ADAPTER = "apps.accounts.single_sign_on.Adapter"
 SOCIALACCOUNT_PROVIDERS = {"openid_connect": {"provider_class": "apps.accounts.single_sign_on.Provider"}}
 SOCIALACCOUNT_LOGIN_ON_GET = True  # a form may lead to no other site

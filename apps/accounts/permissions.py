@@ -26,4 +26,4 @@ def _needs(role: Role) -> Any:
 
 
 add_perm("accounts.run", _needs(Role.OPERATOR))
-add_perm("accounts.edit", _needs(Role.EDITOR))
+add_perm("accounts.edit", _needs(Role.OWNER))

@@ -13,8 +13,13 @@ from apps.accounts.visibility import Place, Sight
 class Role(models.TextChoices):
     VIEWER = "viewer", "Viewer"
     OPERATOR = "operator", "Operator"
-    EDITOR = "editor", "Editor"
+    OWNER = "editor", "Owner"
     ADMINISTRATOR = "administrator", "Administrator"
+
+    @classmethod
+    def _missing_(cls, value: object) -> "Role | None":
+        """Commands and settings name a role as pages do."""
+        return cls.__members__.get(str(value).upper())
 
     def includes(self, other: "Role") -> bool:
         order = list(Role)
@@ -102,7 +107,7 @@ def sight(user: Any, need: Role = Role.VIEWER) -> Sight:
         return Sight()
     why = f"This needs the role {need.label} in its team and environment. An administrator can change yours."
     roles = roles_of(user)
-    return Sight(roles.places(Role.VIEWER), roles.places(need), roles.places(Role.EDITOR), why)
+    return Sight(roles.places(Role.VIEWER), roles.places(need), roles.places(Role.OWNER), why)
 
 
 def administrators() -> list[str]:

@@ -33,7 +33,7 @@ def ensure_admin(name: str = "admin") -> str:
 def save_user(name: str, *, use_host: bool | None, role: str = "") -> str:
     """Adds a user and returns the password, or "" for a known one.
 
-    `use_host` None and `role` "" leave these as they are; a new user is an editor.
+    `use_host` None and `role` "" leave these as they are; a new user is an owner.
 
     Raises BadInput.
     """
@@ -47,7 +47,7 @@ def save_user(name: str, *, use_host: bool | None, role: str = "") -> str:
         except ValidationError as error:
             raise BadInput([Problem("name", " ".join(error.messages))]) from None
         user.save()
-        role = role or Role.EDITOR
+        role = role or Role.OWNER
     if role:
         set_role(user, Role(role))
     if use_host is not None:

@@ -45,7 +45,7 @@ def problems() -> Iterator[str]:
         yield f"OIDC_CLIENT_SECRET: {error}"
     for group, given in settings.OIDC_ROLES.items():
         team, _, role = given.rpartition(":")
-        known = [value for value in Role.values if not team or value != Role.ADMINISTRATOR]
+        known = [other.name.lower() for other in Role if not team or other != Role.ADMINISTRATOR]
         if role not in known:
             yield f"OIDC_ROLES gives {group} an unknown role: {role}. Use one of {', '.join(known)}."
 

@@ -40,7 +40,7 @@ PAGES = {  # title: the name of its address
     "Board status": "board",
     "Documentation": "docs",
 }
-FOR_EDITORS = {"targets:add", "experiments:add", "experiments:import", "schedules:add", "histories:add"}
+FOR_OWNERS = {"targets:add", "experiments:add", "experiments:import", "schedules:add", "histories:add"}
 
 
 @dataclass(frozen=True)
@@ -54,7 +54,7 @@ class Hit:
 def search(asked: str, edits: bool) -> list[Hit]:
     """What has every word of `asked` in its texts; without any word, all pages.
 
-    `edits`: whether the pages for editors are offered.
+    `edits`: whether the pages for owners are offered.
     """
     q = paging.search_text(asked)
     if not q:
@@ -98,7 +98,7 @@ def _faults(q: str) -> Iterator[Hit]:
 
 def _pages(q: str, edits: bool) -> Iterator[Hit]:
     for title, name in PAGES.items():
-        if _has(q, (title,)) and (edits or name not in FOR_EDITORS):
+        if _has(q, (title,)) and (edits or name not in FOR_OWNERS):
             yield Hit("Page", title, reverse(name))
     for name, title in documentation.titles()[1:]:
         if q and _has(q, (title,)):

@@ -39,7 +39,7 @@ def search(request: HttpRequest) -> HttpResponse:
     q = request.GET.get("q", "")
     context = {
         "q": q,
-        "hits": find(q, role_of(request.user).includes(Role.EDITOR)),
+        "hits": find(q, role_of(request.user).includes(Role.OWNER)),
         "part": "part" in request.GET,
     }
     return render(request, "parts/hits.html" if context["part"] else "dashboard/search.html", context)

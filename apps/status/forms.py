@@ -28,7 +28,7 @@ class PageForm(forms.ModelForm):
         fields = ("title", "team", "public")
         labels = {"public": "Public"}
         help_texts = {
-            "team": "Its editors can change the page.",
+            "team": "Its owners can change the page.",
             "public": "The address is readable, and search engines can list the page.",
         }
 

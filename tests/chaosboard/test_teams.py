@@ -35,7 +35,7 @@ pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("state")]
 
 PK = 700000  # as the calls of the table have it
 NAME = "crimson"  # is in all that the team has
-ROLES = (Role.VIEWER, Role.OPERATOR, Role.EDITOR)
+ROLES = (Role.VIEWER, Role.OPERATOR, Role.OWNER)
 OF_THE_BOARD = (  # for whose changes no role in a team counts
     "/demo/",
     "/runs/retention/",

@@ -49,7 +49,7 @@ def test_pages_offer_nothing_that_would_be_refused(role: Role, client: Client) -
 def test_a_refusal_says_which_role_is_needed_and_who_gives_it(client: Client, admin_user: object) -> None:
     client.force_login(factories.user("ada", "operator"))
     page = client.get("/services/add/")
-    said = "This needs the role Editor. Your role is Operator. An administrator can change it: admin."
+    said = "This needs the role Owner. Your role is Operator. An administrator can change it: admin."
     assert (page.status_code, said in page.content.decode()) == (403, True)
     assert client.delete("/api/v1/schedules/1").json()["error"] == said
 
@@ -61,7 +61,7 @@ def test_the_command_gives_roles_but_keeps_one_administrator(admin_user: object)
     assert role_of(bert) == Role.VIEWER
     assert Entry.objects.filter(kind="user", name="bert")[0].changes == {"role": ["editor", "viewer"]}
     with pytest.raises(CommandError, match="only administrator"):
-        call_command("user", "admin", role="editor")
+        call_command("user", "admin", role="owner")
     call_command("user", "bert", role="administrator")
-    call_command("user", "admin", role="editor")
-    assert role_of(type(admin_user).objects.get(username="admin")) == Role.EDITOR
+    call_command("user", "admin", role="owner")
+    assert role_of(type(admin_user).objects.get(username="admin")) == Role.OWNER

@@ -93,7 +93,7 @@ def test_groups_give_roles_at_each_sign_in(client: Client, settings: Any, admin_
 
 def test_groups_give_roles_in_teams(client: Client, settings: Any) -> None:
     settings.OIDC_ROLES = {
-        "pay": "Payments:editor",
+        "pay": "Payments:owner",
         "pay-leads": "Payments:operator",
         "ads": "Adverts:viewer",
     }

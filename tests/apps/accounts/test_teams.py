@@ -73,7 +73,7 @@ def test_the_team_is_chosen_only_where_there_are_several(admin_client: Client) -
     red, blue = (teams.save(name) for name in ("red", "blue"))
     assert 'name="team"' in admin_client.get("/services/add/").content.decode()
     eva = factories.user("eva", None)
-    teams.set_role(eva, Role.EDITOR, blue)
+    teams.set_role(eva, Role.OWNER, blue)
     client = signed_in(eva)
     assert 'name="team"' not in client.get("/services/add/").content.decode()
     service = {"name": "cache", "kind": "tcp", "nodes": [{"address": "127.0.0.1:1"}], "force": True}

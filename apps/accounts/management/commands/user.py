@@ -14,7 +14,9 @@ class Command(BaseCommand):
 
     def add_arguments(self, parser: CommandParser) -> None:
         parser.add_argument("name")
-        parser.add_argument("--role", choices=Role.values, default="", help="editor for a new user")
+        parser.add_argument(
+            "--role", choices=[name.lower() for name in Role.names], default="", help="owner for a new user"
+        )
         parser.add_argument(
             "--reset-second-factor", action="store_true", help="sign in with the password alone"
         )
