@@ -95,7 +95,7 @@ class _ClockFault(Fault):
                 environ=faketime.environ(mark, captured["besides"]), before=(), grace=self.grace, within=self.back_within,
             )  # fmt: skip
         finally:
-            faketime.note(mark)
+            faketime.note(mark, captured)
 
     def move(self, driver: Any, node: Node, captured: Captured, mark: str, text: str) -> None:
         if captured["way"] == "prepared":
@@ -118,7 +118,7 @@ class _ClockFault(Fault):
         elif captured["way"] == "prepared":
             faketime.restore_prepared(_file(driver, node, captured), mark, captured["held"])
         elif captured["way"] == "library":
-            faketime.note(mark)
+            faketime.note(mark, captured)
             wrapping.end(driver, node, captured, lambda pid: faketime.carries(pid, mark), self.grace)
             faketime.clear(mark)
         else:

@@ -19,6 +19,7 @@ from engine import state
 from engine.errors import EngineError, Refused
 from engine.host import elf, wrapping
 from engine.host.processes import describe
+from engine.target.capabilities import Captured
 
 FILE = "FAKETIME_TIMESTAMP_FILE"
 NO_OFFSET = "+0"
@@ -165,9 +166,9 @@ def carries(pid: int, mark: str) -> bool:
     return wrapping.mapped(pid, library_copy(mark).name)
 
 
-def note(mark: str) -> None:
+def note(mark: str, captured: Captured) -> None:
     """Writes down the pids of processes with the library, so that their shared memory can be removed."""
-    pids = wrapping.carrying(lambda pid: carries(pid, mark))
+    pids = wrapping.carrying(wrapping.among_new(captured, lambda pid: carries(pid, mark)))
     with contextlib.suppress(OSError), open(time_file(mark).with_suffix(".pids"), "a") as file:
         file.writelines(f"{pid}\n" for pid in pids)
 

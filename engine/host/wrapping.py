@@ -16,7 +16,7 @@ from typing import Any
 import psutil
 
 from engine.errors import EngineError, Refused, Unreachable
-from engine.host import processes
+from engine.host import networks, processes
 from engine.host.processes import Identity, describe, identity, status
 from engine.target import Node, split_address
 from engine.target.capabilities import Captured
@@ -80,6 +80,18 @@ def listening(family: Sequence[Identity]) -> dict[int, set[int]]:
     return ports_of
 
 
+def among_new(captured: Captured, carries: Carries) -> Carries:
+    """`carries`, asked only of what was started after the capture: to read all processes takes seconds on a busy host."""
+    since = captured.get("place", {}).get("since", 0)
+
+    def is_new_and_carries(pid: int) -> bool:
+        with contextlib.suppress(Unreachable):
+            return identity(pid)["started"] >= since and carries(pid)
+        return False
+
+    return is_new_and_carries
+
+
 def carrying(carries: Carries) -> list[int]:
     """All pids in the environment of the fault, the oldest first."""
     pids = [pid for pid in psutil.pids() if pid != os.getpid() and carries(pid)]
@@ -109,11 +121,12 @@ def restart(
 def _trouble(driver: Any, node: Node, captured: Captured, carries: Carries) -> str:
     if not driver.running(node, captured).gone:
         return "it does not run"
-    pids = set(carrying(carries))
+    pids = set(carrying(among_new(captured, carries)))
     if not pids:
         return "it runs as before, untouched,"
     wanted = captured["ports"]
-    closed = [str(port) for port in wanted if not processes.listeners(port) & pids]
+    serving = networks.listening(pids, min(pids))
+    closed = [str(port) for port in wanted if port not in serving]
     return f"it does not listen on port {join(closed)}" if closed else ""
 
 
@@ -122,7 +135,7 @@ def end(driver: Any, node: Node, captured: Captured, carries: Carries, grace: fl
 
     They get SIGTERM, and SIGKILL after `grace` or MAX_GRACE, whichever is shorter.
     """
-    grace = min(grace, MAX_GRACE)
+    grace, carries = min(grace, MAX_GRACE), among_new(captured, carries)
     if carrying(carries):
         with contextlib.suppress(EngineError):
             now = driver.capture(node)
