@@ -225,7 +225,7 @@ class Board:
         until(lambda: not self.paused())
         self.first.postgres("start")
         until(lambda: self.at_first.ready() and self.at_second.ready())
-        assert self.at_first.ended(run)["ending"] == "halted"
+        assert self.at_first.ended(run)["ending"] == "halted", self.at_first.api(f"runs/{run}/result")
         self.at_second.api("resume", {})
         until(lambda: not self.at_first.api("halt")["halted"])
         return "halt: reached the second host without the database, and was lifted from there"

@@ -103,6 +103,8 @@ def finish(run: Run, recorder: Recorder, result: Result) -> None:
     if not recorder.complete:
         log.error("%s: what is missing in the database is left to the reaper", run)
         return
+    if connection.connection and not connection.is_usable():  # the database was restarted during the run
+        connection.close()
     try:
         transitions.finish(run, result.to_dict(), recorder.held_back)
     except transitions.Lost:

@@ -20,10 +20,10 @@ log = logging.getLogger(__name__)
 
 
 def end_runs() -> int:
-    """Ends the runs of other hosts that were silent for a minute; returns their number."""
+    """Ends the runs of hosts that were silent for a minute; returns their number."""
     silent = Run.objects.filter(state=Run.State.RUNNING, heartbeat_at__lt=Now() - TIMEOUT)
     silent = silent.exclude(site__in=sites.here()).select_related("version__experiment", "target")
-    return sum(_end(run) for run in silent)
+    return sum(_end(run) for run in silent if run.site not in sites.others())
 
 
 def _end(run: Run) -> bool:

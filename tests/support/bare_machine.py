@@ -62,6 +62,11 @@ class Machine(systemd_host.Booted):
         units["nginx.service"] = Path("/usr/lib/systemd/system/nginx.service").read_text()
         apart = ["unshare", "--mount", *["--net"] * own_network, "sh", "-ec", OVERLAYS, str(folder)]
         super().__init__(folder, systemd_host.MODES[0], more_units=units, within=apart)
+        for (
+            group
+        ) in self.groups:  # else all its processes together get as much of a busy processor as one other
+            for file in group.glob("cpu.shares"):
+                file.write_text("4096")
         self.run(f"hostname {folder.name}; echo 127.0.1.1 {folder.name} >> /etc/hosts; ip link set lo up")
 
     def run(self, script: str) -> str:

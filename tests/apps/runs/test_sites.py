@@ -55,6 +55,7 @@ def test_a_host_is_asked_to_end_its_own_run(
     monkeypatch.setattr(sites, "others", lambda: ["b"])
     services.tick()
     assert asked == [("runs.look_after", "site.b.control")]
+    silent_for(elsewhere, 70)
     assert services.reap() == lost_hosts.end_runs() == 0, "its files are on the other host"
 
 
