@@ -1,6 +1,7 @@
 """Sites: the hosts of a board, each with a state directory of its own. What needs its files is done by its workers."""
 
 import logging
+import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -15,9 +16,11 @@ from apps.live.answers import BROKER_ERRORS
 from apps.live.publish import reachable
 from engine.errors import EngineError, Unreachable, raise_from_answer, to_answer
 
+MIN_TICK_INTERVAL = 0.1  # seconds; a broken network opens a thousand incidents at once
 TIMEOUT = 5.0  # seconds that a page waits for another site
 
 log = logging.getLogger(__name__)
+_ticked_at = 0.0  # monotonic seconds
 
 
 def here() -> tuple[str, str]:
@@ -57,7 +60,10 @@ def tell(site: str, task: str, *arguments: object, lifetime: float | None = None
 
 def tick_now() -> None:
     """Has the board tick at once, since something has begun that should not wait for the next tick."""
-    tell(settings.CHAOSBOARD_SITE, "board.tick", lifetime=settings.CHAOSBOARD_TICK)
+    global _ticked_at
+    if time.monotonic() - _ticked_at > MIN_TICK_INTERVAL:
+        tell(settings.CHAOSBOARD_SITE, "board.tick", lifetime=settings.CHAOSBOARD_TICK)
+        _ticked_at = time.monotonic()
 
 
 def ask(site: str, task: Task, *arguments: object, seconds: float = TIMEOUT) -> Any:

@@ -266,7 +266,7 @@ CELERY_TASK_ROUTES = {
 CELERY_IMPORTS = ("apps.reports.tasks", "apps.runs.site_faults", "apps.uploads")  # what other sites ask for
 CELERY_TIMEZONE = "UTC"
 CELERY_BEAT_SCHEDULE_FILENAME = str(CHAOSBOARD_STATE / "beat")
-CHAOSBOARD_TICK = 15.0  # seconds between two ticks while nothing is under way
+CHAOSBOARD_TICK = 30.0  # seconds between two ticks while nothing is under way
 CELERY_BEAT_MAX_LOOP_INTERVAL = CHAOSBOARD_TICK
 # a tick that was not begun before the next ones are due is not worth doing
 CELERY_BEAT_SCHEDULE = {

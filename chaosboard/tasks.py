@@ -70,6 +70,7 @@ def _is_busy() -> bool:
         Run.objects.filter(state__in=(Run.State.QUEUED, Run.State.RUNNING)).exists()
         or Injection.objects.filter(state__in=Injection.UNFINISHED).exists()
         or Search.objects.filter(state=Search.State.RUNNING).exists()
+        or notifications.is_due(soon)
         or Schedule.objects.filter(enabled=True, next_at__lte=soon).exists()
     )
 

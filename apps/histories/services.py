@@ -203,5 +203,6 @@ def perform(pk: int) -> None:
             state=State.JUDGED, verdict=result["verdict"], headline=result["headline"], result=result,
             judged_at=timezone.now(), progress="",
         )  # fmt: skip
+    sites.tick_now()  # another history may wait for this place
     if not History.objects.filter(pk=pk).exists():
         shutil.rmtree(history.directory, ignore_errors=True)

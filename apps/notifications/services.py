@@ -10,6 +10,7 @@ from django.db import transaction
 from django.db.models import Exists, OuterRef, Q, QuerySet
 from django.utils import timezone
 
+from apps import sites
 from apps.notifications import sender
 from apps.notifications.models import Delivery, Notice, Route, Severity
 from engine import credentials
@@ -59,6 +60,7 @@ def notify(
     ]
     if notices:
         Notice.objects.bulk_create(notices, ignore_conflicts=True)
+        transaction.on_commit(sites.tick_now)
 
 
 def has_routes() -> bool:
@@ -76,12 +78,15 @@ def save_route(route: Route, url: str) -> None:
 
 def tick(now: datetime | None = None) -> bool:
     """Has a worker send what is due, so that a slow service holds up nothing else."""
-    now = now or timezone.now()
-    quiet = _quiet(now)
-    due = _loose(now, quiet).exists() or _due(now, quiet).exists()
-    if due:
+    if due := is_due(now or timezone.now()):
         current_app.send_task("notifications.send", retry=False, expires=5)
     return due
+
+
+def is_due(at: datetime) -> bool:
+    """Whether something is to be sent by then."""
+    quiet = _quiet(at)
+    return _loose(at, quiet).exists() or _due(at, quiet).exists()
 
 
 def send_due(now: datetime | None = None) -> int:

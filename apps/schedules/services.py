@@ -11,7 +11,7 @@ from django.db.models import F, Q, QuerySet
 from django.urls import reverse
 from django.utils import timezone
 
-from apps import hours
+from apps import hours, sites
 from apps.audit.origin import acting
 from apps.experiments.models import Experiment
 from apps.monitors.models import Incident
@@ -57,6 +57,7 @@ def save_schedule(data: Mapping[str, object], *, by: str, instance: Schedule | N
     if before != _times_of(schedule):
         schedule.since = timezone.now()  # slots of an earlier plan or of a pause do not count as missed
     schedule.save()
+    transaction.on_commit(sites.tick_now)
     return schedule
 
 
