@@ -1,6 +1,7 @@
 """Compression of pages and scripts."""
 
 import gzip
+from collections.abc import Iterator
 
 import pytest
 from django.conf import settings
@@ -8,6 +9,7 @@ from django.http import HttpRequest, HttpResponse, StreamingHttpResponse
 from django.test import Client
 
 from chaosboard.middleware import Compression
+from chaosboard.pages_in_threads import BLOCK_SIZE, Pages
 
 VENDORED = sorted((settings.BASE_DIR / "static/vendor").rglob("*.gz"))
 GZIP = {"headers": {"Accept-Encoding": "gzip"}}
@@ -40,3 +42,19 @@ def test_a_stream_is_not_held_up_by_packing() -> None:
     packed = Compression(lambda _: HttpResponse())
     answer = packed.process_response(request, StreamingHttpResponse([b"event " * 100]))
     assert "Content-Encoding" not in answer
+
+
+async def test_a_download_is_sent_while_it_is_read() -> None:
+    order: list[str] = []
+
+    def blocks() -> Iterator[bytes]:
+        for _ in range(2):
+            order.append("read")
+            yield bytes(BLOCK_SIZE)
+
+    async def send(message: dict[str, object]) -> None:
+        if message.get("body") and order[-1] == "read":
+            order.append("sent")
+
+    await Pages().send_response(StreamingHttpResponse(blocks()), send)
+    assert order == ["read", "sent", "read", "sent"]

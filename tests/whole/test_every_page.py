@@ -1,5 +1,6 @@
 """Every page that the board's addresses offer, measured by axe-core on a whole board that has run an experiment."""
 
+import os
 import re
 
 import pytest
@@ -58,7 +59,9 @@ def tested(board: Board, server: Server) -> dict[str, str]:
         "faults": [{"at": "0s", "for": "1s", "pause": {"nodes": "one"}}],
         "recovery": {"timeout": "10s", "stable": "500ms"},
     })["id"]  # fmt: skip
-    schedule = board.api("POST", "schedules", {"experiment": "it pauses", "cron": "0 3 * * *"})["id"]
+    schedule = board.api(
+        "POST", "schedules", {"experiment": "it pauses", "cron": "daily at 3", "timezone": "Asia/Tokyo"}
+    )["id"]
     down = {"name": "gone", "nodes": [{"address": "127.0.0.1:1"}], "kind": "tcp", "force": True}
     board.api("POST", "services", down)
     runs = [board.api("POST", f"experiments/{experiment}/start")["id"] for _ in range(2)]
@@ -103,14 +106,24 @@ def test_no_page_keeps_anybody_out(board: Board, tested: dict[str, str], looked_
     page.goto(f"{board.url}/login/")
     violations["/login/"] = serious(page, axe)
     log_in(page, board)
-    for address in tested.values():
+    for name, address in tested.items():
         page.goto(f"{board.url}{address}")
         page.wait_for_load_state("load")
         violations[address] = serious(page, axe)
+        photograph(page, f"{name} wide")
         page.set_viewport_size(TELEPHONE)
         try:
             until(lambda: page.evaluate("document.documentElement.scrollWidth <= innerWidth"), 10)
         except AssertionError:  # charts follow a moment later, what is too wide never does
             violations[address].append("wider than a telephone")
+        photograph(page, f"{name} narrow")
         page.set_viewport_size(DESKTOP)
     assert {address: problems for address, problems in violations.items() if problems} == {}
+
+
+def photograph(page: Page, name: str) -> None:
+    """Dark and light, into the folder that SCREENSHOTS names: for people to look at after a change."""
+    if folder := os.environ.get("SCREENSHOTS"):
+        for scheme in ("dark", "light"):
+            page.emulate_media(color_scheme=scheme)
+            page.screenshot(path=f"{folder}/{name} {scheme}.png", full_page=True, animations="disabled")

@@ -7,10 +7,12 @@ import pytest
 from django.test import Client
 from django.urls import reverse
 
+from apps import sites
 from apps.dashboard import attention
 from apps.monitors import rollup, uptime
 from apps.monitors.incidents import ServiceCheck
 from apps.monitors.models import Bucket, Incident
+from apps.monitors.recorder import Recorder
 from apps.notifications.models import Route, Severity
 from apps.runs.models import Injection
 from apps.targets.models import Target
@@ -260,3 +262,12 @@ def test_a_run_is_the_cause_for_all_that_depend_on_its_service():
     api.depends_on.add(run.target)
     shop.depends_on.add(api)
     assert rollup.disturbed() == dict.fromkeys((run.target_id, api.pk, shop.pk), run.pk)
+
+
+def test_a_service_on_loopback_is_checked_by_its_own_host_while_that_runs(monkeypatch: pytest.MonkeyPatch):
+    target, monitoring, recorder = service(), ["b"], Recorder()
+    Target.objects.update(site="b")
+    monkeypatch.setattr(sites, "others", lambda part: list(monitoring))
+    assert recorder.exchange() == {}
+    monitoring.clear()
+    assert list(recorder.exchange()) == [target.pk]
