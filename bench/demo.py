@@ -1,4 +1,4 @@
-"""The verdicts of the demo on a busy machine: `python -m bench.demo [--times 20] [--parallel 6] [WORD …]`.
+"""The verdicts of the demo on a busy machine: `python -m bench.demo [--times 20] [--parallel 3] [WORD …]`.
 
 Each time, a system of the demo is started afresh and has its experiment. So many run at once that they keep the
 machine busy. Printed are the verdicts, and how often the leader changed, by system. WORDs select systems.
@@ -9,7 +9,7 @@ import os
 import sys
 import tempfile
 from collections import Counter
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 from engine import ROOT
@@ -55,7 +55,7 @@ def attempt(name: str, directory: Path) -> tuple[str, int]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--times", type=int, default=20, help="starts of each system")
-    parser.add_argument("--parallel", type=int, default=6, help="systems that run at once")
+    parser.add_argument("--parallel", type=int, default=3, help="systems that run at once")
     parser.add_argument("words", nargs="*", help="only systems whose name has one of them")
     options = parser.parse_args()
     names = [name for name in EXPERIMENTS if not options.words or any(word in name for word in options.words)]
@@ -67,8 +67,8 @@ def main() -> int:
     ]
     for _, directory in tasks:
         directory.mkdir(parents=True)
-    with ThreadPoolExecutor(options.parallel) as pool:
-        outcomes = list(pool.map(lambda task: attempt(*task), tasks))
+    with ProcessPoolExecutor(options.parallel) as pool:  # as on a board, each run has a process
+        outcomes = list(pool.map(attempt, *zip(*tasks, strict=True)))
     same = True
     for name in names:
         own = [outcome for (of, _), outcome in zip(tasks, outcomes, strict=True) if of == name]

@@ -28,6 +28,7 @@ WIDTHS = (0.1, 0.2, 0.25, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0, 60.0)  # seconds that 
 MAX_INTERVALS = 2000  # in a planned run
 SLACK = 0.15  # seconds from the time-out of a check to its sample being read
 WRITE_DELAY = 0.03  # seconds in which the prober writes an answer to its file
+MAX_WORK = 0.25  # seconds on intervals, after which the run looks after its faults again
 MAX_NAMES = 1000  # of servers behind balancers
 MAX_DELAY = 10.0  # seconds by which a prober on a busy machine may be late
 
@@ -94,9 +95,13 @@ class LiveMetrics:
             self._samples = self._samples[self._samples["scheduled"] >= oldest]
 
     def intervals(self, *, final: bool = False) -> Iterator[tuple[int, IntervalFigures]]:
-        """The intervals that are complete now, each with the time (monotonic ns) at which it begins."""
+        """The intervals that are complete now, each with the time (monotonic ns) at which it begins.
+
+        Unless `final`, only as many as take MAX_WORK: on a busy machine, one may take longer to compute than it lasts.
+        """
+        began = now_ns()
         while self._next is not None and (final or self._is_complete(self._next + self.width)):
-            if final and self._next + self.width > now_ns():
+            if self._next + self.width > began or (not final and now_ns() - began > MAX_WORK * 1e9):
                 return
             start, self._next = self._next, self._next + self.width
             yield start, self._interval(start, self._next)

@@ -77,3 +77,14 @@ def test_an_interval_with_an_open_look_waits_for_it_also_where_the_prober_is_hel
 def test_an_interval_of_which_nothing_came_is_told_when_nothing_can_come_any_more(watched: Watched) -> None:
     assert watched.reported(11300) == []
     assert watched.reported(11500) == [0]
+
+
+@pytest.mark.parametrize(("final", "expected"), [(False, 1), (True, 240)])
+def test_a_run_goes_on_where_an_interval_takes_longer_to_compute_than_it_lasts(
+    watched: Watched, final: bool, expected: int
+) -> None:
+    watched.now, computed = BEGIN + 60_000 * MS, 0
+    for computed, _ in enumerate(watched.metrics.intervals(final=final), 1):
+        watched.now += 300 * MS
+        assert computed <= expected
+    assert computed == expected
