@@ -73,7 +73,10 @@ def tested(board: Board, server: Server) -> dict[str, str]:
     until(lambda: incident_link.search(board.client.get("/services/incidents/").text))
     incident = incident_link.search(board.client.get("/services/incidents/").text)
     assert incident
-    board.post("/notifications/add/", {"name": "team", "url": "json://127.0.0.1:1/", "severity": "2"})
+    board.post(
+        "/notifications/add/",
+        {"name": "team", "url": "json://127.0.0.1:1/", "severity": "2", "timezone": "UTC"},
+    )
     status_page = {"title": "Shop", "public": "on", f"show-{service}": "on"}
     board.post("/services/status-pages/add/", status_page)
     board.post(f"/runs/{runs[1]}/share/", {"days": "7"})
@@ -107,7 +110,9 @@ def test_no_page_keeps_anybody_out(board: Board, tested: dict[str, str], looked_
     violations["/login/"] = serious(page, axe)
     log_in(page, board)
     for name, address in tested.items():
-        page.goto(f"{board.url}{address}")
+        assert page.goto(f"{board.url}{address}").status != 404 or name in ("nowhere", "choose_password"), (
+            address
+        )
         page.wait_for_load_state("load")
         violations[address] = serious(page, axe)
         photograph(page, f"{name} wide")
