@@ -25,6 +25,7 @@ class Lane:
         self.clear = True
         self._loop = loop
         self._waiting = 0  # bytes
+        self._came = 0  # of the last packet, in monotonic ns
         self._chain: list[Carrier] = []
 
     def put(self, mark: str, effect: Effect | None) -> None:
@@ -37,7 +38,8 @@ class Lane:
 
     def carry(self, packet: bytes, came: int) -> None:
         """Sends a packet, which came at `came` in monotonic ns, as the effects want it."""
-        packets: Iterable[tuple[int, bytes]] = [(came, packet)]
+        self._came = max(came, self._came)  # each batch converts the kernel's times a little differently
+        packets: Iterable[tuple[int, bytes]] = [(self._came, packet)]
         for carrier in self._chain:
             packets = [out for due, pending in packets for out in carrier(due, pending)]
         now = self._loop.instant()
