@@ -264,7 +264,7 @@ class Board:
         return f"restored: {len(before['runs'])} runs as before, monitoring goes on"
 
 
-def main(upgrade_from: str | None) -> None:
+def main(upgrade_from: str | None, one_host: bool) -> None:
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="chaosboard-deployment-")))
         subprocess.run(["mount", "-t", "tmpfs", "tmpfs", folder], check=True)
@@ -279,6 +279,8 @@ def main(upgrade_from: str | None) -> None:
         print(board.install(source), flush=True)
         if upgrade_from is not None:
             print(board.upgrade(), flush=True)
+        if one_host:
+            return
         for step in (
             board.add_host,
             board.share_files,
@@ -293,6 +295,7 @@ def main(upgrade_from: str | None) -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--upgrade", nargs="?", const="", metavar="REF")
+    parser.add_argument("--one-host", action="store_true", help="end before the second host is added")
     parser.add_argument("--apart", action="store_true", help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     if not arguments.apart:
@@ -300,4 +303,4 @@ if __name__ == "__main__":
         os.execvpe(
             "unshare", ["unshare", "--mount", "--net", *again], {"PATH": f"{os.environ['PATH']}:/usr/sbin"}
         )
-    main(arguments.upgrade)
+    main(arguments.upgrade, arguments.one_host)

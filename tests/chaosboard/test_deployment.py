@@ -16,6 +16,7 @@ import yaml
 from chaosboard import ports, processes
 from chaosboard.supervisor import links, parts
 from engine import ROOT
+from engine import state as files
 from tests.support.deadline import until
 from tests.support.deployment import Deployment
 from tests.support.postgres import empty_database
@@ -82,6 +83,13 @@ def test_the_parts_make_a_whole_without_the_supervisor(deployment: Deployment) -
     marked = {processes.part(process) for process in processes.marked(deployment.state)}
     assert marked >= PARTS, "faults must not hit a part"
 
+    files.write(deployment.state / "histories" / "1", "uploaded to this host")
+    other = Deployment(
+        deployment.logs / "other", deployment.environ["DATABASE_URL"], deployment.environ["REDIS_URL"]
+    )
+    ask = "sites.ask(*sites.others(), uploads.read, 'histories/1', 0, seconds=50)"
+    other.run(f"from apps import sites, uploads; assert b'to this host' in {ask}")
+
     supervisor = subprocess.run(
         [sys.executable, "-m", "chaosboard.supervisor", "--port", str(ports.choose(1)[0])],
         cwd=ROOT,
@@ -99,11 +107,12 @@ def test_the_parts_make_a_whole_without_the_supervisor(deployment: Deployment) -
 
 @needs_root
 @pytest.mark.systems
-def test_the_documented_steps_lead_to_a_board_that_survives_a_host_and_a_restore() -> None:
+def test_the_documented_steps_lead_to_a_board_behind_tls() -> None:
+    """`make upgrade` goes on with an upgrade, a second host and a restore, which take five minutes more."""
     done = subprocess.run(
-        [sys.executable, "-m", "tests.deployment"], cwd=ROOT, capture_output=True, text=True
+        [sys.executable, "-m", "tests.deployment", "--one-host"], cwd=ROOT, capture_output=True, text=True
     )
-    assert done.stdout.endswith("monitoring goes on\n"), done.stdout + done.stderr
+    assert done.stdout.endswith("ready behind TLS\n"), done.stdout + done.stderr
 
 
 def test_a_part_without_redis_is_refused_in_words(tmp_path: Path) -> None:
