@@ -13,9 +13,8 @@ from engine.parameters import Privilege
 
 PERMISSION = "accounts.use_host"
 LISTS = {"program": "CHAOSBOARD_COMMANDS", "function": "CHAOSBOARD_ACTIONS", "login": "CHAOSBOARD_SSH_HOSTS"}
-By = (
-    User | str
-)  # who changes something: a user of the board, or the name of somebody at a terminal of its host
+# who changes something: a user of the board, or the name of somebody at a terminal of its host
+By = User | str
 
 
 def problems(taken: Iterable[Privilege], by: By) -> list[Problem]:

@@ -23,9 +23,16 @@ def _around(count: int, clients: int, rng: np.random.Generator) -> tuple[Ints, I
 
 
 def _columns(
-    names: list[str], f: Ints, key: Ints, keys: Table, value: Ints, result: Ints, values: Table,
-    times: tuple[Ints, Ints], info: Ints | None = None,
-) -> Columns:  # fmt: skip
+    names: list[str],
+    f: Ints,
+    key: Ints,
+    keys: Table,
+    value: Ints,
+    result: Ints,
+    values: Table,
+    times: tuple[Ints, Ints],
+    info: Ints | None = None,
+) -> Columns:
     count = len(f)
     fs = Table()
     fs.codes(names)
@@ -219,9 +226,8 @@ def appended_kv(
     the wrong order, until the next put.
     """
     choose = random.Random(seed)
-    ops = sorted(
-        _schedule(choose, clients, count), key=itemgetter(0)
-    )  # in the order in which they take effect
+    # in the order in which they take effect
+    ops = sorted(_schedule(choose, clients, count), key=itemgetter(0))
     made: list[Op] = []
     values: dict[str, Any] = dict.fromkeys(map(str, range(keys)))
     kinds = [

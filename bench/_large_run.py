@@ -34,9 +34,16 @@ def main() -> None:
     experiment = Experiment.objects.create(name=document["name"], target=target)
     version = ExperimentVersion.objects.create(experiment=experiment, number=1, document=document, text="")
     run = Run.objects.create(
-        version=version, target=target, target_document=target.to_engine().to_dict(), state="done", phase="done",
-        verdict="held", ending="finished", headline="It held.", result=_result(),
-    )  # fmt: skip
+        version=version,
+        target=target,
+        target_document=target.to_engine().to_dict(),
+        state="done",
+        phase="done",
+        verdict="held",
+        ending="finished",
+        headline="It held.",
+        result=_result(),
+    )
     _events(run)
 
 
@@ -46,33 +53,60 @@ def _result() -> dict[str, Any]:
     outages = [{"start": t + 0.1, "end": t + 1.1, "duration": 1.0, "uncertainty": 0.1} for t in hurts]
     views = [
         {"at": float(t), "node": f"n{i}", "sees": f"n{t // 60 % 3}", "reachable": True, "term": t}
-        for t in hurts for i in range(3)
-    ]  # fmt: skip
+        for t in hurts
+        for i in range(3)
+    ]
     recovery = {
-        "probe": "tcp", "broken": True, "time_to_detect": 0.1, "time_to_recover_from_injected": 1.1,
-        "time_to_recover_from_healed": 0.1, "availability": 0.98, "outages": outages, "worst_outage": 1.0,
+        "probe": "tcp",
+        "broken": True,
+        "time_to_detect": 0.1,
+        "time_to_recover_from_injected": 1.1,
+        "time_to_recover_from_healed": 0.1,
+        "availability": 0.98,
+        "outages": outages,
+        "worst_outage": 1.0,
         "uncertainty": 0.1,
-    }  # fmt: skip
+    }
     return {
-        "verdict": "held", "headline": "It held.", "ending": "finished", "duration": INTERVALS * WIDTH,
-        "recovery": recovery, "faults": [_fault(float(t)) for t in hurts], "leadership": views,
+        "verdict": "held",
+        "headline": "It held.",
+        "ending": "finished",
+        "duration": INTERVALS * WIDTH,
+        "recovery": recovery,
+        "faults": [_fault(float(t)) for t in hurts],
+        "leadership": views,
         "operations": {
-            "attempted": INTERVALS * OPERATIONS, "acknowledged": INTERVALS * OPERATIONS, "failed": 0, "unknown": 0,
-            "read_back": INTERVALS * OPERATIONS, "lost": 0,
+            "attempted": INTERVALS * OPERATIONS,
+            "acknowledged": INTERVALS * OPERATIONS,
+            "failed": 0,
+            "unknown": 0,
+            "read_back": INTERVALS * OPERATIONS,
+            "lost": 0,
         },
-        "clean": True, "clean_text": "read back as gone",
-    }  # fmt: skip
+        "clean": True,
+        "clean_text": "read back as gone",
+    }
 
 
 def _events(run: object) -> None:
     from apps.runs.models import Event
 
     plan = {"duration": INTERVALS * WIDTH, "phases": [], "steps": []}
-    begun = {"name": "an hour under load", "target": "service 0", "kind": "tcp", "width": WIDTH, "started_at": None,
-             "nodes": ["n0", "n1", "n2"], "workload": {"name": "set", "line": "set"}, "plan": plan,
-             "probes": [{"name": "tcp", "kind": "tcp", "every": 0.1, "tolerance": {"availability": ">= 99%"}}]}  # fmt: skip
-    events = [(0.0, "run", begun),
-            (0.0, "phase", {"phase": "fault", "text": "", "started_at": None, "epoch": 0, "ns": 0})]  # fmt: skip
+    begun = {
+        "name": "an hour under load",
+        "target": "service 0",
+        "kind": "tcp",
+        "width": WIDTH,
+        "started_at": None,
+        "nodes": ["n0", "n1", "n2"],
+        "workload": {"name": "set", "line": "set"},
+        "plan": plan,
+        "probes": [{"name": "tcp", "kind": "tcp", "every": 0.1, "tolerance": {"availability": ">= 99%"}}],
+    }
+    events = [
+        (0.0, "run", begun),
+        (0.0, "phase", {"phase": "fault", "text": "", "started_at": None, "epoch": 0, "ns": 0}),
+    ]
     for i in range(INTERVALS):
         events.append((i * WIDTH, "interval", _interval(i)))
         if (i * WIDTH) % 60 == 0 and i:
@@ -91,21 +125,35 @@ def _events(run: object) -> None:
 
 def _fault(at: float) -> dict[str, Any]:
     return {
-        "id": f"f1.{at:.0f}", "name": "kill", "line": "kill n0", "nodes": ["n0"], "state": "clean", "text": "n0 runs",
-        "injected_at": at, "healed_at": at + 1.0, "traffic": [],
-    }  # fmt: skip
+        "id": f"f1.{at:.0f}",
+        "name": "kill",
+        "line": "kill n0",
+        "nodes": ["n0"],
+        "state": "clean",
+        "text": "n0 runs",
+        "injected_at": at,
+        "healed_at": at + 1.0,
+        "traffic": [],
+    }
 
 
 def _interval(i: int) -> dict[str, Any]:
     slow = 0.5 if i % SLOW_INTERVAL == SLOW_INTERVAL // 2 else 0.002 + (i % 17) / 10_000
     return {
-        "t": round(i * WIDTH, 3), "width": WIDTH,
+        "t": round(i * WIDTH, 3),
+        "width": WIDTH,
         "probes": {"tcp": {"good": 60, "total": 60, "p50": 0.001, "p99": slow, "max": slow}},
         "nodes": {name: {"good": 20, "total": 20} for name in ("n0", "n1", "n2")},
-        "ops": {"ok": OPERATIONS, "fail": 0, "info": 0, "p50": 0.002, "p99": slow,
-                "shares": dict.fromkeys(("n0", "n1", "n2"), OPERATIONS // 3)},
+        "ops": {
+            "ok": OPERATIONS,
+            "fail": 0,
+            "info": 0,
+            "p50": 0.002,
+            "p99": slow,
+            "shares": dict.fromkeys(("n0", "n1", "n2"), OPERATIONS // 3),
+        },
         "heat": [value for bucket in range(4, 13) for value in (bucket, OPERATIONS // 9)],
-    }  # fmt: skip
+    }
 
 
 if __name__ == "__main__":

@@ -78,8 +78,16 @@ def beginning() -> list[dict[str, Any]]:
         "steps": [],
         "phases": [{"name": "baseline", "start": 0, "end": HOUR * WIDTH}],
     }
-    run = {"name": "an hour", "target": "t", "kind": "etcd", "width": WIDTH, "plan": plan, "nodes": ["n1", "n2", "n3"],
-           "probes": [], "workload": {"name": "register", "line": "register"}}  # fmt: skip
+    run = {
+        "name": "an hour",
+        "target": "t",
+        "kind": "etcd",
+        "width": WIDTH,
+        "plan": plan,
+        "nodes": ["n1", "n2", "n3"],
+        "probes": [],
+        "workload": {"name": "register", "line": "register"},
+    }
     return [
         {"n": 1, "at": 0.0, "kind": "run", "data": run},
         {"n": 2, "at": 0.0, "kind": "phase", "data": {"phase": "baseline", "text": ""}},
@@ -146,9 +154,13 @@ def measure(page: Page, feed: Feed) -> dict[str, float]:
     frames, slowest = page.evaluate("[window.frames_seen, window.slowest]")
     points, traces = page.evaluate(TRACES)
     return {
-        "frames": frames / passed, "slowest": slowest, "before": before, "after": heap(devtools),
-        "points": points, "traces": traces,
-    }  # fmt: skip
+        "frames": frames / passed,
+        "slowest": slowest,
+        "before": before,
+        "after": heap(devtools),
+        "points": points,
+        "traces": traces,
+    }
 
 
 def queued(board: Board) -> int:
@@ -156,9 +168,17 @@ def queued(board: Board) -> int:
     nodes = [{"name": "n1", "address": "127.0.0.1:1", "driver": {"memory": {}}}]
     board.api("POST", "services", {"name": "sim", "kind": "memory", "nodes": nodes, "force": True})
     steady = [{"probe": "memory", "tolerance": {"availability": ">= 1%"}}]
-    made = board.api("POST", "experiments", {
-        "name": "an hour", "target": "sim", "steady_state": steady, "baseline": "1s", "faults": [],
-    })  # fmt: skip
+    made = board.api(
+        "POST",
+        "experiments",
+        {
+            "name": "an hour",
+            "target": "sim",
+            "steady_state": steady,
+            "baseline": "1s",
+            "faults": [],
+        },
+    )
     return int(board.api("POST", f"experiments/{made['id']}/start")["id"])
 
 

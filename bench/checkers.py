@@ -319,13 +319,25 @@ def _record(path: Path, c: Columns, events: int = MAX_EVENTS) -> None:
     texts = pa.nulls(count, pa.utf8())
     batch = pa.RecordBatch.from_arrays(
         [
-            small(index[:count]), pa.array(c.invoked), pa.array(c.invoked), small(c.process),
-            named(c.f, c.fs), named(c.key, c.keys), whole(c.value), texts, pa.array(c.completed),
-            small(index[count:]), pa.array(c.outcome), whole(c.result), texts, nothing, nothing,
+            small(index[:count]),
+            pa.array(c.invoked),
+            pa.array(c.invoked),
+            small(c.process),
+            named(c.f, c.fs),
+            named(c.key, c.keys),
+            whole(c.value),
+            texts,
+            pa.array(c.completed),
+            small(index[count:]),
+            pa.array(c.outcome),
+            whole(c.result),
+            texts,
+            nothing,
+            nothing,
             pa.nulls(count, pa.int64()),
         ],
         schema=schema(),
-    )  # fmt: skip
+    )
     order = np.argsort(c.completed, kind="stable")
     with path.open("wb") as file, pa.ipc.new_stream(file, schema(), options=options()) as stream:
         for start in range(0, count, events // 2):

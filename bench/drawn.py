@@ -68,11 +68,20 @@ def measure(state: Path, seconds: int) -> tuple[np.ndarray, np.ndarray]:
     with valkey() as server, sync_playwright() as playwright:
         node = {"name": "one", "address": server.node.address, "driver": {"process": {"pid": server.pid}}}
         board.api("POST", "services", {"name": "cache", "kind": "redis", "nodes": [node], "force": True})
-        made = board.api("POST", "experiments", {
-            "name": "watched", "target": "cache", "baseline": f"{seconds}s", "faults": [],
-            "steady_state": [{"probe": "redis", "every": "100ms", "tolerance": {"availability": ">= 50%"}}],
-            "recovery": {"timeout": "10s", "stable": "1s"},
-        })  # fmt: skip
+        made = board.api(
+            "POST",
+            "experiments",
+            {
+                "name": "watched",
+                "target": "cache",
+                "baseline": f"{seconds}s",
+                "faults": [],
+                "steady_state": [
+                    {"probe": "redis", "every": "100ms", "tolerance": {"availability": ">= 50%"}}
+                ],
+                "recovery": {"timeout": "10s", "stable": "1s"},
+            },
+        )
         page = new_page(playwright, board, DRAWN)
         run = board.api("POST", f"experiments/{made['id']}/start")["id"]
         page.goto(f"{board.url}/runs/{run}/")

@@ -213,8 +213,13 @@ def _objects(image: str) -> list[Json]:
     objects: list[Json] = [
         {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": SPACE}},
         {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": ACCOUNT}},
-        {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "bare", "labels": {"app": "bare"}}, "spec": spec},
-    ]  # fmt: skip
+        {
+            "apiVersion": "v1",
+            "kind": "Pod",
+            "metadata": {"name": "bare", "labels": {"app": "bare"}},
+            "spec": spec,
+        },
+    ]
     objects += [real.workload("Deployment", "web", 3, spec), real.workload("StatefulSet", "db", 2, spec)]
     for kind, roles in (("RoleBinding", ROLES), ("ClusterRoleBinding", CLUSTER_ROLES)):
         for role in roles:
@@ -235,10 +240,20 @@ def _objects(image: str) -> list[Json]:
 def _perform(kubectl: Kubectl, folder: Path, case: Case) -> int:
     """Runs an experiment with one fault and prints what it did; 1 where that is not as it should be."""
     target = Target.from_dict(
-        {"name": case.service, "kind": "http", "selector": {"kubernetes": {
-            "context": CONTEXT, "namespace": SPACE, "labels": {"app": case.service}, "port": PORT, **case.inside,
-        }}}
-    )  # fmt: skip
+        {
+            "name": case.service,
+            "kind": "http",
+            "selector": {
+                "kubernetes": {
+                    "context": CONTEXT,
+                    "namespace": SPACE,
+                    "labels": {"app": case.service},
+                    "port": PORT,
+                    **case.inside,
+                }
+            },
+        }
+    )
     experiment = Experiment.from_dict(
         {
             "name": case.fault,
@@ -264,9 +279,14 @@ def _perform(kubectl: Kubectl, folder: Path, case: Case) -> int:
     watcher.start()
     try:
         result = runner.run(
-            experiment, target, directory=folder, state=Path(os.environ["CHAOSBOARD_STATE"]), emit=hear, stop=lambda: "",
+            experiment,
+            target,
+            directory=folder,
+            state=Path(os.environ["CHAOSBOARD_STATE"]),
+            emit=hear,
+            stop=lambda: "",
             run_id=f"{folder.name}-{case.fault}",
-        )  # fmt: skip
+        )
         clean, tested = bool(result.clean), result.verdict != "unknown"
         text = f"{result.verdict}, {'rolled back' if result.clean else 'NOT ROLLED BACK'}: {reason or result.headline}"
     except EngineError as error:

@@ -55,8 +55,14 @@ def main(browsers: int, seconds: float) -> int:
         from bench import _live_run
 
         run, cookie = _live_run.make()
-        ours = watch("chaosboard.asgi:application", f"/ws/runs/{run.pk}/", cookie, browsers, ticks,
-                     _live_run.teller(run))  # fmt: skip
+        ours = watch(
+            "chaosboard.asgi:application",
+            f"/ws/runs/{run.pk}/",
+            cookie,
+            browsers,
+            ticks,
+            _live_run.teller(run),
+        )
         group = watch("bench._live_peer:application", "/ws/", "", browsers, ticks, _live_run.group_teller())
     load = os.getloadavg()[0]
     for name, seen in (("ours", ours), ("group of the channel layer", group)):
@@ -80,8 +86,15 @@ def watch(
 ) -> Watched:
     first, *others = sorted(os.sched_getaffinity(0))
     with web(application, first) as (process, port):
-        argv = [sys.executable, "-m", "bench._live_browsers", f"ws://127.0.0.1:{port}{path}", str(browsers),
-                str(ticks), cookie]  # fmt: skip
+        argv = [
+            sys.executable,
+            "-m",
+            "bench._live_browsers",
+            f"ws://127.0.0.1:{port}{path}",
+            str(browsers),
+            str(ticks),
+            cookie,
+        ]
         with subprocess.Popen(argv, cwd=ROOT, stdout=subprocess.PIPE, text=True) as clients:
             os.sched_setaffinity(clients.pid, others or [first])
             assert clients.stdout
@@ -95,9 +108,13 @@ def watch(
             result = json.loads(clients.stdout.readline())
     delays = sorted(result["delays"]) or [float("inf")]
     return Watched(
-        delays[len(delays) // 2], delays[int(len(delays) * 0.99)], delays[-1], result["missing"],
-        result["repeated"], used,
-    )  # fmt: skip
+        delays[len(delays) // 2],
+        delays[int(len(delays) * 0.99)],
+        delays[-1],
+        result["missing"],
+        result["repeated"],
+        used,
+    )
 
 
 @contextmanager

@@ -26,11 +26,22 @@ from tests.support.board import Board, clear
 from tests.whole.conftest import FLAGS, log_in
 
 PAGES = {
-    "home": "/", "map": "/services/map/", "services": "/services/", "a service": "/services/1/", "experiments": "/experiments/",
-    "editor": "/experiments/add/", "faults": "/experiments/faults/", "schedules": "/schedules/", "runs": "/runs/",
-    "hurt": "/faults/", "halt": "/halt/", "histories": "/consistency/", "account": "/account/",
-    "run of 10,000,000 operations": "/runs/1/", "its report": "/runs/1/report/",
-}  # fmt: skip
+    "home": "/",
+    "map": "/services/map/",
+    "services": "/services/",
+    "a service": "/services/1/",
+    "experiments": "/experiments/",
+    "editor": "/experiments/add/",
+    "faults": "/experiments/faults/",
+    "schedules": "/schedules/",
+    "runs": "/runs/",
+    "hurt": "/faults/",
+    "halt": "/halt/",
+    "histories": "/consistency/",
+    "account": "/account/",
+    "run of 10,000,000 operations": "/runs/1/",
+    "its report": "/runs/1/report/",
+}
 LARGE = ("/runs/1/", "/runs/1/report/")  # pages of the large run
 WEIGHT, REQUESTS, READY = 2_000_000, 40, 3800.0  # bytes over the wire, requests, ms
 MAX_SERVER_TIME = 1.0  # seconds for a page of the large run
@@ -94,9 +105,10 @@ def load(page: Page, address: str) -> Load:
     sizes: dict[str, float] = {}
     session.on("Network.loadingFinished", lambda e: sizes.update({e["requestId"]: e["encodedDataLength"]}))
     unpacked: dict[str, int] = {}
-    session.on("Network.dataReceived", lambda e: unpacked.update(
-        {e["requestId"]: unpacked.get(e["requestId"], 0) + e["dataLength"]}
-    ))  # fmt: skip
+    session.on(
+        "Network.dataReceived",
+        lambda e: unpacked.update({e["requestId"]: unpacked.get(e["requestId"], 0) + e["dataLength"]}),
+    )
     answer = page.goto(address, wait_until="load", timeout=120_000)
     assert answer
     assert answer.ok, f"{address}: {answer.status}"

@@ -46,9 +46,8 @@ FORMATS = ("json", "csv", "intervals", "junit", "html", "pdf")
 
 
 def main(folder: Path) -> int:
-    signal.signal(
-        signal.SIGTERM, lambda *_: sys.exit("ended from outside")
-    )  # runs the clean-up, which stops the systems
+    # runs the clean-up, which stops the systems
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended from outside"))
     began = time.monotonic()
     with tempfile.TemporaryDirectory() as state:
         os.environ.update(
@@ -99,11 +98,16 @@ def perform_one(
     cluster = systems[system]
     cluster.restore()
     document = {
-        "name": f"{fault} {how.get('nodes', 'leader')}{', ' + then if then else ''}", "target": cluster.name,
-        "steady_state": [{"probe": {PROBES[system]: {}}, "every": "50ms", "tolerance": {"availability": ">= 99%"}}],
-        "baseline": "2s", "faults": [{"at": "0s", "for": "3s", fault: how}],
-        "recovery": {"timeout": "15s", "stable": "1s"}, "expect": expect,
-    }  # fmt: skip
+        "name": f"{fault} {how.get('nodes', 'leader')}{', ' + then if then else ''}",
+        "target": cluster.name,
+        "steady_state": [
+            {"probe": {PROBES[system]: {}}, "every": "50ms", "tolerance": {"availability": ">= 99%"}}
+        ],
+        "baseline": "2s",
+        "faults": [{"at": "0s", "for": "3s", fault: how}],
+        "recovery": {"timeout": "15s", "stable": "1s"},
+        "expect": expect,
+    }
     if system != "http":
         document["workload"] = {"set": {"clients": 4, "rate": "200/s"}}
     try:

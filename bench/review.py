@@ -85,16 +85,37 @@ def _fill() -> None:
     result = {"recovery": {"availability": 0.99}, "phases": ["x" * 60] * 40}
     at = datetime(2026, 1, 1, tzinfo=UTC)
     first = Run.objects.create(
-        pk=1, version=versions[-1], target=targets[0], target_document=document, state="done", verdict="held",
-        ending="finished", created_at=at, started_at=at, finished_at=at, headline="unheard", result=result,
+        pk=1,
+        version=versions[-1],
+        target=targets[0],
+        target_document=document,
+        state="done",
+        verdict="held",
+        ending="finished",
+        created_at=at,
+        started_at=at,
+        finished_at=at,
+        headline="unheard",
+        result=result,
         requested_by="ada",
-    )  # fmt: skip
+    )
     Label.objects.create(run=first, sort="fault", name="disk-fill")
     Label.objects.create(run=first, sort="tag", name="once")
     Figures.objects.create(
-        run=first, experiment=versions[-1].experiment, target=targets[0], at=at, version=1, target_print="x",
-        verdict="held", ending="finished", recover=1.0, uncertainty=0.1, detect=0.1, availability=0.99, broken=True,
-    )  # fmt: skip
+        run=first,
+        experiment=versions[-1].experiment,
+        target=targets[0],
+        at=at,
+        version=1,
+        target_print="x",
+        verdict="held",
+        ending="finished",
+        recover=1.0,
+        uncertainty=0.1,
+        detect=0.1,
+        availability=0.99,
+        broken=True,
+    )
     _copy()
 
 
@@ -108,11 +129,19 @@ def _copy() -> None:
     mixed = "(n * 7919 % 1009)"  # reproducible, but without a pattern that favors an index
     verdict = f"CASE WHEN {mixed} < 70 THEN 'violated' WHEN {mixed} < 100 THEN 'unknown' ELSE 'held' END"
     changed = {
-        "id": "n", "run_id": "n", "version_id": version, "experiment_id": version, "verdict": verdict,
-        "target_id": f"(n % {EXPERIMENTS}) % {SERVICES} + 1", "created_at": moment, "started_at": moment,
-        "finished_at": moment, "at": moment, "headline": "'it was steady again ' || n || ' ms after it'",
+        "id": "n",
+        "run_id": "n",
+        "version_id": version,
+        "experiment_id": version,
+        "verdict": verdict,
+        "target_id": f"(n % {EXPERIMENTS}) % {SERVICES} + 1",
+        "created_at": moment,
+        "started_at": moment,
+        "finished_at": moment,
+        "at": moment,
+        "headline": "'it was steady again ' || n || ' ms after it'",
         "requested_by": "CASE n % 3 WHEN 0 THEN 'ada' WHEN 1 THEN 'grace' ELSE 'ci' END",
-    }  # fmt: skip
+    }
     with connection.cursor() as cursor:
         for table in ("runs_run", "runs_figures"):
             columns = [c.name for c in connection.introspection.get_table_description(cursor, table)]

@@ -46,10 +46,16 @@ STORE = {"set": {"clients": 2, "rate": "20/s", "client": {"user": "postgres"}}}
 SCENARIOS = (
     Scenario("backend killed", API, {"kill": {"nodes": ["api1"]}}),
     Scenario("database paused", DATABASE, {"pause": {"nodes": "all"}}, workload=STORE),
-    Scenario("database 300 ms away", DATABASE, {"latency": {"nodes": "all", "delay": "300ms"}}, limit=0.4, workload=STORE),
+    Scenario(
+        "database 300 ms away",
+        DATABASE,
+        {"latency": {"nodes": "all", "delay": "300ms"}},
+        limit=0.4,
+        workload=STORE,
+    ),
     Scenario("cache cut off", CACHE, {"partition": {"nodes": "all"}}, path="/products", limit=0.4),
     Scenario("bad deploy", API, {"kill": {"nodes": ["api1"]}}, verdict="violated", broken=True),
-)  # fmt: skip
+)
 
 
 class Figures(NamedTuple):
@@ -111,9 +117,14 @@ def attempt(scenario: Scenario, cluster: Cluster, directory: Path, calm: float =
         broken.touch()
     with customer(cluster.nodes[0].address, scenario, log):
         result = runner.run(
-            experiment, target, directory=directory, state=cluster.state, emit=lambda events: None, stop=lambda: "",
+            experiment,
+            target,
+            directory=directory,
+            state=cluster.state,
+            emit=lambda events: None,
+            stop=lambda: "",
             run_id=directory.name,
-        )  # fmt: skip
+        )
     broken.unlink(missing_ok=True)
     return outcome(scenario, result, directory, log)
 

@@ -39,10 +39,18 @@ from tests.support.reachability import Pair, Seats, Stream, seats
 
 COUNT = 80  # datagrams per direction to measure a packet fault
 TOPOLOGIES: tuple[tuple[str, tuple[str, ...]], ...] = (
-    ("all-from-all", ()), ("halves", ()), ("one-alone", ()), ("minority", ()), ("majorities-ring", ()),
-    ("bridge", ()), ("one-way n1", ()), ("leader-alone", ()), ("clients-from-nodes", ()),
-    ("zone-from-zone zone-a zone-b", ()), ("", ("n1 -> n2", "n3 <-> n4", "clients -> n5")),
-)  # fmt: skip
+    ("all-from-all", ()),
+    ("halves", ()),
+    ("one-alone", ()),
+    ("minority", ()),
+    ("majorities-ring", ()),
+    ("bridge", ()),
+    ("one-way n1", ()),
+    ("leader-alone", ()),
+    ("clients-from-nodes", ()),
+    ("zone-from-zone zone-a zone-b", ()),
+    ("", ("n1 -> n2", "n3 <-> n4", "clients -> n5")),
+)
 # For each packet fault, whether the datagrams received in one direction show it
 FAULTS: tuple[tuple[Fault, Callable[[Stream | None], bool]], ...] = (
     (Latency(delay=0.1), lambda s: s is not None and s.fastest > 0.09),
@@ -137,16 +145,20 @@ def all_reachable(target: Target) -> bool:
 
 
 def shaped(
-    fault: Fault, between: str, seen_by: Callable[[Stream | None], bool], state: Path, target: Target, all: Seats
-) -> tuple[set[Pair], set[Pair], set[Pair]]:  # fmt: skip
+    fault: Fault,
+    between: str,
+    seen_by: Callable[[Stream | None], bool],
+    state: Path,
+    target: Target,
+    all: Seats,
+) -> tuple[set[Pair], set[Pair], set[Pair]]:
     """The links that must show the fault, those that do, and those that still do after the rollback."""
     node = target.nodes[0].name
     peers = {other.name for other in target.nodes} - {node}
     others = {"peers": peers, "clients": {CLIENTS}, "all": peers | {CLIENTS}}[between]
     inject(state, target, replace(fault, nodes=[node], between=between))  # type: ignore[call-arg]  # all packet faults have it
-    pause = (
-        0.0 if isinstance(fault, Reorder) else 0.002
-    )  # with pauses, later datagrams could not overtake on a busy machine
+    # with pauses, later datagrams could not overtake on a busy machine
+    pause = 0.0 if isinstance(fault, Reorder) else 0.002
     streams = all.streams(COUNT, pause=pause, settles=2.0)
     seen = {pair for pair in all.pairs if seen_by(streams.get(pair))}
     undo.heal_all(state)
@@ -167,9 +179,11 @@ def show(name: str, outcome: Outcome) -> None:
 def difference(outcome: Outcome) -> str:
     """The deviations from the expected outcome."""
     parts = {
-        "wrongly cut": outcome.seen - outcome.wanted, "not cut": outcome.wanted - outcome.seen,
-        "apart": outcome.apart ^ (outcome.wanted | {(b, a) for a, b in outcome.wanted}), "after": outcome.after,
-    }  # fmt: skip
+        "wrongly cut": outcome.seen - outcome.wanted,
+        "not cut": outcome.wanted - outcome.seen,
+        "apart": outcome.apart ^ (outcome.wanted | {(b, a) for a, b in outcome.wanted}),
+        "after": outcome.after,
+    }
     return f"{ {k: sorted(v) for k, v in parts.items() if v} } {outcome.states} left {outcome.left}"
 
 

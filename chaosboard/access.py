@@ -18,26 +18,29 @@ SECTIONS = {
 }  # fmt: skip
 PERSONAL = {"account", "logout", "weekly"}  # sections in which users change only what is theirs
 CHANGES_NOTHING = {  # although sent by POST
-    "experiments/plan", "experiments/preview", "retention/preview", "runs/selected",
-}  # fmt: skip
+    "experiments/plan",
+    "experiments/preview",
+    "retention/preview",
+    "runs/selected",
+}
 RUNS = {  # what operators do: start, approve and stop runs, roll back, halt, acknowledge
     "alerts", "approvals/*/approve", "approvals/*/refuse", "experiments/*/search/stop", "experiments/*/start",
     "faults/*/acknowledge",
     "faults/*/heal", "halt", "halt/resume", "hurt/*/acknowledge", "hurt/*/heal", "resume", "runs/*/abort",
     "runs/*/extend", "runs/*/note", "runs/approvals/*", "runs/approvals/*/refuse", "services/incidents/*/answer",
 }  # fmt: skip
-FORMS = (
-    "/add",
-    "/delete",
-    "/discovery",
-    "/edit",
-    "/import",
-)  # ends of pages that only owners have a use for
+# ends of pages that only owners have a use for
+FORMS = ("/add", "/delete", "/discovery", "/edit", "/import")
 ADMINISTRATION = {"services/environments/*"}
 OF_THE_BOARD = {  # what belongs to no team: a role in a team does not change it
-    "demo", "retention", "runs/retention", "schedules/calendars/*/delete", "schedules/calendars/add",
-    "schedules/freezes/*/delete", "schedules/freezes/add",
-}  # fmt: skip
+    "demo",
+    "retention",
+    "runs/retention",
+    "schedules/calendars/*/delete",
+    "schedules/calendars/add",
+    "schedules/freezes/*/delete",
+    "schedules/freezes/add",
+}
 
 
 def address_of(route: str) -> str:

@@ -21,13 +21,8 @@ from apps.searches import services as searches
 from apps.searches.models import Search
 
 BUSY_INTERVAL = 1.0  # seconds
-TICKS = (
-    schedules.tick,
-    histories.tick,
-    notifications.tick,
-    searches.tick,
-    runs.tick,
-)  # the last may have a silent run to end, which takes a while
+# the last may have a silent run to end, which takes a while
+TICKS = (schedules.tick, histories.tick, notifications.tick, searches.tick, runs.tick)
 
 log = logging.getLogger(__name__)
 # Ticks that hang leave the worker's other threads to the requests of other sites.

@@ -70,7 +70,6 @@ def answer(request: HttpRequest) -> HttpResponse:
         "error": error,
         "csrf_token": get_token(request),
     }
-    page = render_to_string(
-        "database_away.html", context
-    )  # without the request, whose context needs the database
+    # without the request, whose context needs the database
+    page = render_to_string("database_away.html", context)
     return HttpResponse(page, status=503)

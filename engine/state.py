@@ -24,10 +24,17 @@ MARK = "CHAOSBOARD_MARK"  # of processes that carry out a fault: the id of its u
 CONTAINER = "CHAOSBOARD_CONTAINER"  # in an ephemeral container: the id of the container that faults hit
 
 SECRETS = (  # variables of the board's own, which no process gets that is not a part of it
-    "SECRET_KEY", "DATABASE_URL", "REDIS_URL", "EMAIL_URL", "CHAOSBOARD_SEAL_KEY", "GRAFANA_TOKEN",
-    "OIDC_CLIENT_SECRET", "OTEL_EXPORTER_OTLP_HEADERS", "OTEL_EXPORTER_OTLP_TRACES_HEADERS",
+    "SECRET_KEY",
+    "DATABASE_URL",
+    "REDIS_URL",
+    "EMAIL_URL",
+    "CHAOSBOARD_SEAL_KEY",
+    "GRAFANA_TOKEN",
+    "OIDC_CLIENT_SECRET",
+    "OTEL_EXPORTER_OTLP_HEADERS",
+    "OTEL_EXPORTER_OTLP_TRACES_HEADERS",
     "OTEL_EXPORTER_OTLP_METRICS_HEADERS",
-)  # fmt: skip
+)
 
 _OWN = {"undo", "warden.lock", "secret_key", "supervisor.lock"}  # names that only a state directory has
 HALT_SIZE = 4096  # bytes of disk space kept for the halt

@@ -28,13 +28,8 @@ FLOORS = (  # the rooms of engine/, lowest first; a room imports lower floors on
 )
 FLOOR = {room: number for number, rooms in enumerate(FLOORS) for room in rooms}
 SHELVES = {"drivers", "faults", "probes", "workloads", "clients", "specs", "checkers"}
-BARE = {
-    "target",
-    "host",
-    "drivers",
-    "faults",
-    "undo",
-}  # rooms that run on remote hosts, which have only psutil
+# rooms that run on remote hosts, which have only psutil
+BARE = {"target", "host", "drivers", "faults", "undo"}
 APPS = {  # what each app may import of the other apps
     "dashboard": {"targets", "runs", "experiments", "schedules", "monitors", "reports", "live"},
     "reports": {"runs", "histories", "targets"},
@@ -74,6 +69,7 @@ USUAL = {
     "consumers.py",
     "routing.py",
 }
+# single files that every app may use
 SHARED = {
     "parameters",
     "axis",
@@ -86,7 +82,7 @@ SHARED = {
     "spreadsheet",
     "uploads",
     "unlisted",
-}  # single files that every app may use
+}
 FRAMEWORKS = {"django", "celery", "channels", "channels_redis", "ninja", "apps", "chaosboard"}
 
 

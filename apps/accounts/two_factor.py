@@ -16,12 +16,8 @@ from django.shortcuts import redirect
 
 PASSED = "second_factor"  # in sessions that were opened with a second factor, or in which one was added
 VALID_CODES = 2 * settings.MFA_TOTP_TOLERANCE + 1  # at any time
-SETUP = {
-    "mfa_activate_totp",
-    "mfa_add_webauthn",
-    "account_reauthenticate",
-    "logout",
-}  # addresses that need none
+# addresses that need none
+SETUP = {"mfa_activate_totp", "mfa_add_webauthn", "account_reauthenticate", "logout"}
 
 
 def required(user: Any) -> bool:

@@ -24,15 +24,26 @@ MAX_SYSLOG = 8000  # bytes of a message; many receivers cut longer ones
 
 
 def record(
-    action: str, kind: str, name: str, changes: Changes | None = None, *,
-    by: str = "", at: datetime | None = None, source: Origin | None = None,
-) -> None:  # fmt: skip
+    action: str,
+    kind: str,
+    name: str,
+    changes: Changes | None = None,
+    *,
+    by: str = "",
+    at: datetime | None = None,
+    source: Origin | None = None,
+) -> None:
     """Adds an entry. `by`, where given, is who acted, whatever the request or process says."""
     source = source or origin(by)
     entry = Entry(
-        by=source.by[:150], address=source.address[:100], through=source.through[:150],
-        action=action, kind=kind, name=name[:300], changes=changes or {},
-    )  # fmt: skip
+        by=source.by[:150],
+        address=source.address[:100],
+        through=source.through[:150],
+        action=action,
+        kind=kind,
+        name=name[:300],
+        changes=changes or {},
+    )
     if at:
         entry.at = at
     entry.save()

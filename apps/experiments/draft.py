@@ -104,10 +104,8 @@ class Draft:
     @classmethod
     def of(cls, document: ExperimentDocument) -> "Draft":
         states = sorted(document.get("steady_state") or [], key=lambda state: bool(state.get("service")))
-        document = {
-            **document,
-            "steady_state": states,
-        }  # those of the target first, which have the main fields
+        # those of the target first, which have the main fields
+        document = {**document, "steady_state": states}
         draft = cls(base=document, watch=list(watched_draft.entries(document)))
         for name, place in PATHS.items():
             value = _at(document, place)

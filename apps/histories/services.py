@@ -128,8 +128,15 @@ def again(history: History, **given: Any) -> None:
     """Judges it once more, by other rules if some are given. Raises BadInput, or Refused while it is judged."""
     choices = _choices(given)
     changed = History.objects.filter(pk=history.pk, state__in=(State.JUDGED, State.UNREADABLE)).update(
-        **choices, state=State.WAITING, progress="", verdict="", headline="", error="", result=None, sent_at=None,
-    )  # fmt: skip
+        **choices,
+        state=State.WAITING,
+        progress="",
+        verdict="",
+        headline="",
+        error="",
+        result=None,
+        sent_at=None,
+    )
     if not changed:
         raise Refused("Analysis already in progress.")
     enqueue(history.pk)
@@ -200,9 +207,13 @@ def perform(pk: int) -> None:
         held.update(state=State.UNREADABLE, error=str(error), judged_at=timezone.now(), progress="")
     else:
         held.update(
-            state=State.JUDGED, verdict=result["verdict"], headline=result["headline"], result=result,
-            judged_at=timezone.now(), progress="",
-        )  # fmt: skip
+            state=State.JUDGED,
+            verdict=result["verdict"],
+            headline=result["headline"],
+            result=result,
+            judged_at=timezone.now(),
+            progress="",
+        )
     sites.tick_now()  # another history may wait for this place
     if not History.objects.filter(pk=pk).exists():
         shutil.rmtree(history.directory, ignore_errors=True)

@@ -18,13 +18,8 @@ from engine.inspection import Health, NodeCheck
 from engine.text import seconds, shown
 
 THRESHOLDS = ("pk", "name", "incident_checks", "incident_nodes")
-WATCHED = (
-    "looked_at",
-    "status",
-    "against",
-    "against_since",
-    "against_run",
-)  # fields of `Watch`, and of `_Watch`
+# fields of `Watch`, and of `_Watch`
+WATCHED = ("looked_at", "status", "against", "against_since", "against_run")
 watched = attrgetter(*WATCHED)
 CHANGING = ("status", "hurt", "began_at", "seen_at", "ended_at")  # fields of a stored `Incident`
 changing = attrgetter(*CHANGING)

@@ -123,9 +123,8 @@ class Incident(models.Model):
     def lasted(self) -> float:
         """Seconds until the end, or until the last check if the incident is open."""
         end: Any = self.ended_at or self.seen_at
-        return max(
-            (end - self.began_at).total_seconds(), 0.0
-        )  # the clock may have been put back before the end
+        # the clock may have been put back before the end
+        return max((end - self.began_at).total_seconds(), 0.0)
 
 
 class IncidentEvent(models.Model):

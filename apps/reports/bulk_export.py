@@ -54,7 +54,18 @@ def row(run: Run) -> list[Any]:
         moment.isoformat() if moment else "" for moment in (run.created_at, run.started_at, run.finished_at)
     ]
     return [
-        run.pk, run.name, run.version.number, run.target.name, run.target_version, run.state, run.verdict,
-        run.ending, run.headline, run.requested_by, run.trigger, *times,
-        *(getattr(figures, name, None) for name in FIGURES), " ".join(run.tags),  # type: ignore[attr-defined]  # set by the review
-    ]  # fmt: skip
+        run.pk,
+        run.name,
+        run.version.number,
+        run.target.name,
+        run.target_version,
+        run.state,
+        run.verdict,
+        run.ending,
+        run.headline,
+        run.requested_by,
+        run.trigger,
+        *times,
+        *(getattr(figures, name, None) for name in FIGURES),
+        " ".join(run.tags),  # type: ignore[attr-defined]  # set by the review
+    ]

@@ -230,8 +230,15 @@ def _gap(gap: Band, x: Callable[[float], float]) -> SafeString:
     return format_html(
         '<rect class="gap" x="{}" y="{}" width="{}" height="{}"><title>{}</title></rect>'
         '<text class="tick" x="{}" y="{}">{}</text>',
-        start, TOP, width, HEIGHT - TOP - BOTTOM, gap.label, start + 2, TOP + 11, gap.label,
-    )  # fmt: skip
+        start,
+        TOP,
+        width,
+        HEIGHT - TOP - BOTTOM,
+        gap.label,
+        start + 2,
+        TOP + 11,
+        gap.label,
+    )
 
 
 def _moment(moment: Moment, x: Callable[[float], float], *, named: bool) -> SafeString:
@@ -242,15 +249,23 @@ def _moment(moment: Moment, x: Callable[[float], float], *, named: bool) -> Safe
     late = at > WIDTH * 0.75
     return line + format_html(
         '<text class="back-label" x="{}" y="{}" text-anchor="{}">{}</text>',
-        at - 5 if late else at + 5, bottom - 6, "end" if late else "start", moment.text,
-    )  # fmt: skip
+        at - 5 if late else at + 5,
+        bottom - 6,
+        "end" if late else "start",
+        moment.text,
+    )
 
 
 def _level(value: float, unit: str, y: Callable[[float], float]) -> SafeString:
     return format_html(
         '<path class="rule" d="M{} {}H{}"/><text class="tick" x="{}" y="{}" text-anchor="end">{}</text>',
-        LEFT, y(value), WIDTH - RIGHT, LEFT - 7, y(value) + 4, f"{value:,g}{'' if unit == '%' else ' '}{unit}",
-    )  # fmt: skip
+        LEFT,
+        y(value),
+        WIDTH - RIGHT,
+        LEFT - 7,
+        y(value) + 4,
+        f"{value:,g}{'' if unit == '%' else ' '}{unit}",
+    )
 
 
 def _ticks(end: float) -> list[float]:

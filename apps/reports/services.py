@@ -82,9 +82,12 @@ def attach(run: Run, chunks: Iterable[bytes], filename: str, by: str) -> Attachm
 
 def _write(file: Path, chunks: Iterable[bytes]) -> int:
     return save_upload(
-        file, chunks, most=settings.CHAOSBOARD_ATTACHMENT_LIMIT, free=settings.CHAOSBOARD_FREE_DISK,
+        file,
+        chunks,
+        most=settings.CHAOSBOARD_ATTACHMENT_LIMIT,
+        free=settings.CHAOSBOARD_FREE_DISK,
         remedy="Remove files you don't need.",
-    )  # fmt: skip
+    )
 
 
 def detach(row: Attachment) -> None:

@@ -108,10 +108,16 @@ def summary(points: Iterable[Point]) -> Summary:
     recover = [p.recover for p in broken if p.recover is not None]
     shares = [p.availability for p in points if p.availability is not None]
     return Summary(
-        runs=len(points), held=verdicts.count("held"), violated=verdicts.count("violated"), unknown=verdicts.count("unknown"),
-        mttd=mean(detect) if detect else None, mttr=mean(recover) if recover else None, recovered=len(recover),
-        never=len(broken) - len(recover), availability=mean(shares) if shares else None,
-    )  # fmt: skip
+        runs=len(points),
+        held=verdicts.count("held"),
+        violated=verdicts.count("violated"),
+        unknown=verdicts.count("unknown"),
+        mttd=mean(detect) if detect else None,
+        mttr=mean(recover) if recover else None,
+        recovered=len(recover),
+        never=len(broken) - len(recover),
+        availability=mean(shares) if shares else None,
+    )
 
 
 class VersionRow(TypedDict):

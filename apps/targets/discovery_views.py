@@ -94,9 +94,8 @@ def _completed(document: Json, prefix: str, answers: QueryDict) -> Json:
     if document and port.isdecimal():
         document = inspection.located(document, int(port))
     given = collect(Connection, prefix, answers)
-    given |= {
-        name: credentials.seal(given[name]) for name in SECRETS if name in given
-    }  # the page has it again
+    # the page has it again
+    given |= {name: credentials.seal(given[name]) for name in SECRETS if name in given}
     return {**document, "connection": {**document.get("connection", {}), **given}}
 
 

@@ -29,8 +29,16 @@ from engine.target import Node as EngineNode
 from engine.target import Target as EngineTarget
 
 KEYS = {
-    "name", "kind", "environment", "max_down", "depends_on", "connection", "driver", "selector", "nodes",
-}  # fmt: skip
+    "name",
+    "kind",
+    "environment",
+    "max_down",
+    "depends_on",
+    "connection",
+    "driver",
+    "selector",
+    "nodes",
+}
 # stored by the board, unknown to the engine
 BOARD_KEYS = {
     "description",

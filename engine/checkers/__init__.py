@@ -28,9 +28,15 @@ class Checker(ABC):
 def shown(op: Op, *, maybe: bool | None = None, version: int | None = None) -> ShownOperation:
     """An operation as part of a finding; times are monotonic ns, `completed` is null for one that never ended."""
     operation: ShownOperation = {
-        "index": op.index, "process": op.process, "type": op.outcome.name.lower(), "f": op.f, "value": op.value,
-        "result": op.result, "invoked": op.invoked, "completed": op.completed,
-    }  # fmt: skip
+        "index": op.index,
+        "process": op.process,
+        "type": op.outcome.name.lower(),
+        "f": op.f,
+        "value": op.value,
+        "result": op.result,
+        "invoked": op.invoked,
+        "completed": op.completed,
+    }
     if op.key is not None:
         operation["key"] = op.key
     if op.error:

@@ -16,9 +16,8 @@ from scipy.sparse.csgraph import connected_components
 from engine.history.columns import NEVER, Ints
 
 Nodes = NDArray[np.int32]
-WW, WR, RW, TIME, VIA, PROCESS = range(
-    6
-)  # VIA leads on from a helper, and continues the edge that leads to it
+# VIA leads on from a helper, and continues the edge that leads to it
+WW, WR, RW, TIME, VIA, PROCESS = range(6)
 KINDS = ("ww", "wr", "rw", "real time", "", "process")
 
 

@@ -28,9 +28,8 @@ class NumberedSteps:
         self.optional = [step.optional for step in steps]
         self.ends = [step.end != NEVER for step in steps]
         numbers: dict[Call, int] = {}
-        self.call = [
-            numbers.setdefault(step.call, len(numbers)) for step in steps
-        ]  # equal calls share a number
+        # equal calls share a number
+        self.call = [numbers.setdefault(step.call, len(numbers)) for step in steps]
         self._calls = list(numbers)
         only_reads = [spec.only_reads(call) for call in self._calls]
         self.only_reads = [only_reads[call] for call in self.call]

@@ -124,9 +124,8 @@ class ProgramOrder:
         is_cas = self._old[self.readers] >= 0
         is_plain = (self.source >= 0) & ~is_cas
         reads, source = self.readers[is_plain], self.source[is_plain]
-        helper = np.full(
-            len(c), -1, np.int64
-        )  # by write: a node between the reads of its value and all later writes
+        # by write: a node between the reads of its value and all later writes
+        helper = np.full(len(c), -1, np.int64)
         overwritten = np.unique(earlier)
         helper[overwritten] = graph.new_helpers(len(overwritten))
         has_later = helper[source] >= 0
@@ -137,9 +136,8 @@ class ProgramOrder:
     def _add_cas_before(self, cas: Ints, source: Ints, earlier: Ints, later: Ints) -> None:
         """A cas comes right behind the write of its old value, so before all later writes of the key."""
         key = self.c.key[cas]
-        version = np.where(
-            source >= 0, source, -2 - key
-        )  # the initial value of each key is a version of its own
+        # the initial value of each key is a version of its own
+        version = np.where(source >= 0, source, -2 - key)
         order = np.argsort(version, kind="stable")
         cas, source, version = cas[order], source[order], version[order]
         twice = np.flatnonzero(version[1:] == version[:-1])

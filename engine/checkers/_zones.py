@@ -27,9 +27,8 @@ class Zones:
     """The verdict on each key: `hard`, violated, or else held."""
 
     hard: Ints  # codes of the keys that only a search can judge
-    violated: dict[int, Ints] = field(
-        default_factory=dict
-    )  # code of the key -> rows that have no linearization
+    # code of the key -> rows that have no linearization
+    violated: dict[int, Ints] = field(default_factory=dict)
     others: int = 0  # violated keys beyond MAX_EXPLAINED
 
 

@@ -202,9 +202,8 @@ class _Sweep:
         order = np.argsort(entered, kind="stable")
         entered, left = entered[order], left[order]
         latest_left = np.maximum.accumulate(left)
-        before = (
-            np.searchsorted(entered, self.start[enqueues[source]]) - 1
-        )  # the last that was in before each value
+        # the last that was in before each value
+        before = np.searchsorted(entered, self.start[enqueues[source]]) - 1
         overtook = (before >= 0) & (latest_left[np.maximum(before, 0)] > self.end[self.taken_by])
         findings: list[_WithRows] = []
         by_loss = []  # does the finding rely on a value that never came out?

@@ -73,9 +73,8 @@ class Sessions(Checker):
         return SessionOrder(words.read, words.write)
 
 
-Violation = tuple[
-    int, int, int
-]  # the row of a read, the version that it gave, and a newer one that it had to know
+# the row of a read, the version that it gave, and a newer one that it had to know
+Violation = tuple[int, int, int]
 
 
 class _Sessions:
@@ -118,9 +117,8 @@ class _Sessions:
         began, ended = self.began[version], self.ended[version]
         newest_written = self._highest_before(session, np.where(is_read, 0, began))
         newest_read = self._highest_before(session, np.where(is_read, began, 0))
-        read_by_writer = np.zeros(
-            len(writes) + 1, np.int64
-        )  # by version: the newest that its writer had read before
+        # by version: the newest that its writer had read before
+        read_by_writer = np.zeros(len(writes) + 1, np.int64)
         read_by_writer[version[~is_read]] = newest_read[~is_read]
         followed = self._highest_before(session, np.where(is_read, read_by_writer[version], 0))
         violations = {

@@ -138,9 +138,8 @@ def _fill_key(c: Columns, ages: Ages, reads: Ints, read_rank: Ints, writes: Ints
     reads, older, start = reads[is_stale], older[is_stale], start[is_stale]
     first_newer_end = first_newer_end[is_stale]
     by_end = np.argsort(end, kind="stable")
-    ended = np.searchsorted(
-        end[by_end], start, side="left"
-    )  # all writes that had ended; at most `older` are older
+    # all writes that had ended; at most `older` are older
+    ended = np.searchsorted(end[by_end], start, side="left")
     ages.age[reads] = start - first_newer_end
     ages.behind[reads] = np.maximum(ended - older, 1)
     ages.newer[reads] = writes[by_end[np.searchsorted(end[by_end], first_newer_end, side="left")]]

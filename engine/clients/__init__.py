@@ -15,9 +15,19 @@ from engine.target import Target
 from engine.wire import NotSent, WireError
 
 LIFETIME = 24 * 3600  # seconds after which a system deletes the data of a load process that died
-EVERYTHING = frozenset({
-    "register", "cas-register", "kv", "set", "queue", "counter", "bank", "list-append", "rw-register",
-})  # fmt: skip
+EVERYTHING = frozenset(
+    {
+        "register",
+        "cas-register",
+        "kv",
+        "set",
+        "queue",
+        "counter",
+        "bank",
+        "list-append",
+        "rw-register",
+    }
+)
 
 
 class Failed(Exception):

@@ -115,9 +115,16 @@ class _Session(SingleConnection[Process]):
     async def connect(self, node: Node) -> Process:
         python = next(filter(None, map(shutil.which, ("/usr/bin/python3", "python3"))), "python3")
         return await asyncio.create_subprocess_exec(
-            python, "-E", "-s", str(WORKER), node.address,
-            stdin=PIPE, stdout=PIPE, stderr=DEVNULL, env={},
-        )  # fmt: skip
+            python,
+            "-E",
+            "-s",
+            str(WORKER),
+            node.address,
+            stdin=PIPE,
+            stdout=PIPE,
+            stderr=DEVNULL,
+            env={},
+        )
 
     async def is_ready(self, connection: Process) -> bool:
         assert connection.stdout

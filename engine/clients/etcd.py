@@ -15,9 +15,15 @@ from engine.target.clients import etcd_client
 from engine.wire.etcd import describe
 
 REFUSALS = (  # in messages about a change that etcd did not make
-    "no leader", "proposal dropped", "too many requests", "database space exceeded", "request is too large",
-    "requested lease not found", "user name is empty", "permission denied",
-)  # fmt: skip
+    "no leader",
+    "proposal dropped",
+    "too many requests",
+    "database space exceeded",
+    "request is too large",
+    "requested lease not found",
+    "user name is empty",
+    "permission denied",
+)
 CONFLICT = "another client changed it at the same time"
 
 
@@ -68,8 +74,10 @@ class _Dataset(Dataset):
 
     def put(self, name: object, value: Any) -> Json:
         return {
-            "key": self.key(name), "value": _json(value), "lease": self.lease,
-        }  # fmt: skip
+            "key": self.key(name),
+            "value": _json(value),
+            "lease": self.lease,
+        }
 
     async def _ask_any(self, path: str, body: Json) -> Json:
         """The answer of the first member that gives one; the request may be repeated."""
@@ -237,10 +245,19 @@ class _Session(HttpSession):
 
 
 OPERATIONS: dict[str, Callable[[_Session, Call], Awaitable[Answer]]] = {
-    "read": _Session._read, "write": _Session._write, "cas": _Session._cas, "get": _Session._read,
-    "put": _Session._write, "append": _Session._append, "add": _Session._add, "enqueue": _Session._enqueue,
-    "dequeue": _Session._dequeue, "drain": _Session._drain, "transfer": _Session._transfer, "txn": _Session._txn,
-}  # fmt: skip
+    "read": _Session._read,
+    "write": _Session._write,
+    "cas": _Session._cas,
+    "get": _Session._read,
+    "put": _Session._write,
+    "append": _Session._append,
+    "add": _Session._add,
+    "enqueue": _Session._enqueue,
+    "dequeue": _Session._dequeue,
+    "drain": _Session._drain,
+    "transfer": _Session._transfer,
+    "txn": _Session._txn,
+}
 
 
 def _parse(status: int, body: bytes) -> Json:

@@ -121,6 +121,13 @@ def _transaction(objects: Objects, call: Call) -> Any:
 
 
 OBJECTS = {
-    "register": _register, "cas-register": _register, "kv": _register, "set": _set, "queue": _queue,
-    "counter": _counter, "bank": _bank, "list-append": _transaction, "rw-register": _transaction,
-}  # fmt: skip
+    "register": _register,
+    "cas-register": _register,
+    "kv": _register,
+    "set": _set,
+    "queue": _queue,
+    "counter": _counter,
+    "bank": _bank,
+    "list-append": _transaction,
+    "rw-register": _transaction,
+}

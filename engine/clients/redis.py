@@ -80,9 +80,8 @@ class _Session(Session):
     from_replicas: bool  # reads go to the node whose turn it is
     find_always: bool  # asks before each operation which node is the primary
     primary: Connection | None = None
-    owners: dict[int, Connection] = field(
-        default_factory=dict
-    )  # of the slots of a Redis Cluster that were used
+    # of the slots of a Redis Cluster that were used
+    owners: dict[int, Connection] = field(default_factory=dict)
     expiring: "asyncio.Task[None] | None" = None
 
     async def call(self, call: Call) -> Answer:

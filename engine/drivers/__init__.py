@@ -252,8 +252,15 @@ class RemoteDriver(Driver, ABC):
 
         Returns what `record` is to keep.
         """
-        document: RemoteRecord = {"id": record.id, "run": record.run, "step": record.step, "fault": record.fault,
-                "params": record.params, "seconds": seconds, "together": together}  # fmt: skip
+        document: RemoteRecord = {
+            "id": record.id,
+            "run": record.run,
+            "step": record.step,
+            "fault": record.fault,
+            "params": record.params,
+            "seconds": seconds,
+            "together": together,
+        }
         _, params = next(iter(record.node["driver"].items()))
         source: NodeDocument = record.node
         node: NodeDocument = {**source, "driver": params["local"], "upstream": ""}

@@ -36,8 +36,14 @@ class Message(TypedDict):
     tolerance: NotRequired[Any]
 
 
-_NAMES = {bool: "yes or no", int: "a whole number", float: "a number", str: "a text", list: "a list",
-          dict: "a mapping"}  # fmt: skip
+_NAMES = {
+    bool: "yes or no",
+    int: "a whole number",
+    float: "a number",
+    str: "a text",
+    list: "a list",
+    dict: "a mapping",
+}
 _FITS: dict[type, tuple[type, ...]] = {float: (float, int), dict: (dict,), list: (list, tuple)}
 
 
@@ -98,10 +104,15 @@ def _ask(message: Message, seconds: float, mark: str = "") -> Json:
     environ |= {PART: "action", **({MARK: mark} if mark else {})}
     names = " and ".join(call["function"] for call in message["calls"])
     with subprocess.Popen(
-        [sys.executable, "-m", "engine.drivers._chaostoolkit"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-        stderr=subprocess.DEVNULL, env=environ, start_new_session=True,
-        cwd=ROOT, umask=usual_umask(),
-    ) as child:  # fmt: skip
+        [sys.executable, "-m", "engine.drivers._chaostoolkit"],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.DEVNULL,
+        env=environ,
+        start_new_session=True,
+        cwd=ROOT,
+        umask=usual_umask(),
+    ) as child:
         try:
             said, _ = child.communicate(json.dumps(message).encode(), seconds)
         except subprocess.TimeoutExpired:

@@ -51,9 +51,15 @@ class Api:
         self.host = str(self._client.configuration.host).rstrip("/")
 
     def call(
-        self, method: str, place: Place, *, sub: str = "", body: Any = None, query: dict[str, object] | None = None,
+        self,
+        method: str,
+        place: Place,
+        *,
+        sub: str = "",
+        body: Any = None,
+        query: dict[str, object] | None = None,
         budget: bool = False,
-    ) -> Object:  # fmt: skip
+    ) -> Object:
         """The answer. `budget`: a 429 for a disruption budget is final.
 
         Raises NotThere, Conflict, Gone, TooMany, Refused (403, 422) or Unreachable.
@@ -79,10 +85,18 @@ class Api:
         """The answer of the library, unread; raises whatever the library raises."""
         kind = "merge-patch+json" if method == "PATCH" else "json"
         return self._client.request(
-            method, self.host + path, query_params=list(query.items()), body=body, _request_timeout=timeout,
-            headers={"Accept": "application/json", "Content-Type": f"application/{kind}", **self.credentials()},
+            method,
+            self.host + path,
+            query_params=list(query.items()),
+            body=body,
+            _request_timeout=timeout,
+            headers={
+                "Accept": "application/json",
+                "Content-Type": f"application/{kind}",
+                **self.credentials(),
+            },
             **how,
-        )  # fmt: skip
+        )
 
     def credentials(self) -> dict[str, str]:
         headers: dict[str, str] = {}
@@ -187,9 +201,14 @@ class Api:
         while (left := end - time.monotonic()) > 0:
             try:
                 for event in watch.Watch().stream(
-                    stream, labelSelector=labels, fieldSelector=fields, resourceVersion=version,
-                    allowWatchBookmarks="true", timeout_seconds=None, timeoutSeconds=max(1, round(left)),
-                ):  # fmt: skip
+                    stream,
+                    labelSelector=labels,
+                    fieldSelector=fields,
+                    resourceVersion=version,
+                    allowWatchBookmarks="true",
+                    timeout_seconds=None,
+                    timeoutSeconds=max(1, round(left)),
+                ):
                     version = event["object"]["metadata"]["resourceVersion"]
                     if event["type"] != "BOOKMARK":
                         yield event
@@ -207,8 +226,13 @@ class Api:
         """Whether these credentials may do it. `resource` may name a part: `pods/eviction`."""
         name, _, sub = resource.partition("/")
         group = GROUPS.get(name, CHAOS_MESH).removeprefix("/apis/").rpartition("/")[0]
-        what = {"verb": verb, "resource": name, "subresource": sub, "namespace": namespace,
-                "group": "" if group == "/api" else group}  # fmt: skip
+        what = {
+            "verb": verb,
+            "resource": name,
+            "subresource": sub,
+            "namespace": namespace,
+            "group": "" if group == "/api" else group,
+        }
         body = {
             "apiVersion": "authorization.k8s.io/v1",
             "kind": "SelfSubjectAccessReview",

@@ -65,12 +65,21 @@ def _name(mark: str) -> str:
 
 def _policy(captured: Captured, mark: str) -> Object:
     return {
-        "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
-        "metadata": {"name": _name(mark), "namespace": captured["namespace"], "labels": marks.labels(mark),
-                     "annotations": marks.annotations(mark, marks.end_of(mark))},
-        "spec": {"podSelector": {"matchLabels": {ISOLATED: mark}}, "policyTypes": ["Ingress", "Egress"],
-                 "ingress": [], "egress": []},
-    }  # fmt: skip
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": "NetworkPolicy",
+        "metadata": {
+            "name": _name(mark),
+            "namespace": captured["namespace"],
+            "labels": marks.labels(mark),
+            "annotations": marks.annotations(mark, marks.end_of(mark)),
+        },
+        "spec": {
+            "podSelector": {"matchLabels": {ISOLATED: mark}},
+            "policyTypes": ["Ingress", "Egress"],
+            "ingress": [],
+            "egress": [],
+        },
+    }
 
 
 def rejoin(api: Api, captured: Captured, mark: str) -> None:

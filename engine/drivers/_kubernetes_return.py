@@ -11,8 +11,18 @@ from engine.target.capabilities import Captured, ReadBack
 from engine.text import join
 
 DELETE_TIMEOUT = 5.0  # seconds beyond the grace period
-SERVER_FIELDS = ("uid", "resourceVersion", "creationTimestamp", "generation", "managedFields", "selfLink",
-           "deletionTimestamp", "deletionGracePeriodSeconds", "ownerReferences")  # fmt: skip  # of metadata
+# of metadata
+SERVER_FIELDS = (
+    "uid",
+    "resourceVersion",
+    "creationTimestamp",
+    "generation",
+    "managedFields",
+    "selfLink",
+    "deletionTimestamp",
+    "deletionGracePeriodSeconds",
+    "ownerReferences",
+)
 
 
 def capture(api: Api, pod: Object) -> Captured:
@@ -22,8 +32,12 @@ def capture(api: Api, pod: Object) -> Captured:
     if kept := pods.workload_of(api, pod):
         at, owner = kept
         count = sum(map(pods.ready, pods.of_workload(api, owner, at.resource)))
-        return captured | {"workload": [at.resource, at.name], "uid_of_workload": owner["metadata"]["uid"],
-                           "replicas": owner["spec"].get("replicas", 1), "ready": count}  # fmt: skip
+        return captured | {
+            "workload": [at.resource, at.name],
+            "uid_of_workload": owner["metadata"]["uid"],
+            "replicas": owner["spec"].get("replicas", 1),
+            "ready": count,
+        }
     if other := pods.controller(pod):
         raise Refused(
             f"The pod {meta['name']} belongs to {other['kind']} {other['name']}, of which chaosboard "

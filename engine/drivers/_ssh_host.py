@@ -94,9 +94,16 @@ async def connect(place: Place) -> Any:
     known, where = _known(place, configured.config.get("UserKnownHostsFile", ()))
     try:
         return await asyncssh.connect(
-            place.host, place.port, known_hosts=known, preferred_auth=ways, connect_timeout=CONNECT_TIMEOUT,
-            login_timeout=CONNECT_TIMEOUT, keepalive_interval=KEEPALIVE_INTERVAL, keepalive_count_max=3, **how,
-        )  # fmt: skip
+            place.host,
+            place.port,
+            known_hosts=known,
+            preferred_auth=ways,
+            connect_timeout=CONNECT_TIMEOUT,
+            login_timeout=CONNECT_TIMEOUT,
+            keepalive_interval=KEEPALIVE_INTERVAL,
+            keepalive_count_max=3,
+            **how,
+        )
     except asyncssh.HostKeyNotVerifiable:
         raise Unreachable(*_unknown_key(place, known, where)) from None
     except asyncssh.PermissionDenied:

@@ -11,9 +11,19 @@ from engine.errors import EngineError, Unreachable
 
 GROUPS = Path("/sys/fs/cgroup")
 SHOWN = (
-    "Id", "LoadState", "ActiveState", "SubState", "MainPID", "ControlGroup", "FreezerState",
-    "CPUQuotaPerSecUSec", "MemoryMax", "DropInPaths", "Result", "ExecMainStatus",
-)  # fmt: skip
+    "Id",
+    "LoadState",
+    "ActiveState",
+    "SubState",
+    "MainPID",
+    "ControlGroup",
+    "FreezerState",
+    "CPUQuotaPerSecUSec",
+    "MemoryMax",
+    "DropInPaths",
+    "Result",
+    "ExecMainStatus",
+)
 ORDER_TIMEOUT = 60.0  # seconds; a start waits until the unit is ready
 _UNITS = {"us": 1e-6, "ms": 1e-3, "s": 1.0, "min": 60.0}
 
@@ -78,9 +88,13 @@ def ending(unit: dict[str, str]) -> str:
     """How a unit that does not run ended, in words; "" where it was stopped."""
     status = unit["ExecMainStatus"]
     return {
-        "oom-kill": "out of memory", "exit-code": f"exit code {status}", "signal": f"signal {status}",
-        "core-dump": f"signal {status}", "timeout": "timeout", "watchdog": "watchdog timeout",
-    }.get(unit["Result"], "")  # fmt: skip
+        "oom-kill": "out of memory",
+        "exit-code": f"exit code {status}",
+        "signal": f"signal {status}",
+        "core-dump": f"signal {status}",
+        "timeout": "timeout",
+        "watchdog": "watchdog timeout",
+    }.get(unit["Result"], "")
 
 
 def pids(group: str) -> list[int]:

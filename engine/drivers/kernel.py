@@ -55,14 +55,22 @@ class Kernel(Driver):
         own = _resolved(node) if shared else here
         alike = _alike(own, theirs) if shared else []
         captured = {
-            "namespace": namespace, "pid": processes.identity(pids[0]), "name": node.name, "shared": shared,
-            "mine": own, "peers": theirs, "alike": _sharing(node.name, alike) if alike else "",
-            "ports": networks.listening(pids, pids[0]) if shared else [], "port": _own_port(node),
-            "theirs": sorted({_own_port(peer) for peer in peers}), "bound": _bound([pids]),
+            "namespace": namespace,
+            "pid": processes.identity(pids[0]),
+            "name": node.name,
+            "shared": shared,
+            "mine": own,
+            "peers": theirs,
+            "alike": _sharing(node.name, alike) if alike else "",
+            "ports": networks.listening(pids, pids[0]) if shared else [],
+            "port": _own_port(node),
+            "theirs": sorted({_own_port(peer) for peer in peers}),
+            "bound": _bound([pids]),
             "bound_there": _bound(seen.values()) if all(seen.values()) else None,
-            "spared": networks.lifelines(pids[0]), "endpoints": networks.own_endpoints(),
+            "spared": networks.lifelines(pids[0]),
+            "endpoints": networks.own_endpoints(),
             "names": networks.name_servers() if shared else [],
-        }  # fmt: skip
+        }
         _refuse_lifelines(captured)
         return captured
 

@@ -38,15 +38,22 @@ RIGHTS: dict[type, tuple[tuple[str, str], ...]] = {  # verb and resource, in the
     capabilities.Restart: (*_COMES_BACK, ("watch", "pods")),
     capabilities.Evict: (("get", "pods"), ("list", "pods"), ("create", "pods/eviction")),
     capabilities.Isolate: (
-        ("get", "pods"), ("list", "pods"), ("patch", "pods"), ("list", "networkpolicies"), ("create", "networkpolicies"),
+        ("get", "pods"),
+        ("list", "pods"),
+        ("patch", "pods"),
+        ("list", "networkpolicies"),
+        ("create", "networkpolicies"),
         ("delete", "networkpolicies"),
     ),
     capabilities.Cordon: (("get", "nodes"), ("patch", "nodes")),
     capabilities.Shell: (("get", "pods/exec"), ("create", "pods/exec")),
     capabilities.Exec: (  # a websocket is opened by a GET, for which older clusters ask one right, newer ones both
-        ("get", "pods"), ("patch", "pods"), ("get", "pods/exec"), ("create", "pods/exec"),
+        ("get", "pods"),
+        ("patch", "pods"),
+        ("get", "pods/exec"),
+        ("create", "pods/exec"),
     ),
-}  # fmt: skip
+}
 
 
 @dataclass(frozen=True)
@@ -141,9 +148,13 @@ class Kubernetes(Driver):
             api = self._api(quick=True)
             if capability is capabilities.Apply and (why := chaos.why_not_available(api)):
                 return why
-            return why_not_allowed(api, [
-                (verb, what, "" if what == "nodes" else self.namespace) for verb, what in self._rights(capability)
-            ])  # fmt: skip
+            return why_not_allowed(
+                api,
+                [
+                    (verb, what, "" if what == "nodes" else self.namespace)
+                    for verb, what in self._rights(capability)
+                ],
+            )
         except EngineError as error:
             return str(error)
 

@@ -59,12 +59,23 @@ class Postgres(Driver):
         if (data / "standby.signal").exists():
             raise Refused(f"{data}/standby.signal is there, although {node.name} leads.", "Remove it first.")
         return {
-            "id": uuid.uuid4().hex, "me": me, "to": standby.address, "data": str(data),
-            "source": credentials.seal(source), "before": sealed(servers.remembered(me, str(data))),
-            **servers.captured, "control": stopped, "pg_controldata": _pg_controldata(stopped),
-            "node": {"name": node.name, "address": node.address, "upstream": node.upstream,
-                     "control": node.control, "params": node.control_params},
-        }  # fmt: skip
+            "id": uuid.uuid4().hex,
+            "me": me,
+            "to": standby.address,
+            "data": str(data),
+            "source": credentials.seal(source),
+            "before": sealed(servers.remembered(me, str(data))),
+            **servers.captured,
+            "control": stopped,
+            "pg_controldata": _pg_controldata(stopped),
+            "node": {
+                "name": node.name,
+                "address": node.address,
+                "upstream": node.upstream,
+                "control": node.control,
+                "params": node.control_params,
+            },
+        }
 
     def hand_over(self, captured: Captured) -> str:
         """Switches over to the standby, and returns its address when the old primary follows it."""

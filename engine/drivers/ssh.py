@@ -40,6 +40,14 @@ class Ssh(RemoteDriver):
         from engine.drivers._ssh_host import Place
 
         return Place(
-            self.host, self.port, self.user, self.key, self.known_hosts, self.python, self.folder,
-            self.passphrase, self.password, self.sudo,
-        )  # fmt: skip
+            self.host,
+            self.port,
+            self.user,
+            self.key,
+            self.known_hosts,
+            self.python,
+            self.folder,
+            self.passphrase,
+            self.password,
+            self.sudo,
+        )

@@ -22,9 +22,18 @@ from engine.target.capabilities import Captured, Limit, ReadBack
 from engine.text import join
 
 LIFELINES = {
-    "ssh", "sshd", "dbus", "dbus-broker", "docker", "containerd", "networking", "NetworkManager",
-    "wpa_supplicant", "polkit", "init",
-}  # fmt: skip
+    "ssh",
+    "sshd",
+    "dbus",
+    "dbus-broker",
+    "docker",
+    "containerd",
+    "networking",
+    "NetworkManager",
+    "wpa_supplicant",
+    "polkit",
+    "init",
+}
 KEEP_DOWN_INTERVAL = 0.1  # seconds between two looks at a unit that is kept down
 LIMITS = {"CPUQuota": "CPUQuotaPerSecUSec", "MemoryMax": "MemoryMax"}
 

@@ -14,14 +14,8 @@ from engine.target.capabilities import ReadBack
 from engine.target.disturbances import LinkDisturbance
 
 NAME_PREFIX = "chaosboard-"  # how the names of our toxics begin
-KINDS = (
-    "latency",
-    "bandwidth",
-    "reset_peer",
-    "slow_close",
-    "slicer",
-    "limit_data",
-)  # as they are called there
+# as they are called there
+KINDS = ("latency", "bandwidth", "reset_peer", "slow_close", "slicer", "limit_data")
 READ_TIMEOUT = 3.0  # seconds for it to answer
 
 

@@ -198,7 +198,16 @@ def _sleep(options: Mapping[str, str], plain: Sequence[str]) -> Effect | None:
 
 
 PROGRAMS: dict[str, Callable[[Mapping[str, str], Sequence[str]], Effect | None]] = {
-    "docker": _docker, "podman": _docker, "systemctl": _systemctl, "service": _service, "kubectl": _kubectl,
-    "kill": _kill, "pkill": _kill, "killall": _kill, "tc": _tc, "stress": _stress, "stress-ng": _stress,
+    "docker": _docker,
+    "podman": _docker,
+    "systemctl": _systemctl,
+    "service": _service,
+    "kubectl": _kubectl,
+    "kill": _kill,
+    "pkill": _kill,
+    "killall": _kill,
+    "tc": _tc,
+    "stress": _stress,
+    "stress-ng": _stress,
     "sleep": _sleep,
-}  # fmt: skip
+}

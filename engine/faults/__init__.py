@@ -17,8 +17,17 @@ from engine.target import Node, Target, blast_radius
 from engine.target.capabilities import Captured, Evict, Kill, Needs, ReadBack, Restart, Wrap, ways_of
 
 Part = Literal[  # what a fault breaks, in the order of the fault library
-    "Processes", "Network", "Requests", "Resources", "Disks and files", "Clocks", "DNS", "Cluster", "Kubernetes", "Custom"
-]  # fmt: skip
+    "Processes",
+    "Network",
+    "Requests",
+    "Resources",
+    "Disks and files",
+    "Clocks",
+    "DNS",
+    "Cluster",
+    "Kubernetes",
+    "Custom",
+]
 
 
 @dataclass(frozen=True)

@@ -91,9 +91,15 @@ class _ClockFault(Fault):
         faketime.lay(mark, captured["library"], text)
         try:
             wrapping.restart(
-                driver, node, captured, lambda pid: faketime.carries(pid, mark),
-                environ=faketime.environ(mark, captured["besides"]), before=(), grace=self.grace, within=self.back_within,
-            )  # fmt: skip
+                driver,
+                node,
+                captured,
+                lambda pid: faketime.carries(pid, mark),
+                environ=faketime.environ(mark, captured["besides"]),
+                before=(),
+                grace=self.grace,
+                within=self.back_within,
+            )
         finally:
             faketime.note(mark, captured)
 

@@ -108,9 +108,15 @@ class _DnsFault(Fault):
         actor.start(mark)
         if way == "restart":
             wrapping.restart(
-                driver, node, captured, lambda pid: _apart(pid, mark), environ={},
-                before=resolver.before(mark, path), grace=self.grace, within=self.back_within,
-            )  # fmt: skip
+                driver,
+                node,
+                captured,
+                lambda pid: _apart(pid, mark),
+                environ={},
+                before=resolver.before(mark, path),
+                grace=self.grace,
+                within=self.back_within,
+            )
             return
         mounts.bind(pid, ours, path)
         if not mounts.carries(pid, mark):

@@ -10,8 +10,19 @@ from engine.target.capabilities import Apply as CanApply
 from engine.target.capabilities import Captured, ReadBack
 from engine.text import join
 
-KINDS = ("PodChaos", "NetworkChaos", "IOChaos", "StressChaos", "TimeChaos", "DNSChaos", "HTTPChaos",
-         "JVMChaos", "KernelChaos", "BlockChaos")  # fmt: skip  # those that hit pods, and end by themselves
+# those that hit pods, and end by themselves
+KINDS = (
+    "PodChaos",
+    "NetworkChaos",
+    "IOChaos",
+    "StressChaos",
+    "TimeChaos",
+    "DNSChaos",
+    "HTTPChaos",
+    "JVMChaos",
+    "KernelChaos",
+    "BlockChaos",
+)
 RESERVED_FIELDS = ("selector", "mode", "value", "duration", "scheduler")  # of `spec`: chaosboard sets them
 
 

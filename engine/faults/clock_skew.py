@@ -66,9 +66,15 @@ class ClockSkew(_ClockFault):
             self.put_under(driver, node, captured, mark, faketime.line(self.offset, self.rate))
             return
         wrapping.restart(
-            driver, node, captured, lambda pid: time_spaces.carries(pid, mark), environ={},
-            before=time_spaces.before(mark, self.offset), grace=self.grace, within=self.back_within,
-        )  # fmt: skip
+            driver,
+            node,
+            captured,
+            lambda pid: time_spaces.carries(pid, mark),
+            environ={},
+            before=time_spaces.before(mark, self.offset),
+            grace=self.grace,
+            within=self.back_within,
+        )
         pids = wrapping.carrying(lambda pid: time_spaces.carries(pid, mark))
         if not any(time_spaces.moved(pid, captured["space"]) for pid in pids):
             raise EngineError(f"The kernel gave {node.name} no clock of its own.", "It may be too old.")

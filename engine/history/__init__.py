@@ -147,16 +147,29 @@ def events(history: History) -> Iterator[dict[str, Any]]:
     events: list[dict[str, Any]] = []
     for op in history.ops:
         invoked = {
-            "index": op.index, "time": op.invoked, "process": op.process, "f": op.f, "type": "invoke",
-            "value": op.value, "key": op.key, "node": op.node or None,
-        }  # fmt: skip
+            "index": op.index,
+            "time": op.invoked,
+            "process": op.process,
+            "f": op.f,
+            "type": "invoke",
+            "value": op.value,
+            "key": op.key,
+            "node": op.node or None,
+        }
         events.append(invoked)
         if op.completed is not None and op.completed_index is not None:
             completed = {
-                "index": op.completed_index, "time": op.completed, "process": op.process, "f": op.f,
-                "type": op.outcome.name.lower(), "value": op.result if op.outcome is Outcome.OK else op.value,
-                "key": op.key, "error": op.error or None, "version": op.version, "node": op.node or None,
-            }  # fmt: skip
+                "index": op.completed_index,
+                "time": op.completed,
+                "process": op.process,
+                "f": op.f,
+                "type": op.outcome.name.lower(),
+                "value": op.result if op.outcome is Outcome.OK else op.value,
+                "key": op.key,
+                "error": op.error or None,
+                "version": op.version,
+                "node": op.node or None,
+            }
             events.append(completed)
     events.sort(key=itemgetter("index"))
     return ({k: v for k, v in event.items() if v is not None or k == "value"} for event in events)

@@ -23,18 +23,19 @@ MIN_ROWS = 1 << 14  # smaller batches are joined before they are processed
 MAX_RUNS = 1 << 9  # of consecutive rows that are copied run by run; more are scattered at once
 NULL = -NUMBER_LIMIT  # no whole number in a file is as small
 NUMBERS = {  # columns of whole numbers, with what stands for null
-    "invoked": 0, "completed": NEVER, "completed_index": -1, "process": 0, "outcome": int(Outcome.INFO),
-    "value": NULL, "result": NULL, "version": -1,
-}  # fmt: skip
-VALUES = {
-    "value": "text",
-    "result": "result_text",
-}  # columns of whole numbers, with those of all other values
-REST = (
-    *NUMBERS,
-    *TEXTS,
-    *VALUES.values(),
-)  # all columns but `index`, and `scheduled`, which no checker needs
+    "invoked": 0,
+    "completed": NEVER,
+    "completed_index": -1,
+    "process": 0,
+    "outcome": int(Outcome.INFO),
+    "value": NULL,
+    "result": NULL,
+    "version": -1,
+}
+# columns of whole numbers, with those of all other values
+VALUES = {"value": "text", "result": "result_text"}
+# all columns but `index`, and `scheduled`, which no checker needs
+REST = (*NUMBERS, *TEXTS, *VALUES.values())
 
 
 def read(path: Path) -> Columns:
@@ -145,9 +146,8 @@ class _Reader:
         count = len(self._index)
         self._numbers: dict[str, npt.NDArray[Any]] = {name: np.empty(count, np.int64) for name in NUMBERS}
         self._numbers["outcome"] = np.empty(count, np.int8)
-        self._numbers["version"] = np.zeros(
-            0, np.int64
-        )  # filled with the first version: most histories have none
+        # filled with the first version: most histories have none
+        self._numbers["version"] = np.zeros(0, np.int64)
         self._codes = {name: np.zeros(count, np.int64) for name in TEXTS}
         self._dictionaries: dict[str, Any] = {}
         self._texts: dict[str, list[tuple[Any, Ints]]] = {name: [] for name in VALUES}

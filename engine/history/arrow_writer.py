@@ -36,13 +36,24 @@ def schema() -> Any:
     coded = pa.dictionary(pa.int32(), pa.utf8())
     return pa.schema(
         [
-            ("index", pa.int32()), ("invoked", pa.int64()), ("scheduled", pa.int64()), ("process", pa.int32()),
-            ("f", coded), ("key", coded), ("value", pa.int64()), ("text", pa.utf8()),
-            ("completed", pa.int64()), ("completed_index", pa.int32()), ("outcome", pa.int8()),
-            ("result", pa.int64()), ("result_text", pa.utf8()),
-            ("error", coded), ("node", coded), ("version", pa.int64()),
+            ("index", pa.int32()),
+            ("invoked", pa.int64()),
+            ("scheduled", pa.int64()),
+            ("process", pa.int32()),
+            ("f", coded),
+            ("key", coded),
+            ("value", pa.int64()),
+            ("text", pa.utf8()),
+            ("completed", pa.int64()),
+            ("completed_index", pa.int32()),
+            ("outcome", pa.int8()),
+            ("result", pa.int64()),
+            ("result_text", pa.utf8()),
+            ("error", coded),
+            ("node", coded),
+            ("version", pa.int64()),
         ]
-    )  # fmt: skip
+    )
 
 
 def options() -> Any:
@@ -118,9 +129,15 @@ class Writer:
         index, invoked, scheduled, process, f, key, value, *rest = zip(*rows, strict=True)
         completed, completed_index, outcome, result, error, node, version = rest
         numbers = {
-            "index": index, "invoked": invoked, "scheduled": scheduled, "process": process, "completed": completed,
-            "completed_index": completed_index, "outcome": outcome, "version": version,
-        }  # fmt: skip
+            "index": index,
+            "invoked": invoked,
+            "scheduled": scheduled,
+            "process": process,
+            "completed": completed,
+            "completed_index": completed_index,
+            "outcome": outcome,
+            "version": version,
+        }
         columns = {name: pa.array(column, self._schema.field(name).type) for name, column in numbers.items()}
         for name, texts in zip(TEXTS, (f, key, error, node), strict=True):
             columns[name] = self._coded(name, texts)
@@ -208,6 +225,12 @@ def _events(row: Json) -> Iterator[Json]:
     if outcome is Outcome.OK:
         value = row["result"] if row["result_text"] is None else orjson.loads(row["result_text"])
     yield {
-        "index": row["completed_index"], "time": row["completed"], "type": outcome.name.lower(), **shared,
-        "value": value, "error": row["error"], "node": row["node"], "version": row["version"],
-    }  # fmt: skip
+        "index": row["completed_index"],
+        "time": row["completed"],
+        "type": outcome.name.lower(),
+        **shared,
+        "value": value,
+        "error": row["error"],
+        "node": row["node"],
+        "version": row["version"],
+    }

@@ -10,8 +10,18 @@ from engine.history.columns import NONE, Columns, Ints, is_transaction
 from engine.history.pairing import INVOKE, Events, bad, pair
 
 KEYED = {  # operations that may have their key in the value
-    "read", "write", "cas", "add", "transfer", "enqueue", "dequeue", "drain", "get", "put", "append",
-}  # fmt: skip
+    "read",
+    "write",
+    "cas",
+    "add",
+    "transfer",
+    "enqueue",
+    "dequeue",
+    "drain",
+    "get",
+    "put",
+    "append",
+}
 LOOKS = {"read", "dequeue", "drain", "get"}  # are asked without a value
 STEPS = {"read": "r", "get": "r", "write": "w", "put": "w"}  # other names of the steps of a transaction
 SAMPLE = 200  # transactions whose steps tell how all of them are named

@@ -57,9 +57,8 @@ def _lost(c: Columns, written: Ints, acknowledged: Ints, last_read: Ints) -> int
     is_written = pairs[order][at] == wanted
     if (~is_written & (result != NONE)).any():
         return None  # a value that nobody wrote: the checkers report it
-    read_end = np.full(
-        len(last_read), NEVER, np.int64
-    )  # by key: the end of the change that was read at the end
+    # by key: the end of the change that was read at the end
+    read_end = np.full(len(last_read), NEVER, np.int64)
     read_end[keys] = np.where(is_written, c.completed[written[order[at]]], -1)
     return int((c.invoked[acknowledged] > read_end[c.key[acknowledged]]).sum())
 

@@ -68,8 +68,19 @@ def lay(mark: str, text: str) -> Path:
 def before(mark: str, path: str) -> list[str]:
     """The command to put before that of a process, so that our file covers `path` for it alone."""
     unshare, mount, sh = (shutil.which(name) or name for name in PROGRAMS)
-    return [unshare, "--mount", "--propagation", "slave", sh, "-c", _SCRIPT, "sh", mount,
-            str(file(mark)), path]  # fmt: skip
+    return [
+        unshare,
+        "--mount",
+        "--propagation",
+        "slave",
+        sh,
+        "-c",
+        _SCRIPT,
+        "sh",
+        mount,
+        str(file(mark)),
+        path,
+    ]
 
 
 def make(pid: int, path: str) -> None:

@@ -6,21 +6,12 @@ from collections.abc import Sequence
 
 from engine.probes import REGISTRY as PROBES
 
-APPLICATION = re.compile(
-    r"(?:^|[\s\[])(?:[A-Za-z_]\w*\.)*([A-Za-z_]\w*):[A-Za-z_]\w*(?![\w/:.-])"
-)  # shop.web:app
+# shop.web:app
+APPLICATION = re.compile(r"(?:^|[\s\[])(?:[A-Za-z_]\w*\.)*([A-Za-z_]\w*):[A-Za-z_]\w*(?![\w/:.-])")
 PYTHON_SERVERS = ("gunicorn", "uvicorn", "hypercorn", "granian", "daphne", "waitress-serve", "uwsgi")
 INTERPRETERS = re.compile(r"(python|pypy|node|nodejs|deno|bun|ruby|java|perl|php|dotnet|beam\.smp)[\d.]*")
-WITH_VALUE = {
-    "-cp",
-    "-classpath",
-    "--class-path",
-    "-W",
-    "-X",
-    "-r",
-    "--require",
-    "-I",
-}  # options of interpreters
+# options of interpreters
+WITH_VALUE = {"-cp", "-classpath", "--class-path", "-W", "-X", "-r", "--require", "-I"}
 UNTELLING = {"app", "index", "main", "manage", "run", "server", "start", "wsgi", "asgi", "__main__"}
 VARIABLE = re.compile(r"\d+")
 MAX_WORDS = 200  # of a command line that are read

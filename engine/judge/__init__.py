@@ -25,12 +25,8 @@ from engine.judge.traffic import traffic
 from engine.samples import LineTail
 from engine.verdict import Judgement, Verdict, worst
 
-WATCHED_LIMITS = (
-    "recover_within",
-    "detect_within",
-    "availability",
-    "p99",
-)  # that count for watched services, too
+# that count for watched services, too
+WATCHED_LIMITS = ("recover_within", "detect_within", "availability", "p99")
 
 
 def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Result:

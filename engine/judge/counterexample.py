@@ -113,10 +113,17 @@ def _of_a_queue(history: History, finding: Finding) -> tuple[list[Op], list[int]
 
 
 _RELATED = {
-    "lost": _of_a_set, "stale": _of_a_set, "resurrected": _of_a_set, "vanished": _of_a_set,
-    "unexpected": _of_a_queue, "duplicated": _of_a_queue, "out of bounds": _of_a_count,
-    "wrong total": _of_a_bank, "wrong accounts": _of_a_bank, "overdrawn": _of_a_bank,
-}  # fmt: skip
+    "lost": _of_a_set,
+    "stale": _of_a_set,
+    "resurrected": _of_a_set,
+    "vanished": _of_a_set,
+    "unexpected": _of_a_queue,
+    "duplicated": _of_a_queue,
+    "out of bounds": _of_a_count,
+    "wrong total": _of_a_bank,
+    "wrong accounts": _of_a_bank,
+    "overdrawn": _of_a_bank,
+}
 
 
 def _rows(history: History, finding: Finding, f: str) -> Ints:

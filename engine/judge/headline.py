@@ -19,14 +19,31 @@ from engine.verdict import Judgement, Verdict
 
 MAX_REASONS = 2
 RANKS = (  # of what is wrong, from the worst
-    "clean", "lost writes", "consistency", "staleness", "not recovered", "nodes recovered", "recovers",
-    "availability", "steady state", "p99", "detects",
-)  # fmt: skip
+    "clean",
+    "lost writes",
+    "consistency",
+    "staleness",
+    "not recovered",
+    "nodes recovered",
+    "recovers",
+    "availability",
+    "steady state",
+    "p99",
+    "detects",
+)
 CHECKED = {  # what each checker tests
-    "linearizable": "Linearizability", "sequential": "Sequential consistency", "sessions": "Session consistency",
-    "versions": "Version order", "staleness": "Staleness", "list-append": "Isolation", "rw-register": "Isolation",
-    "set": "Lost writes", "bank": "Totals", "counter": "Counts", "queue": "Queue order",
-}  # fmt: skip
+    "linearizable": "Linearizability",
+    "sequential": "Sequential consistency",
+    "sessions": "Session consistency",
+    "versions": "Version order",
+    "staleness": "Staleness",
+    "list-append": "Isolation",
+    "rw-register": "Isolation",
+    "set": "Lost writes",
+    "bank": "Totals",
+    "counter": "Counts",
+    "queue": "Queue order",
+}
 LEVELS = {"linearizable": "linearizable", "sequential": "sequentially consistent"}
 TRANSACTIONS = "the transactions are "  # before the level in what their checkers expect
 Reason = tuple[str, str]  # one of RANKS, and its text

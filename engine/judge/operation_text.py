@@ -9,13 +9,23 @@ MAX_ELEMENTS = 6
 MAX_LETTERS = 60
 READS = ("read", "get", "dequeue", "drain")
 ASKED = {
-    "write": "write {v}", "put": "write {v}", "add": "add {v}", "enqueue": "put {v} in", "append": "append {v}",
-    "read": "read", "get": "read", "dequeue": "take one out", "drain": "take all out",
-}  # fmt: skip
+    "write": "write {v}",
+    "put": "write {v}",
+    "add": "add {v}",
+    "enqueue": "put {v} in",
+    "append": "append {v}",
+    "read": "read",
+    "get": "read",
+    "dequeue": "take one out",
+    "drain": "take all out",
+}
 DONE = {
-    "write": "{v} was written", "put": "{v} was written", "add": "{v} was added", "enqueue": "{v} was put in",
+    "write": "{v} was written",
+    "put": "{v} was written",
+    "add": "{v} was added",
+    "enqueue": "{v} was put in",
     "append": "{v} was appended",
-}  # fmt: skip
+}
 
 
 def ended_at(op: ShownOperation) -> int:

@@ -306,8 +306,19 @@ def _queued(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[
 
 
 _SENTENCES: dict[str, Callable[[Finding, Counterexample, Moment], Iterable[str]]] = {
-    "not linearizable": _unordered, "lost": _element, "stale": _element, "resurrected": _element,
-    "vanished": _element, "unexpected": _queued, "duplicated": _queued, "out of order": _queued,
-    "not empty": _queued, "out of bounds": _counted, "fallen": _plainly, "read your writes": _session,
-    "monotonic reads": _session, "monotonic writes": _session, "writes follow reads": _session,
-}  # fmt: skip
+    "not linearizable": _unordered,
+    "lost": _element,
+    "stale": _element,
+    "resurrected": _element,
+    "vanished": _element,
+    "unexpected": _queued,
+    "duplicated": _queued,
+    "out of order": _queued,
+    "not empty": _queued,
+    "out of bounds": _counted,
+    "fallen": _plainly,
+    "read your writes": _session,
+    "monotonic reads": _session,
+    "monotonic writes": _session,
+    "writes follow reads": _session,
+}

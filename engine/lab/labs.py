@@ -42,14 +42,25 @@ def up(
     """
     clear(root)
     folder = _fresh(root, name)
-    spec: LabSpec = {"name": name, "folder": str(folder), "state": str(root), "system": system, "names": list(names),
-            "root": with_root, "leash": leash}  # fmt: skip
+    spec: LabSpec = {
+        "name": name,
+        "folder": str(folder),
+        "state": str(root),
+        "system": system,
+        "names": list(names),
+        "root": with_root,
+        "leash": leash,
+    }
     with open(folder / "keeper.log", "ab") as log:
         keeper = subprocess.Popen(
-            [sys.executable, "-m", "engine.lab.keeper"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log,
-            env={**os.environ, state.OWNER: str(root), state.PART: "lab"}, start_new_session=True,
+            [sys.executable, "-m", "engine.lab.keeper"],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=log,
+            env={**os.environ, state.OWNER: str(root), state.PART: "lab"},
+            start_new_session=True,
             cwd=ROOT,
-        )  # fmt: skip
+        )
     assert keeper.stdin
     keeper.stdin.write(json.dumps(spec).encode() + b"\n")
     keeper.stdin.flush()

@@ -30,13 +30,8 @@ class Reading(NamedTuple):
 GOOD = Reading(True)
 
 
-ODD_ANSWER = (
-    ArithmeticError,
-    AttributeError,
-    LookupError,
-    TypeError,
-    ValueError,
-)  # what reading one may raise
+# what reading one may raise
+ODD_ANSWER = (ArithmeticError, AttributeError, LookupError, TypeError, ValueError)
 
 
 def unanswered(error: WireError | OSError) -> Reading:

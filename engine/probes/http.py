@@ -45,9 +45,20 @@ class Http(Probe):
     )
     nodes: str = nodes_param()
     programs: ClassVar[tuple[str, ...]] = (
-        "apache2", "caddy", "daphne", "envoy", "granian", "gunicorn", "haproxy", "httpd", "hypercorn", "nginx",
-        "traefik", "uvicorn", "varnishd",
-    )  # fmt: skip
+        "apache2",
+        "caddy",
+        "daphne",
+        "envoy",
+        "granian",
+        "gunicorn",
+        "haproxy",
+        "httpd",
+        "hypercorn",
+        "nginx",
+        "traefik",
+        "uvicorn",
+        "varnishd",
+    )
     ports: ClassVar[tuple[int, ...]] = (80, 443, 8000, 8080, 8443)
     _statuses: frozenset[int] = field(init=False, repr=False, compare=False)
     _condition: Any = field(init=False, repr=False, compare=False)

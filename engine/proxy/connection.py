@@ -26,9 +26,20 @@ class Owner(Protocol):
 
 class Connection:
     __slots__ = (
-        "_other_addresses", "began", "begun", "client", "closed", "down", "http2", "link", "loop", "node",
-        "opener", "unparsed", "up",
-    )  # fmt: skip
+        "_other_addresses",
+        "began",
+        "begun",
+        "client",
+        "closed",
+        "down",
+        "http2",
+        "link",
+        "loop",
+        "node",
+        "opener",
+        "unparsed",
+        "up",
+    )
 
     def __init__(self, link: Owner, client: socket.socket, loop: Loop) -> None:
         self.link = link

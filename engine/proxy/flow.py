@@ -81,9 +81,13 @@ class Flow:
             if not mask & IN_OR_OVER:
                 return None
             if (
-                mask & OVER or self.chain or self.stuck or self.splice is not None or self.ended
+                mask & OVER
+                or self.chain
+                or self.stuck
+                or self.splice is not None
+                or self.ended
                 or self.version != side.version
-            ):  # fmt: skip
+            ):
                 return self.read(mask & OVER)
             try:
                 size = receive(_BUFFER)

@@ -13,10 +13,8 @@ from engine.proxy.refusals import Refusal
 from engine.proxy.toxics import Toxic
 from engine.proxy.upstream import Resolver
 
-PROTOCOLS: dict[str, type[Link]] = {
-    "tcp": Link,
-    "udp": DatagramLink,
-}  # by `protocol`, which Toxiproxy does not have
+# by `protocol`, which Toxiproxy does not have
+PROTOCOLS: dict[str, type[Link]] = {"tcp": Link, "udp": DatagramLink}
 
 
 class Proxies:

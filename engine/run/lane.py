@@ -53,9 +53,8 @@ class Deadlines:
     def __init__(self, timeout: float) -> None:
         self.timeout_ns = round(timeout * NS)
         self.late = Reading(False, f"no answer within {timeout:g} s", Status.TIMEOUT)
-        self._checks: deque[_Check] = (
-            deque()
-        )  # the oldest first; those that ended are dropped at the next deadline
+        # the oldest first; those that ended are dropped at the next deadline
+        self._checks: deque[_Check] = deque()
         self._loop = asyncio.get_running_loop()
 
     def add(self, check: _Check) -> None:

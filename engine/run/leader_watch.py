@@ -28,9 +28,8 @@ class LeaderWatch:
         self._probe = probe
         self._sessions = [_leads(probe, session) for session in map(probe.session, target.nodes)]
         self._tasks: list[asyncio.Task[None] | None] = [None] * len(self._names)
-        self._answers: list[tuple[int, View | None] | None] = [None] * len(
-            self._names
-        )  # (monotonic ns, view)
+        # (monotonic ns, view)
+        self._answers: list[tuple[int, View | None] | None] = [None] * len(self._names)
         # the last written (leader, reachable, term) of each node
         self._written: list[tuple[str | None, bool, int | None] | None] = [None] * len(self._names)
         self._node_of = _names_of(target)

@@ -12,8 +12,16 @@ from engine.target.connection import Connection, from_url
 from engine.wire.reach import NOWHERE
 
 TARGET_KEYS = (
-    "name", "kind", "environment", "max_down", "depends_on", "connection", "driver", "selector", "nodes",
-)  # fmt: skip
+    "name",
+    "kind",
+    "environment",
+    "max_down",
+    "depends_on",
+    "connection",
+    "driver",
+    "selector",
+    "nodes",
+)
 NODE_KEYS = ("name", "address", "upstream", "driver", "tags", "aliases")
 UDP = "udp://"  # before the upstream address of a UDP link
 

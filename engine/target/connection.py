@@ -32,6 +32,7 @@ SCHEMES = {  # of a node's address that is written as a URL: the kind of service
     "amqp": ("rabbitmq", 5672, False),
     "amqps": ("rabbitmq", 5671, True),
 }
+# of libpq
 OPTIONS = (
     "sslmode",
     "sslnegotiation",
@@ -39,7 +40,7 @@ OPTIONS = (
     "target_session_attrs",
     "application_name",
     "options",
-)  # of libpq
+)
 _IN_QUERY = {  # what the URLs of libpq, redis-py and MySQL call the parameters of `Connection`
     "ca": ("sslrootcert", "ssl_ca_certs", "ssl-ca"),
     "certificate": ("sslcert", "ssl_certfile", "ssl-cert"),

@@ -268,10 +268,18 @@ def _picked_links(topology: Topology, nodes: _Nodes) -> Cuts:
 
 
 _MAKERS: dict[str, Callable[[Topology, _Nodes], Cuts]] = {
-    "all-from-all": _all, "halves": _halves, "one-alone": _alone, "minority": _minority,
-    "majorities-ring": _ring, "bridge": _bridge, "one-way": _one_way, "leader-alone": _leader,
-    "clients-from-nodes": _clients, "zone-from-zone": _zones, BY_HAND: _picked_links,
-}  # fmt: skip
+    "all-from-all": _all,
+    "halves": _halves,
+    "one-alone": _alone,
+    "minority": _minority,
+    "majorities-ring": _ring,
+    "bridge": _bridge,
+    "one-way": _one_way,
+    "leader-alone": _leader,
+    "clients-from-nodes": _clients,
+    "zone-from-zone": _zones,
+    BY_HAND: _picked_links,
+}
 _LINES_WITHOUT_NODES = {
     "all-from-all": "isolate all nodes from each other",
     "halves": "split the nodes into two halves",

@@ -176,9 +176,8 @@ _DO: dict[str, Callable[[Path, Message], RemoteAnswer]] = {
 
 
 def _node(message: Message) -> Node:
-    return undo.read_node(
-        {**message["node"], "connection": None}
-    )  # its passwords are sealed for the sender's host
+    # its passwords are sealed for the sender's host
+    return undo.read_node({**message["node"], "connection": None})
 
 
 def begin(state: Path) -> None:

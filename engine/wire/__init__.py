@@ -23,10 +23,17 @@ WANTS_LOGIN = "it wants a login; fill in user and password, or a token, in the s
 WRONG_PASSWORD = "it refuses the user or the password of the service's connection"
 UNTRUSTED = "its certificate is not trusted"
 _FIELDS = {  # of the connection, by what is said of them
-    WANTS_TLS: "tls", NO_TLS: "tls", WANTS_HTTP2: "http2", NO_HTTP2: "http2", WANTS_CERTIFICATE: "certificate",
-    WANTS_PASSWORD: "password", WANTS_LOGIN: "user", WRONG_PASSWORD: "password", UNTRUSTED: "ca",
+    WANTS_TLS: "tls",
+    NO_TLS: "tls",
+    WANTS_HTTP2: "http2",
+    NO_HTTP2: "http2",
+    WANTS_CERTIFICATE: "certificate",
+    WANTS_PASSWORD: "password",
+    WANTS_LOGIN: "user",
+    WRONG_PASSWORD: "password",
+    UNTRUSTED: "ca",
     "status 404": "path",
-}  # fmt: skip
+}
 
 
 def field_of(problem: str) -> str:

@@ -56,17 +56,27 @@ OPERATES = {  # changes that operators make
     )),
 }  # fmt: skip
 READS_BY_POST = {
-    f"{API}experiments/plan", f"{API}retention/preview", "/experiments/preview/", "/runs/selected/",
-}  # fmt: skip
+    f"{API}experiments/plan",
+    f"{API}retention/preview",
+    "/experiments/preview/",
+    "/runs/selected/",
+}
 ROLES = ("viewer", "operator", "editor", "administrator")  # each may do what those before it may
 USERS = {**{role: role for role in ROLES}, "user without a role": "viewer"}
 TOKENS = {  # what they may do, at most what their user may
-    "reading token": "viewer", "running token": "operator", "token": "editor",
+    "reading token": "viewer",
+    "running token": "operator",
+    "token": "editor",
     "viewer's token": "viewer",
-}  # fmt: skip
+}
 STRANGERS = (
-    "stranger", "ended session", "user switched off", "wrong token", "expired token", "token of user switched off",
-)  # fmt: skip
+    "stranger",
+    "ended session",
+    "user switched off",
+    "wrong token",
+    "expired token",
+    "token of user switched off",
+)
 TASKS = {  # each names rows, faults or uploads; only agents take what names a program
     "board.telemetry", "board.tick", "histories.judge", "notifications.send", "runs.execute", "runs.far", "runs.heal_remote",
     "runs.annotate", "runs.judge_again", "runs.look_after", "runs.remove_files", "runs.sweep",
@@ -231,8 +241,11 @@ def headers_of(client: Client) -> dict[str, str]:
     cookie = "; ".join(f"{name}={morsel.value}" for name, morsel in client.cookies.items())
     authorization = client.defaults.get("HTTP_AUTHORIZATION", "")
     return {
-        "Host": "localhost", "Origin": "http://localhost", "Cookie": cookie, "Authorization": authorization,
-    }  # fmt: skip
+        "Host": "localhost",
+        "Origin": "http://localhost",
+        "Cookie": cookie,
+        "Authorization": authorization,
+    }
 
 
 def follows(run: Run, client: Client, origin: str) -> bool:

@@ -165,9 +165,16 @@ def test_a_plan_is_told_link_by_link_and_nothing_is_saved(api):
     status, planned = api("POST", "/experiments/plan", document)
     assert (status, planned["steps"][0]["cuts"]) == (
         200,
-        [{"from": "clients", "to": "orders-n2", "both": False, "by": "link proxy of orders-n2",
-          "text": "clients → orders-n2"}],
-    )  # fmt: skip
+        [
+            {
+                "from": "clients",
+                "to": "orders-n2",
+                "both": False,
+                "by": "link proxy of orders-n2",
+                "text": "clients → orders-n2",
+            }
+        ],
+    )
     assert not Experiment.objects.exists()
     _, made = api("POST", "/experiments", document)
     assert api("GET", f"/experiments/{made['id']}/plan")[1] == planned

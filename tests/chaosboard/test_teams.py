@@ -64,9 +64,17 @@ def fill(team: Team) -> None:
     now = timezone.now()
     result = Result.from_dict({"verdict": "held", "ending": "finished"})
     run = Run.objects.create(
-        pk=PK, version=version, target=of, target_document=of.to_engine().to_dict(), state="done", verdict="held",
-        started_at=now, finished_at=now, headline=f"{NAME} recovered", result=result.to_dict(),
-    )  # fmt: skip
+        pk=PK,
+        version=version,
+        target=of,
+        target_document=of.to_engine().to_dict(),
+        state="done",
+        verdict="held",
+        started_at=now,
+        finished_at=now,
+        headline=f"{NAME} recovered",
+        result=result.to_dict(),
+    )
     metrics.store(run, result)
     Label.objects.create(run=run, sort="tag", name=NAME)
     Injection.objects.create(run=run, step="f0", node=f"{NAME}-1", line=f"pause {NAME}", state="stuck")

@@ -55,8 +55,14 @@ class Injector:
 
     def __init__(self, state: Path, fault: str, params: dict[str, Any], node: Node, before: Sequence[str]):
         self.state = state
-        message = {"state": str(state), "fault": fault, "params": params, "name": node.name,
-                "address": node.address, "driver": node.control_params}  # fmt: skip
+        message = {
+            "state": str(state),
+            "fault": fault,
+            "params": params,
+            "name": node.name,
+            "address": node.address,
+            "driver": node.control_params,
+        }
         self.process = subprocess.Popen(
             [*before, sys.executable, "-c", SCRIPT, json.dumps(message)],
             stdout=subprocess.PIPE,

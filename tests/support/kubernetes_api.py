@@ -377,8 +377,15 @@ async def reply(send: Any, code: int, body: Any, headers: dict[str, str] | None 
 
 
 def status(failure: Failure) -> Object:
-    document = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure", "message": failure.message,
-            "reason": failure.reason, "code": failure.code}  # fmt: skip
+    document = {
+        "kind": "Status",
+        "apiVersion": "v1",
+        "metadata": {},
+        "status": "Failure",
+        "message": failure.message,
+        "reason": failure.reason,
+        "code": failure.code,
+    }
     return document | ({"details": {"causes": failure.causes}} if failure.causes else {})
 
 

@@ -69,6 +69,10 @@ def _resources(path: str, resources: list[dict[str, Any]]) -> dict[str, Any]:
 
 def _resource(name: str, kind: str) -> dict[str, Any]:
     return {
-        "name": name, "kind": kind, "singularName": kind.lower(), "namespaced": name != "nodes", "verbs": VERBS,
+        "name": name,
+        "kind": kind,
+        "singularName": kind.lower(),
+        "namespaced": name != "nodes",
+        "verbs": VERBS,
         "shortNames": SHORT.get(name, []),
-    }  # fmt: skip
+    }

@@ -75,10 +75,18 @@ def fill(services: int, runs: int, *, live: int = 0, minutes: int = 60, hours: i
 
 def _node(target: Target, i: int) -> Node:
     return Node(
-        target=target, name=f"n{i}", address=f"127.0.0.1:{i + 1}", position=i, control="memory",
-        control_params={"cluster": target.name}, up=True, leads=i == 0, seen_at=timezone.now(),
-        answer="answered in 1.2 ms", recent=[True] * 60,
-    )  # fmt: skip
+        target=target,
+        name=f"n{i}",
+        address=f"127.0.0.1:{i + 1}",
+        position=i,
+        control="memory",
+        control_params={"cluster": target.name},
+        up=True,
+        leads=i == 0,
+        seen_at=timezone.now(),
+        answer="answered in 1.2 ms",
+        recent=[True] * 60,
+    )
 
 
 def _notify(targets: list[Target]) -> None:
@@ -154,16 +162,29 @@ def _runs(experiments: list[Experiment], count: int) -> None:
 def _run(version: ExperimentVersion, experiment: Experiment, i: int, at: Any) -> Run:
     verdict = VERDICTS[i % 4]
     result = {
-        "verdict": verdict, "headline": "Recovered in 1.5 s", "ending": "finished", "duration": 30.0,
+        "verdict": verdict,
+        "headline": "Recovered in 1.5 s",
+        "ending": "finished",
+        "duration": 30.0,
         "faults": [results.fault(name=FAULTS[i % 3])],
         "recovery": {"time_to_recover_from_injected": 1.5 + i % 7, "availability": 0.98, "broken": True},
         "expectations": [results.judgement("recovers", verdict, expected="≤ 5 s")],
-    }  # fmt: skip
+    }
     return Run(
-        version=version, target_id=experiment.target_id, target_document={"name": experiment.target.name},
-        state="done", phase="done", verdict=verdict, ending="finished", headline="Recovered in 1.5 s", result=result,
-        requested_by=f"person {i % 20}", created_at=at, started_at=at, finished_at=at + timedelta(seconds=30),
-    )  # fmt: skip
+        version=version,
+        target_id=experiment.target_id,
+        target_document={"name": experiment.target.name},
+        state="done",
+        phase="done",
+        verdict=verdict,
+        ending="finished",
+        headline="Recovered in 1.5 s",
+        result=result,
+        requested_by=f"person {i % 20}",
+        created_at=at,
+        started_at=at,
+        finished_at=at + timedelta(seconds=30),
+    )
 
 
 def _figures(run: Run, measured: dict[str, dict[str, Any]]) -> dict[str, Any]:

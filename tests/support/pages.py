@@ -72,9 +72,17 @@ def of_first_rows() -> dict[str, str]:
     incident = Incident.objects.order_by("pk")[0]
     route, page = Route.objects.all()[0], StatusPage.objects.all()[0]
     known = addresses(
-        of.pk, experiment.pk, schedule.pk, runs, history.pk, "", incident.pk, route.pk, page.pk,
+        of.pk,
+        experiment.pk,
+        schedule.pk,
+        runs,
+        history.pk,
+        "",
+        incident.pk,
+        route.pk,
+        page.pk,
         page.get_absolute_url(),
-    )  # fmt: skip
+    )
     return {name: path for name, path in known.items() if name not in ELSEWHERE} | _api_lists()
 
 

@@ -6,9 +6,20 @@ from typing import Any
 
 def fault(**parts: Any) -> dict[str, Any]:
     return {
-        "id": "f0", "name": "pause", "line": "pause n1", "nodes": ["n1"], "state": "clean", "text": "gone",
-        "injected_at": 2.0, "healing_at": 2.9, "healed_at": 3.0, "due_at": 2.0, "untested": "", "traffic": [], **parts,
-    }  # fmt: skip
+        "id": "f0",
+        "name": "pause",
+        "line": "pause n1",
+        "nodes": ["n1"],
+        "state": "clean",
+        "text": "gone",
+        "injected_at": 2.0,
+        "healing_at": 2.9,
+        "healed_at": 3.0,
+        "due_at": 2.0,
+        "untested": "",
+        "traffic": [],
+        **parts,
+    }
 
 
 def phase(name: str, **parts: Any) -> dict[str, Any]:

@@ -53,11 +53,17 @@ def test_a_dragged_block_is_later_or_longer_and_a_clicked_one_leads_to_its_field
 ) -> None:
     node = {"name": "n1", "address": server.address, "driver": {"process": {"pid": server.pid}}}
     board.api("POST", "services", {"name": "dragged", "kind": "tcp", "nodes": [node]})
-    experiment = board.api("POST", "experiments", {
-        "name": "dragged", "target": "dragged", "baseline": "10s",
-        "steady_state": [{"probe": "tcp", "tolerance": {"availability": ">= 50%"}}],
-        "faults": [{"at": "10s", "for": "20s", "pause": {"nodes": "n1"}}],
-    })["id"]  # fmt: skip
+    experiment = board.api(
+        "POST",
+        "experiments",
+        {
+            "name": "dragged",
+            "target": "dragged",
+            "baseline": "10s",
+            "steady_state": [{"probe": "tcp", "tolerance": {"availability": ">= 50%"}}],
+            "faults": [{"at": "10s", "for": "20s", "pause": {"nodes": "n1"}}],
+        },
+    )["id"]
     log_in(page, board)
     page.goto(f"{board.url}/experiments/{experiment}/edit/")
     block, at, lasts = (page.locator(where) for where in (".bar.fault", "#id_step-0-at", "#id_step-0-for"))

@@ -53,12 +53,18 @@ def tested(board: Board, server: Server) -> dict[str, str]:
     incident_link = re.compile(r'href="/services/incidents/(\d+)/"')
     node = {"name": "one", "address": server.address, "driver": {"process": {"pid": server.pid}}}
     service = board.api("POST", "services", {"name": "web", "kind": "http", "nodes": [node]})["id"]
-    experiment = board.api("POST", "experiments", {
-        "name": "it pauses", "target": "web", "baseline": "1s",
-        "steady_state": [{"probe": "http", "every": "100ms", "tolerance": {"availability": ">= 50%"}}],
-        "faults": [{"at": "0s", "for": "1s", "pause": {"nodes": "one"}}],
-        "recovery": {"timeout": "10s", "stable": "500ms"},
-    })["id"]  # fmt: skip
+    experiment = board.api(
+        "POST",
+        "experiments",
+        {
+            "name": "it pauses",
+            "target": "web",
+            "baseline": "1s",
+            "steady_state": [{"probe": "http", "every": "100ms", "tolerance": {"availability": ">= 50%"}}],
+            "faults": [{"at": "0s", "for": "1s", "pause": {"nodes": "one"}}],
+            "recovery": {"timeout": "10s", "stable": "500ms"},
+        },
+    )["id"]
     schedule = board.api(
         "POST", "schedules", {"experiment": "it pauses", "cron": "daily at 3", "timezone": "Asia/Tokyo"}
     )["id"]
@@ -93,13 +99,18 @@ def tested(board: Board, server: Server) -> dict[str, str]:
         **addresses(
             service, experiment, schedule, runs, history, shared[1], int(incident[1]), 1, 1, "/status/shop/"
         ),
-        "unbegun": f"/runs/{unbegun}/report/", "change_password": "/account/password/",
-        "choose_password": "/password/x/x/", "account_reauthenticate": "/account/confirm/",
-        "teams": "/people/teams/", "roles": "/people/1/roles/",
-        "mfa_index": "/account/two-factor/", "mfa_activate_totp": "/account/two-factor/app/add/",
+        "unbegun": f"/runs/{unbegun}/report/",
+        "change_password": "/account/password/",
+        "choose_password": "/password/x/x/",
+        "account_reauthenticate": "/account/confirm/",
+        "teams": "/people/teams/",
+        "roles": "/people/1/roles/",
+        "mfa_index": "/account/two-factor/",
+        "mfa_activate_totp": "/account/two-factor/app/add/",
         "mfa_add_webauthn": "/account/two-factor/passkeys/add/",
-        "targets:environment": "/services/environments/1/", "runs:approval": "/runs/approvals/1/",
-    }  # fmt: skip
+        "targets:environment": "/services/environments/1/",
+        "runs:approval": "/runs/approvals/1/",
+    }
 
 
 def test_no_page_keeps_anybody_out(board: Board, tested: dict[str, str], looked_at: Page, axe: str) -> None:

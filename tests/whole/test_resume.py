@@ -149,9 +149,17 @@ def test_where_nothing_lets_a_websocket_through_the_page_follows_by_plain_http(
     nodes = [{"name": "n1", "address": "127.0.0.1:1", "driver": {"memory": {}}}]
     board.api("POST", "services", {"name": "walled", "kind": "memory", "nodes": nodes, "force": True})
     steady = [{"probe": "memory", "tolerance": {"availability": ">= 99%"}}]
-    experiment = board.api("POST", "experiments", {
-        "name": "nothing happens", "target": "walled", "steady_state": steady, "baseline": "6s", "faults": [],
-    })  # fmt: skip
+    experiment = board.api(
+        "POST",
+        "experiments",
+        {
+            "name": "nothing happens",
+            "target": "walled",
+            "steady_state": steady,
+            "baseline": "6s",
+            "faults": [],
+        },
+    )
     page.add_init_script(WALL)
     log_in(page, board)
     run = board.api("POST", f"experiments/{experiment['id']}/start")

@@ -81,12 +81,18 @@ def experiment(board: Board, server: Server, environment: str) -> int:
     node = {"name": "one", "address": server.address, "driver": {"process": {"pid": server.pid}}}
     service = {"name": f"{environment} web", "kind": "http", "environment": environment, "nodes": [node]}
     board.api("POST", "services", {**service, "force": True})
-    return board.api("POST", "experiments", {
-        "name": f"{environment} pauses", "target": service["name"], "baseline": "1s",
-        "steady_state": [{"probe": "http", "every": "100ms", "tolerance": {"availability": ">= 50%"}}],
-        "faults": [{"at": "0s", "for": "1s", "pause": {"nodes": "one"}}],
-        "recovery": {"timeout": "10s", "stable": "500ms"},
-    })["id"]  # fmt: skip
+    return board.api(
+        "POST",
+        "experiments",
+        {
+            "name": f"{environment} pauses",
+            "target": service["name"],
+            "baseline": "1s",
+            "steady_state": [{"probe": "http", "every": "100ms", "tolerance": {"availability": ">= 50%"}}],
+            "faults": [{"at": "0s", "for": "1s", "pause": {"nodes": "one"}}],
+            "recovery": {"timeout": "10s", "stable": "500ms"},
+        },
+    )["id"]
 
 
 def sign_out(page: Page) -> None:

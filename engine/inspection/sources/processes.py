@@ -22,8 +22,16 @@ from engine.target import split_address
 
 PORTS = "CHAOSBOARD_DISCOVERY_PORTS"  # in the environment: the ports of this host that discovery asks; all if not set
 UNOFFERED = {  # programs that belong to the host rather than to a service on it
-    "avahi-daemon", "chronyd", "cupsd", "dhclient", "docker-proxy", "epmd", "ntpd", "rpcbind", "systemd-resolve",
-}  # fmt: skip
+    "avahi-daemon",
+    "chronyd",
+    "cupsd",
+    "dhclient",
+    "docker-proxy",
+    "epmd",
+    "ntpd",
+    "rpcbind",
+    "systemd-resolve",
+}
 BALANCERS = {  # where each keeps its configuration, unless its command line names a file
     "haproxy": ("/etc/haproxy/haproxy.cfg",),
     "nginx": ("/etc/nginx/nginx.conf", "/etc/nginx/conf.d/*", "/etc/nginx/sites-enabled/*"),
@@ -33,8 +41,15 @@ BALANCERS = {  # where each keeps its configuration, unless its command line nam
     "apache2": ("/etc/apache2/sites-enabled/*",),
 }
 OBSERVERS = {  # programs that are connected to what they measure, and need none of it
-    "alloy", "datadog-agent", "grafana", "otelcol", "prometheus", "telegraf", "vector", "zabbix_agentd",
-}  # fmt: skip
+    "alloy",
+    "datadog-agent",
+    "grafana",
+    "otelcol",
+    "prometheus",
+    "telegraf",
+    "vector",
+    "zabbix_agentd",
+}
 ADDRESS = re.compile(r"(?<![\w.])(?:[\w.-]+|\[[\da-fA-F:]+\]):\d+\b")
 MAX_CONFIGURATION = 1 << 20  # bytes of one file that are read
 Unit = tuple[bool, str]  # of systemd: whether it is one of a user, and its name

@@ -123,10 +123,16 @@ class Balanced(System):
             text, algorithm = NGINX_CONF, ON_NGINX[self.algorithm]
         file.write_text(
             text.format(
-                host=place.host, port=port, proto=self.proto[name], algorithm=algorithm, folder=folder,
-                check=self.check, forward=self.forward, servers="\n".join(lines),
+                host=place.host,
+                port=port,
+                proto=self.proto[name],
+                algorithm=algorithm,
+                folder=folder,
+                check=self.check,
+                forward=self.forward,
+                servers="\n".join(lines),
             )
-        )  # fmt: skip
+        )
         own = site.door(f"{place.host}:{port}")
         return Server(name, own.listen, site.directory, place, tuple(argv), behind=own.upstream)
 

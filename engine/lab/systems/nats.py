@@ -71,9 +71,17 @@ class Nats(System):
         folder = site.fresh(f"{name}.data")
         file = site.directory / f"{name}.conf"
         file.write_text(
-            CONF.format(name=name, host=place.host, port=port, monitor=port + MONITOR_OFFSET, folder=folder,
-                        route=route, door=own.listen, routes=others)
-        )  # fmt: skip
+            CONF.format(
+                name=name,
+                host=place.host,
+                port=port,
+                monitor=port + MONITOR_OFFSET,
+                folder=folder,
+                route=route,
+                door=own.listen,
+                routes=others,
+            )
+        )
         return str(file)
 
     def ready(self, cluster: ClusterServers) -> bool:

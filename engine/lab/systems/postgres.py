@@ -62,8 +62,18 @@ class Postgres(System):
         for standby in standbys:
             host, _, port = primary.doors[0].listen.rpartition(":")
             source = f"host={host} port={port} user=postgres application_name={standby.name}"
-            run(standby.place, "pg_basebackup", "-D", str(standby.data.resolve()), "-d", source, "-R", "-c", "fast",
-                "--no-sync")  # fmt: skip
+            run(
+                standby.place,
+                "pg_basebackup",
+                "-D",
+                str(standby.data.resolve()),
+                "-d",
+                source,
+                "-R",
+                "-c",
+                "fast",
+                "--no-sync",
+            )
             cluster.launch([standby])
         cluster.wait()
 
@@ -77,16 +87,27 @@ def _server(site: Site, name: str, place: Place, port: int) -> Server:
     own, door = site.door(address), site.door(address)
     argv = [POSTGRES.get(), "-D", str(data), "-p", str(port), "-c", f"listen_addresses={place.host}"]
     return Server(
-        name, own.listen, site.directory, place, unprivileged(argv), own_pid_file=data / "postmaster.pid",
-        behind=own.upstream, doors=(door,),
-    )  # fmt: skip
+        name,
+        own.listen,
+        site.directory,
+        place,
+        unprivileged(argv),
+        own_pid_file=data / "postmaster.pid",
+        behind=own.upstream,
+        doors=(door,),
+    )
 
 
 def connect(host: str, port: int) -> "psycopg.Connection[Any]":
     return psycopg.connect(
-        host=host, port=port, user="postgres", dbname="postgres", autocommit=True, connect_timeout=2,
+        host=host,
+        port=port,
+        user="postgres",
+        dbname="postgres",
+        autocommit=True,
+        connect_timeout=2,
         client_encoding="utf8",
-    )  # fmt: skip
+    )
 
 
 def ask(server: Server, query: LiteralString) -> Any:

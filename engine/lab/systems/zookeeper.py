@@ -30,10 +30,8 @@ FLAGS = (
     "-Dzookeeper.jmx.log4j.disable=true",
     "-Djava.net.preferIPv4Stack=true",
 )
-EXTRA_JARS = (
-    "/usr/share/java/slf4j-simple.jar",
-    "/usr/share/java/servlet-api.jar",
-)  # for log and admin server
+# for log and admin server
+EXTRA_JARS = ("/usr/share/java/slf4j-simple.jar", "/usr/share/java/servlet-api.jar")
 MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 
 

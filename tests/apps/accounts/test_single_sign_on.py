@@ -102,9 +102,8 @@ def test_groups_give_roles_in_teams(client: Client, settings: Any) -> None:
     for groups, roles in ((["pay", "pay-leads", "ads"], ["editor"]), (["pay-leads"], ["operator"]), ([], [])):
         sign_in(client, groups=groups)
         assert list(payments.members.values_list("role", flat=True)) == roles
-        assert (
-            board_role_of(User.objects.get(pk=eva.pk)) == Role.OPERATOR
-        )  # no group is about the rest of the board
+        # no group is about the rest of the board
+        assert board_role_of(User.objects.get(pk=eva.pk)) == Role.OPERATOR
         client.post("/logout/")
 
 

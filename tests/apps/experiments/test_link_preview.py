@@ -15,8 +15,19 @@ PREVIEW = "/experiments/preview/"
 
 def partition(**parameters: str) -> dict[str, str]:
     fields = {f"step-0-partition-{name}": value for name, value in parameters.items()}
-    return {"name": "", "target": "orders", "mode": "form", "drawn": "1", "drawn_for": "orders", "probe": "memory",
-            "step": "0", "step-0-fault": "partition", "step-0-at": "0s", "step-0-for": "5s", **fields}  # fmt: skip
+    return {
+        "name": "",
+        "target": "orders",
+        "mode": "form",
+        "drawn": "1",
+        "drawn_for": "orders",
+        "probe": "memory",
+        "step": "0",
+        "step-0-fault": "partition",
+        "step-0-at": "0s",
+        "step-0-for": "5s",
+        **fields,
+    }
 
 
 def shown(ada: Client, **parameters: str) -> tuple[str, dict[str, Any]]:

@@ -14,10 +14,20 @@ from tests.apps.histories.test_services import judged, kept
 
 pytestmark = pytest.mark.django_db
 SOME = [
-    "set/lost", "set/duplicated", "set/unexpected", "set/stale", "set/resurrected", "counter/bounds",
-    "counter/backwards", "bank/total", "queue/order", "queue/empty", "register/unknown-write-lands-late",
-    "list-append/lost-update", "rw-register/write-skew",
-]  # fmt: skip
+    "set/lost",
+    "set/duplicated",
+    "set/unexpected",
+    "set/stale",
+    "set/resurrected",
+    "counter/bounds",
+    "counter/backwards",
+    "bank/total",
+    "queue/order",
+    "queue/empty",
+    "register/unknown-write-lands-late",
+    "list-append/lost-update",
+    "rw-register/write-skew",
+]
 
 
 def test_upload_judge_and_look(ada: Client) -> None:

@@ -64,5 +64,6 @@ def test_the_hours_of_the_environment_hold_for_schedules() -> None:
     Environment.objects.update(hours="Mon-Fri 09:00-17:00")
     schedule = Schedule.objects.create(experiment=Experiment.objects.get(), cron="0 4,12 * * *")
     assert permitted.upcoming(schedule, MONDAY, 2, []) == [
-        MONDAY + timedelta(hours=12), MONDAY + timedelta(days=1, hours=12)
-    ]  # fmt: skip
+        MONDAY + timedelta(hours=12),
+        MONDAY + timedelta(days=1, hours=12),
+    ]

@@ -24,10 +24,16 @@ pytestmark = pytest.mark.django_db(transaction=True)
 
 def test_a_service_is_added_by_its_labels_and_followed(admin_client, docker_engine):
     form = {
-        "name": "cache", "kind": "redis", "environment": "default", "selector": "docker",
-        "selector-docker-project": "shop", "selector-docker-port": "6379",
-        "selector-docker-base_url": docker_engine.url, "nodes-TOTAL_FORMS": 0, "nodes-INITIAL_FORMS": 0,
-    }  # fmt: skip
+        "name": "cache",
+        "kind": "redis",
+        "environment": "default",
+        "selector": "docker",
+        "selector-docker-project": "shop",
+        "selector-docker-port": "6379",
+        "selector-docker-base_url": docker_engine.url,
+        "nodes-TOTAL_FORMS": 0,
+        "nodes-INITIAL_FORMS": 0,
+    }
     answer = admin_client.post(reverse("targets:add"), form)
     assert "The selector matches nothing." in answer.content.decode()
     with docker_engine.joined():
@@ -62,9 +68,14 @@ def test_a_compose_service_is_offered_with_its_selector(admin_user, docker_engin
 def test_pods_are_found_by_their_workload(admin_client, server, monkeypatch, tmp_path):
     monkeypatch.setenv("KUBECONFIG", server.kubeconfig(tmp_path / "config"))
     form = {
-        "name": "web", "kind": "tcp", "selector": "kubernetes", "selector-kubernetes-port": "8080", "force": "on",
-        "selector-kubernetes-namespace": "shop", "selector-kubernetes-workload": "web",
-    }  # fmt: skip
+        "name": "web",
+        "kind": "tcp",
+        "selector": "kubernetes",
+        "selector-kubernetes-port": "8080",
+        "force": "on",
+        "selector-kubernetes-namespace": "shop",
+        "selector-kubernetes-workload": "web",
+    }
     answer = admin_client.post(reverse("targets:add"), form)
     assert "write deployment/web" in answer.content.decode()
     form["selector-kubernetes-workload"] = "deployment/web"

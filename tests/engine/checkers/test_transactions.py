@@ -91,13 +91,20 @@ def look(key: str, *values: int) -> list[Any]:
 
 
 ANOMALIES = {
-    "G0": ([append("x", 1), append("y", 1)], [append("x", 2), append("y", 2)], [look("x", 1, 2), look("y", 2, 1)]),
+    "G0": (
+        [append("x", 1), append("y", 1)],
+        [append("x", 2), append("y", 2)],
+        [look("x", 1, 2), look("y", 2, 1)],
+    ),
     "G1a": (([append("x", 1)], FAIL), [look("x", 1)]),
     "G1b": ([append("x", 1), append("x", 2)], [look("x", 1)]),
     "G1c": ([append("x", 1), look("y", 1)], [append("y", 1), look("x", 1)]),
     "G-single": ([append("x", 1), append("y", 1)], [look("x", 1), look("y")]),
     "G-nonadjacent": (
-        [append("x", 1)], [look("x", 1), look("y")], [append("y", 1)], [look("y", 1), look("x")],
+        [append("x", 1)],
+        [look("x", 1), look("y")],
+        [append("y", 1)],
+        [look("y", 1), look("x")],
     ),
     "G2-item": ([look("x"), append("y", 1)], [look("y"), append("x", 1)]),
     "lost update": ([look("x"), append("x", 1)], [look("x"), append("x", 2)]),
@@ -106,7 +113,7 @@ ANOMALIES = {
     "unwritten": ([look("x", 7)],),
     "duplicate": ([append("x", 1)], [look("x", 1, 1)]),
     "incompatible order": ([append("x", 1)], [append("x", 2)], [look("x", 1, 2)], [look("x", 2)]),
-}  # fmt: skip
+}
 
 
 @pytest.mark.parametrize(("kind", "given"), ANOMALIES.items(), ids=ANOMALIES)

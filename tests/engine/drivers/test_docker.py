@@ -129,9 +129,8 @@ def test_a_process_in_a_container_knows_it(engine: DockerEngine) -> None:
     inside = engine.proc(pid_of(container)) / "mountinfo"
     assert containers.surrounds(container.id, inside)
     assert not containers.surrounds(other.id, inside)
-    assert not containers.surrounds(
-        container.id, engine.proc(1) / "mountinfo"
-    )  # that of dockerd, around them all
+    # that of dockerd, around them all
+    assert not containers.surrounds(container.id, engine.proc(1) / "mountinfo")
 
 
 def test_a_foreign_pause_is_in_the_way(engine: DockerEngine, state: Path) -> None:

@@ -39,16 +39,22 @@ def pair(docker_engine: DockerEngine, state: Path) -> Iterator[CachePair]:
 
 
 def experiment(pair: CachePair, at: str, length: str) -> Experiment:
-    return Experiment.from_dict({
-        "name": "the leader dies where it is now",
-        "targets": [pair.document],
-        "steady_state": [
-            {"probe": {"redis": {"check": "ping"}}, "every": "50ms", "tolerance": {"availability": ">= 50%"}}
-        ],
-        "baseline": "500ms",
-        "faults": [{"at": at, "for": length, "kill": {"nodes": "leader"}}],
-        "recovery": {"timeout": "60s", "stable": "500ms"},
-    })  # fmt: skip
+    return Experiment.from_dict(
+        {
+            "name": "the leader dies where it is now",
+            "targets": [pair.document],
+            "steady_state": [
+                {
+                    "probe": {"redis": {"check": "ping"}},
+                    "every": "50ms",
+                    "tolerance": {"availability": ">= 50%"},
+                }
+            ],
+            "baseline": "500ms",
+            "faults": [{"at": at, "for": length, "kill": {"nodes": "leader"}}],
+            "recovery": {"timeout": "60s", "stable": "500ms"},
+        }
+    )
 
 
 def test_containers_are_found_with_their_addresses_and_tags(pair: CachePair) -> None:
@@ -116,9 +122,14 @@ def test_probes_and_faults_of_a_run_follow_the_nodes(pair: CachePair, state: Pat
             pair.lead(0)
 
     result = runner.run(
-        definition, definition.targets[0], directory=tmp_path / "run", state=state, emit=heard,
-        stop=lambda: "", run_id="r",
-    )  # fmt: skip
+        definition,
+        definition.targets[0],
+        directory=tmp_path / "run",
+        state=state,
+        emit=heard,
+        stop=lambda: "",
+        run_id="r",
+    )
     assert (result.ending, result.clean) == ("finished", True)
     assert result.faults[0].nodes == ("cache-1",)
     assert [old != new for old, new in zip(before, pair.started(), strict=True)] == [True, False]

@@ -176,10 +176,21 @@ def test_a_partition_of_etcd_in_namespaces_elects_another_leader(net: Network, t
     until(lambda: all(networks.listening([server.pid], server.pid) == [2379, 2380] for server in servers))
     try:
         subprocess.run(
-            entering(net.hub.path, sys.executable, "-m", "engine", "run", str(tmp_path / "experiment.yaml"), "--json",
-                     str(tmp_path / "out.json")),
-            env={**os.environ, "CHAOSBOARD_STATE": str(tmp_path / "state")}, capture_output=True, cwd=ROOT, check=False,
-        )  # fmt: skip
+            entering(
+                net.hub.path,
+                sys.executable,
+                "-m",
+                "engine",
+                "run",
+                str(tmp_path / "experiment.yaml"),
+                "--json",
+                str(tmp_path / "out.json"),
+            ),
+            env={**os.environ, "CHAOSBOARD_STATE": str(tmp_path / "state")},
+            capture_output=True,
+            cwd=ROOT,
+            check=False,
+        )
         result = json.loads((tmp_path / "out.json").read_text())
         assert result["faults"][0]["state"] == "clean", result
         assert result["faults"][0]["text"] == "n1, n2 and n3: the kernel has no rule of it any more"
@@ -195,9 +206,14 @@ def test_a_partition_of_etcd_in_namespaces_elects_another_leader(net: Network, t
 def etcd(space: Space, spaces: list[Space], folder: Path) -> list[str]:
     url = f"http://{space.address}"
     flags = {
-        "name": space.name, "data-dir": folder / space.name, "listen-client-urls": f"{url}:2379",
-        "advertise-client-urls": f"{url}:2379", "listen-peer-urls": f"{url}:2380",
-        "initial-advertise-peer-urls": f"{url}:2380", "heartbeat-interval": 100, "election-timeout": 1000,
+        "name": space.name,
+        "data-dir": folder / space.name,
+        "listen-client-urls": f"{url}:2379",
+        "advertise-client-urls": f"{url}:2379",
+        "listen-peer-urls": f"{url}:2380",
+        "initial-advertise-peer-urls": f"{url}:2380",
+        "heartbeat-interval": 100,
+        "election-timeout": 1000,
         "initial-cluster": ",".join(f"{s.name}=http://{s.address}:2380" for s in spaces),
-    }  # fmt: skip
+    }
     return [ETCD.get(), *(word for flag, value in flags.items() for word in (f"--{flag}", str(value)))]

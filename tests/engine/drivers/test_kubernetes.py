@@ -409,9 +409,8 @@ def test_an_isolated_pod_is_picked_by_a_policy_that_allows_nothing(cluster: Clus
 
 
 def test_the_policy_tells_when_it_ends(cluster: Cluster, db: Kubernetes, state: Path) -> None:
-    record = undo.prepare(
-        state, "r", "f0", "kill", Kill(), in_target(db), 60
-    )  # any one: the end is the record's
+    # any one: the end is the record's
+    record = undo.prepare(state, "r", "f0", "kill", Kill(), in_target(db), 60)
     db.isolate(db.capture_networks(NODE), record.id)
     annotations = cluster.there("networkpolicies", "shop")[0]["metadata"]["annotations"]
     end = datetime.fromisoformat(annotations["chaosboard/until"]).timestamp()

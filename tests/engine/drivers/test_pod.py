@@ -71,9 +71,14 @@ def test_a_container_is_found_by_the_link_of_its_kubelet(
 
 
 def test_the_agent_of_the_kubernetes_node_acts_in_the_pod(
-    container: Any, links: Path, params: dict[str, Any], state: Path, monkeypatch: pytest.MonkeyPatch,
-    tmp_path: Path, docker_engine: DockerEngine,
-) -> None:  # fmt: skip
+    container: Any,
+    links: Path,
+    params: dict[str, Any],
+    state: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    tmp_path: Path,
+    docker_engine: DockerEngine,
+) -> None:
     asked: list[str] = []
 
     def post(host: str, message: Any, seconds: float) -> Any:

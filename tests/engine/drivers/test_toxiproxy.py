@@ -155,9 +155,14 @@ def test_a_run_delays_and_heals_through_it(
         }
     )
     result = runner.run(
-        experiment, experiment.targets[0], directory=tmp_path / "run", state=tmp_path, emit=lambda events: None,
-        stop=lambda: "", run_id="r1",
-    )  # fmt: skip
+        experiment,
+        experiment.targets[0],
+        directory=tmp_path / "run",
+        state=tmp_path,
+        emit=lambda events: None,
+        stop=lambda: "",
+        run_id="r1",
+    )
     assert (result.verdict, result.clean) == ("held", True), result.headline
     assert "nothing of it is left on the proxy the orders" in result.clean_text
     assert toxics(api) == []

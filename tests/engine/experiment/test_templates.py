@@ -140,10 +140,15 @@ def test_the_data_directory_of_a_redis_that_writes_nothing_is_the_one_it_works_i
 
 def test_a_workload_is_left_out_where_no_client_can_run_it(tmp_path: Path) -> None:
     _, backends = services("http", tmp_path)
-    template = Template.from_dict("x", {
-        "title": "x", "workload": {"set": {}}, "faults": [{"for": "1s", "kill": {}}],
-        "expect": {"recover_within": "5s", "lost_writes": 0},
-    })  # fmt: skip
+    template = Template.from_dict(
+        "x",
+        {
+            "title": "x",
+            "workload": {"set": {}},
+            "faults": [{"for": "1s", "kill": {}}],
+            "expect": {"recover_within": "5s", "lost_writes": 0},
+        },
+    )
     document = template.fitted(backends)
     assert "workload" not in document
     assert document["expect"] == {"recover_within": "5s"}

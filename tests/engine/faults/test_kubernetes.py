@@ -119,9 +119,8 @@ def test_a_pod_that_was_not_ready_before_is_not_waited_for(cluster: Cluster, web
     metadata = [
         pod["metadata"] for pod in cluster.there("pods", "shop") if pod["metadata"]["labels"]["app"] == "web"
     ]
-    youngest = max(
-        metadata, key=lambda pod: (pod["creationTimestamp"], pod["name"])
-    )  # the fault takes the oldest
+    # the fault takes the oldest
+    youngest = max(metadata, key=lambda pod: (pod["creationTimestamp"], pod["name"]))
     cluster.set_ready("shop", youngest["name"], False)
     captured = web.capture_scale(NODE)
     assert web.unscaled(captured, "m1").gone is True

@@ -58,17 +58,28 @@ def perform(folder: Path, upstream: int, **fault: Any) -> Result:
         {
             "name": "the link is hurt",
             "targets": [{"name": "web", "kind": "http", "nodes": [node]}],
-            "steady_state": [{"probe": "http", "every": "50ms", "timeout": "500ms",
-                              "tolerance": {"availability": ">= 95%"}}],
+            "steady_state": [
+                {
+                    "probe": "http",
+                    "every": "50ms",
+                    "timeout": "500ms",
+                    "tolerance": {"availability": ">= 95%"},
+                }
+            ],
             "baseline": "1s",
             "faults": [{"at": "0s", "for": "2s", **fault}],
             "recovery": {"timeout": "20s", "stable": "1s"},
         }
-    )  # fmt: skip
+    )
     return runner.run(
-        experiment, experiment.targets[0], directory=folder / "run", state=folder, emit=lambda events: None,
-        stop=lambda: "", run_id="r1",
-    )  # fmt: skip
+        experiment,
+        experiment.targets[0],
+        directory=folder / "run",
+        state=folder,
+        emit=lambda events: None,
+        stop=lambda: "",
+        run_id="r1",
+    )
 
 
 def test_a_delayed_link_is_as_much_slower_as_was_said(folder: Path, upstream: int) -> None:

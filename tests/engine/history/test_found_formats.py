@@ -132,9 +132,15 @@ def test_one_client_needs_no_process_and_transactions_no_f(
     ],
 )
 def test_a_register_may_have_had_a_value_before(
-    spec: str, calls: list[Any], options: tuple[str, ...], status: int, said: str,
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str],
-) -> None:  # fmt: skip
+    spec: str,
+    calls: list[Any],
+    options: tuple[str, ...],
+    status: int,
+    said: str,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     (tmp_path / "h.jsonl").write_text("\n".join(map(json.dumps, events(calls))))
     assert check(monkeypatch, tmp_path / "h.jsonl", "--spec", spec, *options) == status
     assert said in capsys.readouterr().out

@@ -27,14 +27,20 @@ OK, FAIL, INFO = Outcome
 
 KINDS: dict[str, tuple[Checker, Callable[[tiny.Pick], History]]] = {
     "registers": (Linearizable("register"), lambda pick: tiny.history(pick, tiny.register, 7, 2)),
-    "registers with cas": (Linearizable("cas-register"), lambda pick: tiny.history(pick, tiny.cas_register, 7)),
-    "registers of two values": (Linearizable("cas-register"), lambda pick: tiny.history(pick, tiny.repeating, 7)),
+    "registers with cas": (
+        Linearizable("cas-register"),
+        lambda pick: tiny.history(pick, tiny.cas_register, 7),
+    ),
+    "registers of two values": (
+        Linearizable("cas-register"),
+        lambda pick: tiny.history(pick, tiny.repeating, 7),
+    ),
     "texts": (Linearizable("kv"), lambda pick: tiny.history(pick, tiny.kv, 7)),
     "sets": (Set(), lambda pick: tiny.mostly_legal(pick, tiny.legal_set)),
     "queues": (Queue(), lambda pick: tiny.mostly_legal(pick, tiny.legal_queue)),
     "sums": (Counter(), lambda pick: tiny.mostly_legal(pick, tiny.legal_counter)),
     "sessions": (Sessions(), in_sessions),
-}  # fmt: skip
+}
 
 
 def told(checker: Checker, history: History) -> list[dict[str, Any]]:

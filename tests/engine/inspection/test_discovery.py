@@ -53,9 +53,8 @@ def listener(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[bytes]]:
     received: list[bytes] = []
     with socket.create_server(("127.0.0.1", 0)) as server:
         monkeypatch.setenv(PORTS, str(server.getsockname()[1]))
-        monkeypatch.setattr(
-            "engine.host.listening.is_protected", lambda pid, holders: False
-        )  # it is this process
+        # it is this process
+        monkeypatch.setattr("engine.host.listening.is_protected", lambda pid, holders: False)
 
         def serve() -> None:
             try:

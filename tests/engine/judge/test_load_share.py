@@ -50,11 +50,12 @@ def test_a_balancer_that_restarted_counts_from_0() -> None:
 def answers_of_a_killed_node(*operations: tuple[float, str], started: float | None = None) -> int:
     """`operations` are the second of the answer and its node; n1 is killed at 1 s and rolled back from 5 s on."""
     document = {
-        "name": "x", "target": "db",
+        "name": "x",
+        "target": "db",
         "targets": [{"name": "db", "kind": "memory", "nodes": [{"name": "n1", "address": "127.0.0.1:2"}]}],
         "steady_state": [{"probe": {"memory": {}}}],
         "faults": [{"at": "0s", "for": "4s", "kill": {"nodes": "n1"}}],
-    }  # fmt: skip
+    }
     fault = {"id": "f0", "fault": "kill", "line": "kill n1", "nodes": ["n1"], "text": ""}
     told: list[tuple[str, float, dict[str, Any]]] = [("phase", 0.0, {"phase": "baseline", "ns": 0})]
     told += [("fault", at, {**fault, "state": state}) for at, state in ((1, "active"), (5, "healing"))]
@@ -82,12 +83,8 @@ def answers_of_a_killed_node(*operations: tuple[float, str], started: float | No
 
 
 def test_only_answers_while_a_node_could_not_answer_are_suspicious() -> None:
-    others = [
-        (2.0, "n2"),
-        (0.5, "n1"),
-        (1.02, "n1"),
-        (6.0, "n1"),
-    ]  # while the signal takes effect, and after a restart
+    # while the signal takes effect, and after a restart
+    others = [(2.0, "n2"), (0.5, "n1"), (1.02, "n1"), (6.0, "n1")]
     assert answers_of_a_killed_node(*others) == 0
     assert answers_of_a_killed_node(*others, (3.0, "n1")) == 1
 

@@ -188,9 +188,15 @@ def test_two_disturbances_of_one_way_are_there_at_once(record: Record) -> None:
     disturb(record, {"latency": 0.01})
     switch.call(
         record.switch,
-        {"do": "disturb", "mark": "o", "node": "n1", "others": ["n2"], "how": {"latency": 0.02},
-         "until": time.time() + 60},
-    )  # fmt: skip
+        {
+            "do": "disturb",
+            "mark": "o",
+            "node": "n1",
+            "others": ["n2"],
+            "how": {"latency": 0.02},
+            "until": time.time() + 60,
+        },
+    )
     with echo(record, "n2"):
         assert ping(record, "n1", "n2") >= 0.06
         switch.call(record.switch, {"do": "clear", "mark": "o"})
@@ -357,8 +363,18 @@ def test_without_root_a_lab_comes_up_is_used_and_goes() -> None:
 def test_a_machine_that_forbids_user_namespaces_is_told_so_in_words() -> None:
     helper.need_namespaces(False)
     code = "from engine.lab import namespaces; print(namespaces.why_not(False))"
-    argv = ["unshare", "--user", "--map-root-user", "sh", "-c",
-            'echo 0 > /proc/sys/user/max_user_namespaces && exec "$@"', "sh", sys.executable, "-c", code]  # fmt: skip
+    argv = [
+        "unshare",
+        "--user",
+        "--map-root-user",
+        "sh",
+        "-c",
+        'echo 0 > /proc/sys/user/max_user_namespaces && exec "$@"',
+        "sh",
+        sys.executable,
+        "-c",
+        code,
+    ]
     said = subprocess.run(argv, capture_output=True, text=True, cwd=ROOT, check=True).stdout
     assert "forbids user namespaces" in said
     assert "max_user_namespaces" in said

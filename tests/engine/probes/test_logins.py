@@ -315,18 +315,30 @@ def rabbitmq(folder: Path, authority: Authority) -> Iterator[tuple[int, int, int
         for place in ("ssl_options", "management.ssl")
         for name, file in files.items()
     ]
-    lines += [f"listeners.ssl.default = 127.0.0.1:{tls}", f"management.ssl.port = {management}",
-              "ssl_options.verify = verify_none", "default_user = app", "default_pass = app-pw"]  # fmt: skip
+    lines += [
+        f"listeners.ssl.default = 127.0.0.1:{tls}",
+        f"management.ssl.port = {management}",
+        "ssl_options.verify = verify_none",
+        "default_user = app",
+        "default_pass = app-pw",
+    ]
     (home / "rabbitmq.conf").write_text("\n".join(lines) + "\n")
     (home / "plugins").write_text("[rabbitmq_management].\n")
     (home / "env.conf").touch()
     environ = {
-        "PATH": os.environ["PATH"], "HOME": str(home), "RABBITMQ_NODENAME": f"logins{plain}@localhost",
-        "RABBITMQ_NODE_PORT": str(plain), "RABBITMQ_NODE_IP_ADDRESS": "127.0.0.1",
-        "RABBITMQ_DIST_PORT": str(distribution), "RABBITMQ_MNESIA_BASE": str(home), "RABBITMQ_LOG_BASE": str(home),
-        "RABBITMQ_CONFIG_FILE": str(home / "rabbitmq.conf"), "RABBITMQ_CONF_ENV_FILE": str(home / "env.conf"),
-        "RABBITMQ_ENABLED_PLUGINS_FILE": str(home / "plugins"), "RUNNING_UNDER_SYSTEMD": "true",
-    }  # fmt: skip
+        "PATH": os.environ["PATH"],
+        "HOME": str(home),
+        "RABBITMQ_NODENAME": f"logins{plain}@localhost",
+        "RABBITMQ_NODE_PORT": str(plain),
+        "RABBITMQ_NODE_IP_ADDRESS": "127.0.0.1",
+        "RABBITMQ_DIST_PORT": str(distribution),
+        "RABBITMQ_MNESIA_BASE": str(home),
+        "RABBITMQ_LOG_BASE": str(home),
+        "RABBITMQ_CONFIG_FILE": str(home / "rabbitmq.conf"),
+        "RABBITMQ_CONF_ENV_FILE": str(home / "env.conf"),
+        "RABBITMQ_ENABLED_PLUGINS_FILE": str(home / "plugins"),
+        "RUNNING_UNDER_SYSTEMD": "true",
+    }
     with started([RABBITMQ.get()], plain, tls, management, environ=environ):
         yield plain, tls, management
 

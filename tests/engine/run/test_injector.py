@@ -23,9 +23,16 @@ NODE = {"address": "127.0.0.1:1", "driver": {"memory": {}}}
 DOCUMENT = {
     "name": "two at once",
     "target": "t",
-    "targets": [{"name": "t", "kind": "memory", "nodes": [
-        {"name": "a", **NODE}, {"name": "b", **NODE, "address": "127.0.0.1:2"},
-    ]}],
+    "targets": [
+        {
+            "name": "t",
+            "kind": "memory",
+            "nodes": [
+                {"name": "a", **NODE},
+                {"name": "b", **NODE, "address": "127.0.0.1:2"},
+            ],
+        }
+    ],
     "steady_state": [{"probe": {"memory": {}}, "every": "100ms", "tolerance": {"availability": ">= 1%"}}],
     "baseline": "1s",
     "faults": [
@@ -34,7 +41,7 @@ DOCUMENT = {
     ],
     "recovery": {"timeout": "5s", "stable": "500ms"},
     "expect": {"recover_within": "5s"},
-}  # fmt: skip
+}
 
 
 def test_leases_run_on_while_another_host_takes_its_time(

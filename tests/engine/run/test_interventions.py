@@ -50,8 +50,16 @@ class Asked:
         self.waiting: list[Intervention] = []
         self.when = when
         experiment = Experiment.from_dict(document(**more))
-        run(experiment, experiment.targets[0], directory=state.parent / "run", state=state, emit=self.hear,
-            stop=lambda: "", run_id="r", interventions=self.give)  # fmt: skip
+        run(
+            experiment,
+            experiment.targets[0],
+            directory=state.parent / "run",
+            state=state,
+            emit=self.hear,
+            stop=lambda: "",
+            run_id="r",
+            interventions=self.give,
+        )
 
     def hear(self, events: list[Event]) -> None:
         self.events += events

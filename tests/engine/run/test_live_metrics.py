@@ -12,12 +12,18 @@ from engine.samples import Status, Writer
 MS = 1_000_000
 NODES = [{"name": f"n{i}", "address": f"127.0.0.1:{i}", "driver": {"memory": {}}} for i in (1, 2)]
 DOCUMENT = {
-    "name": "watched", "target": "sim", "targets": [{"name": "sim", "kind": "memory", "nodes": NODES}],
+    "name": "watched",
+    "target": "sim",
+    "targets": [{"name": "sim", "kind": "memory", "nodes": NODES}],
     "steady_state": [
-        {"probe": {"memory": {"nodes": "all"}}, "every": "100ms", "timeout": "1s",
-         "tolerance": {"availability": ">= 80%"}},
+        {
+            "probe": {"memory": {"nodes": "all"}},
+            "every": "100ms",
+            "timeout": "1s",
+            "tolerance": {"availability": ">= 80%"},
+        },
     ],
-}  # fmt: skip
+}
 BEGIN, FIRST, WIDTH = 1_000_000 * MS, 1_000_020 * MS, 0.25  # looks at 20, 120, 220 | 320, 420 ms
 
 

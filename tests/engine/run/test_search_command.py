@@ -14,13 +14,19 @@ DOCUMENT = {
     "name": "two nodes",
     "target": "sim",
     "targets": [{"name": "sim", "kind": "memory", "nodes": NODES}],
-    "steady_state": [{"probe": {"memory": {"nodes": "any"}}, "every": "20ms", "timeout": "500ms",
-                      "tolerance": {"availability": ">= 80%"}}],
+    "steady_state": [
+        {
+            "probe": {"memory": {"nodes": "any"}},
+            "every": "20ms",
+            "timeout": "500ms",
+            "tolerance": {"availability": ">= 80%"},
+        }
+    ],
     "baseline": "500ms",
     "faults": [{"at": "0s", "for": "1s", "kill": {"nodes": name}} for name in ("n1", "n2")],
     "recovery": {"timeout": "10s", "stable": "500ms"},
     "expect": {"availability": ">= 80%"},
-}  # fmt: skip
+}
 
 
 @pytest.fixture

@@ -242,9 +242,16 @@ def test_a_node_called_clients_cannot_be_told_from_the_clients() -> None:
 
 def test_what_is_drawn_and_what_is_certain() -> None:
     target = service(3, "a")
-    assert [k for k in KINDS if k != BY_HAND and Topology(k, ("a",) * (k == "zone-from-zone")).drawn(target)] == [
-        "halves", "one-alone", "minority", "majorities-ring", "bridge", "one-way",
-    ]  # fmt: skip
+    assert [
+        k for k in KINDS if k != BY_HAND and Topology(k, ("a",) * (k == "zone-from-zone")).drawn(target)
+    ] == [
+        "halves",
+        "one-alone",
+        "minority",
+        "majorities-ring",
+        "bridge",
+        "one-way",
+    ]
     assert not Topology.read("one-way n1").drawn(target)
     assert Topology.read("one-way minority").drawn(target)
     assert not Topology.read("", ["n1 -> leader"]).drawn(target)
