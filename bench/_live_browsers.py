@@ -20,7 +20,10 @@ RECEIVE_TIMEOUT = 15.0  # seconds without a message until the remaining ticks co
 
 class Watcher:
     def __init__(self, ticks: int) -> None:
-        self.ticks, self.delays, self.seen, self.repeated = ticks, [0.0] * 0, set[int](), 0
+        self.ticks = ticks
+        self.delays = [0.0] * 0
+        self.seen = set[int]()
+        self.repeated = 0
 
     async def follow(self, socket: ClientConnection) -> None:
         while len(self.seen) < self.ticks:

@@ -47,7 +47,9 @@ class Link:
 
     def __init__(self, way: proxies.Route, sink: "subprocess.Popen[str]", direct: int) -> None:
         self.direct = direct  # the port of the sink itself
-        self.way, self.listen, self._sink = way, f"127.0.0.1:{way.port}", sink
+        self.way = way
+        self.listen = f"127.0.0.1:{way.port}"
+        self._sink = sink
         self._orders = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self._orders.connect(str(proxy.path(Path(way.folder))))
 
@@ -121,9 +123,8 @@ def accuracy() -> bool:
                 send(connections, rate, 0.2)
                 time.sleep(asked + 0.2)
                 good &= _exact(link, connections, asked, 1)
-                _exact(
-                    link, connections, asked, BURST
-                )  # printed: so many cannot be sent, or come, at one instant
+                # printed: so many cannot be sent, or come, at one instant
+                _exact(link, connections, asked, BURST)
             for connection in connections:
                 connection.close()
     return good

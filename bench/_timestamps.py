@@ -24,7 +24,8 @@ _TIMESTAMPNS = 35  # SO_TIMESTAMPNS, which Python does not name
 class Sink:
     def __init__(self, port: int) -> None:
         self._listener = socket.create_server(("127.0.0.1", port), backlog=4096)
-        self._poll, self._connections = select.epoll(), dict[int, socket.socket]()
+        self._poll = select.epoll()
+        self._connections = dict[int, socket.socket]()
         self._poll.register(self._listener, select.EPOLLIN)
         self._poll.register(0, select.EPOLLIN)
         self._messages: list[tuple[int, int]] = []

@@ -50,7 +50,8 @@ seen: dict[str, Requests] = defaultdict(Requests)
 
 class Web(asyncio.Protocol):
     def __init__(self, i: int, open_ones: set[asyncio.Transport]) -> None:
-        self.i, self.open_ones = i, open_ones
+        self.i = i
+        self.open_ones = open_ones
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         assert isinstance(transport, asyncio.Transport)

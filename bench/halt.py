@@ -72,17 +72,24 @@ def _state(pid: int) -> str:
 
 class Bench:
     def __init__(self, folder: Path, page: Page) -> None:
-        self.page, self.victims = page, Victims()
+        self.page = page
+        self.victims = Victims()
         self.board = Board(folder / "state")
         self.board.api(
             "POST", "services", {"name": "fifty", "kind": "tcp", "nodes": self.victims.nodes(), "force": True}
         )
-        self.experiment = self.board.api("POST", "experiments", {
-            "name": "all of them pause", "target": "fifty", "baseline": "500ms",
-            "steady_state": [{"probe": "tcp", "every": "1s", "tolerance": {"availability": ">= 1%"}}],
-            "faults": [{"at": "0s", "for": "120s", "pause": {"nodes": ["all"]}}],
-            "recovery": {"timeout": "2s", "stable": "1s"},
-        })["id"]  # fmt: skip
+        self.experiment = self.board.api(
+            "POST",
+            "experiments",
+            {
+                "name": "all of them pause",
+                "target": "fifty",
+                "baseline": "500ms",
+                "steady_state": [{"probe": "tcp", "every": "1s", "tolerance": {"availability": ">= 1%"}}],
+                "faults": [{"at": "0s", "for": "120s", "pause": {"nodes": ["all"]}}],
+                "recovery": {"timeout": "2s", "stable": "1s"},
+            },
+        )["id"]
         page.goto(f"{self.board.url}/login/")
         page.get_by_label("Username").fill("admin")
         page.get_by_label("Password").fill(self.board.password)
@@ -157,9 +164,11 @@ def main(rounds: int) -> int:
         bench = Bench(Path(folder), chromium.new_page())
         try:
             ways = {
-                "browser": bench.browser, "api": bench.api, "command": bench.command,
+                "browser": bench.browser,
+                "api": bench.api,
+                "command": bench.command,
                 "command, Redis stopped": bench.command_without_redis,
-            }  # fmt: skip
+            }
             for name, way in ways.items():
                 worst = max(worst, report(name, [bench.round(way) for _ in range(rounds)]))
         finally:

@@ -53,7 +53,9 @@ class Host:
     """A network with a web server, and how chaosboard reaches it; `state` is that of the engine there."""
 
     def __init__(self, net: Network, space: Space, folder: Path, driver: dict[str, Any], state: Path) -> None:
-        self.space, self.state, self.driver = space, state, driver
+        self.space = space
+        self.state = state
+        self.driver = driver
         self.word = f"{folder}/{space.name}"
         net.start(
             space,

@@ -125,7 +125,8 @@ class _Hashed:
     """The construction of AES-SIV with SHA-2 and SHAKE256 in place of AES, which Python does not have itself."""
 
     def __init__(self, key: bytes) -> None:
-        self._check, self._mask = key[:32], key[32:]
+        self._check = key[:32]
+        self._mask = key[32:]
 
     def encrypt(self, data: bytes) -> bytes:
         tag = hmac.digest(self._check, data, "sha256")

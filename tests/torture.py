@@ -41,9 +41,8 @@ from tests.support.unprivileged_user import another_user
 from tests.support.victims import Victim
 
 PARTS = ("worker-runs", "worker-control", "beat", "web", "redis", "warden", "links")
-PARTS_TO_FREEZE = tuple(
-    part for part in PARTS if part != "links"
-)  # that one carries the traffic of the services
+# that one carries the traffic of the services
+PARTS_TO_FREEZE = tuple(part for part in PARTS if part != "links")
 DISK, LOCKS, DATABASE, REDIS = "a full disk", "locks of another user", "PostgreSQL stopped", "Redis flushed"
 DISK_SIZE = 512 * 2**20  # bytes of the state directory's disk
 FAULT_DURATION = 4.0  # seconds
@@ -72,9 +71,8 @@ class Count:
     left: list[str] = field(default_factory=list)
     untrue: list[str] = field(default_factory=list)
     lost: int = 0
-    burnt: list[str] = field(
-        default_factory=list
-    )  # runs that chaosboard's own trouble kept from injecting a fault
+    # runs that chaosboard's own trouble kept from injecting a fault
+    burnt: list[str] = field(default_factory=list)
 
     def __str__(self) -> str:
         return (
@@ -95,7 +93,9 @@ class Torture:
         count: Count | None = None,
         postgres: bool = False,
     ) -> None:
-        self.dice, self.count, self.folder = random.Random(seed), count or Count(), folder
+        self.dice = random.Random(seed)
+        self.count = count or Count()
+        self.folder = folder
         self.state = folder / "state"
         self.disk = ExitStack()
         if os.geteuid() == 0:
@@ -125,12 +125,20 @@ class Torture:
         return {
             "name": f"{name} on {victim.name}",
             "target": victim.name,
-            "steady_state": [{"probe": victim.kind, "every": "100ms", "timeout": "500ms",
-                              "tolerance": {"availability": ">= 90%"}}],
+            "steady_state": [
+                {
+                    "probe": victim.kind,
+                    "every": "100ms",
+                    "timeout": "500ms",
+                    "tolerance": {"availability": ">= 90%"},
+                }
+            ],
             "baseline": "500ms",
-            "faults": [{"at": "0s", "for": f"{FAULT_DURATION}s", name.split()[0]: {"nodes": ["one"], **params}}],
+            "faults": [
+                {"at": "0s", "for": f"{FAULT_DURATION}s", name.split()[0]: {"nodes": ["one"], **params}}
+            ],
             "recovery": {"timeout": "8s", "stable": "500ms"},
-        }  # fmt: skip
+        }
 
     def round(self) -> str:
         """Runs one round; returns what was done, in words."""

@@ -49,7 +49,8 @@ class WatchedService:
 
 class WatchedForm:
     def __init__(self, target: Target, draft: Draft) -> None:
-        self.target, self.draft = target, draft
+        self.target = target
+        self.draft = draft
         self.dependents = [service.name for service in dependents(target)]
         self.kinds = watched_kinds(target, draft.watch)
         self.more_others = False

@@ -26,7 +26,9 @@ class Feed:
     """
 
     def __init__(self, channel: str, replay: Replay, after: int, head: Mapping[str, object]) -> None:
-        self.channel, self.replay, self.head = channel, replay, head
+        self.channel = channel
+        self.replay = replay
+        self.head = head
         self.next = after + 1
         self._told_at = 0.0
         self._watching = -1

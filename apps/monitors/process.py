@@ -74,7 +74,8 @@ class _Repeated:
     """Work in a thread of its own, since what it asks may answer slowly."""
 
     def __init__(self, name: str, work: Callable[[], None]) -> None:
-        self._work, self._pool = work, ThreadPoolExecutor(1, name)
+        self._work = work
+        self._pool = ThreadPoolExecutor(1, name)
         self._current: Future[None] | None = None
 
     def begin(self) -> None:

@@ -83,7 +83,8 @@ class _Ids(IdGenerator):
     """Ids that follow from the run, so that a trace that is sent again replaces itself."""
 
     def __init__(self, seed: str) -> None:
-        self._seed, self._count = seed, 0
+        self._seed = seed
+        self._count = 0
 
     def generate_trace_id(self) -> int:
         return self._number(16)

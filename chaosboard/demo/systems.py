@@ -26,7 +26,10 @@ PORTS = {
 
 class Demo:
     def __init__(self, state: Path, home: Path, url: str, say: Callable[[str], None]) -> None:
-        self.state, self.home, self.url, self.say = state, home, url, say
+        self.state = state
+        self.home = home
+        self.url = url
+        self.say = say
         self.systems = [_system(name, state) for name in PORTS]
         self.began = time.time()
         self._starting: dict[Future[None], Cluster] = {}

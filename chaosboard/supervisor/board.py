@@ -31,7 +31,10 @@ def say(text: str) -> None:
 
 class Board:
     def __init__(self, state: Path, host: str, port: int, *, demo: bool, say: Callable[[str], None] = say):
-        self.state, self.host, self.port, self.say = state, host, port, say
+        self.state = state
+        self.host = host
+        self.port = port
+        self.say = say
         self.url = parts.url_of(host, port)
         self.keepers: list[Keeper] = []
         self.demo = Demo(state, HOME, self.url, say) if demo else None

@@ -91,7 +91,8 @@ class _Hoard:
     """Memory held in chunks, which are given back one by one where the host needs them."""
 
     def __init__(self, size: int) -> None:
-        self.size, self.chunks = size, list[mmap.mmap]()
+        self.size = size
+        self.chunks = list[mmap.mmap]()
         self.kept = reserves.memory_kept()
 
     def keep(self, alive: Callable[[], bool]) -> None:

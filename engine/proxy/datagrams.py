@@ -77,7 +77,8 @@ class Session:
         self._active = True  # since the last check
         self._node: socket.socket | None = None
         self._early: list[bytes] = []  # datagrams, while the name of the node is looked up
-        self.up, self.down = DatagramFlow(self, link.up), DatagramFlow(self, link.down)
+        self.up = DatagramFlow(self, link.up)
+        self.down = DatagramFlow(self, link.down)
         self._timer = loop.after(IDLE_TIMEOUT, self._check)
         for flow in self.flows():
             flow.update_stages()
@@ -160,7 +161,9 @@ class DatagramFlow:
     stuck = unread = held = False
 
     def __init__(self, connection: Session, side: Side) -> None:
-        self.connection, self.side, self.loop = connection, side, connection.loop
+        self.connection = connection
+        self.side = side
+        self.loop = connection.loop
         self.chain: tuple[Stage, ...] = ()
         self.skipped: set[Toxic] | None = None
         self.version = self.pending = 0

@@ -92,7 +92,9 @@ class _Service:
     """One service with a lane to each node; the sink of its lanes."""
 
     def __init__(self, key: int, settings: Settings, report: Report, deadlines: Deadlines) -> None:
-        self.key, self.settings, self._report = key, settings, report
+        self.key = key
+        self.settings = settings
+        self._report = report
         self._target, interval = settings
         self.every = round(interval * NS)
         self.closed = False
@@ -159,7 +161,9 @@ class _NodeSession(Session):
     """Checks a node and, where the system has a leader, asks for it. It keeps its connections if `keep`."""
 
     def __init__(self, probe: Probe, node: Node, keep: bool) -> None:
-        self._probe, self._node, self._keep = probe, node, keep
+        self._probe = probe
+        self._node = node
+        self._keep = keep
         self._kept: Session | None = None
         self.took: float | None = None  # seconds until the last answer
         self.view: View | None = None

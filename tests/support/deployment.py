@@ -13,7 +13,8 @@ class Deployment:
 
     def __init__(self, folder: Path, database: str, redis: str, version: Path = ROOT) -> None:
         self.version = version
-        self.state, self.logs = folder / "state", folder
+        self.state = folder / "state"
+        self.logs = folder
         self.environ = {
             **{k: v for k, v in os.environ.items() if not k.startswith(("DJANGO_", "CHAOSBOARD_"))},
             "CHAOSBOARD_STATE": str(self.state),

@@ -39,7 +39,10 @@ class Failure(Exception):
         self, code: int, reason: str, message: str, causes: list[dict[str, str]] | None = None
     ) -> None:
         super().__init__(message)
-        self.code, self.reason, self.message, self.causes = code, reason, message, causes
+        self.code = code
+        self.reason = reason
+        self.message = message
+        self.causes = causes
 
 
 class Cluster:
@@ -47,14 +50,16 @@ class Cluster:
         self.folder = folder  # where the directories of the pods are
         self.objects: dict[tuple[str, str, str], Object] = {}
         self.log: list[tuple[int, str, Object | None, Object | None]] = []  # version, resource, before, after
-        self.version, self.oldest = 100, 100
+        self.version = 100
+        self.oldest = 100
         self.lock = threading.RLock()
         self.comes_up = self.goes = 0.05  # seconds until a pod is ready, and until a deleted one is gone
         self.controllers_work = True  # False: what is asked for is stored, and nothing comes of it yet
         self.never_ends: set[str] = set()  # names of pods that end only by force
         self.until_watched: set[str] = set()  # resources that stay as they are until somebody watches them
         self.chaos_mesh = True
-        self.chaos_injects, self.chaos_recovers = True, True
+        self.chaos_injects = True
+        self.chaos_recovers = True
 
     # Storage
 
@@ -218,11 +223,18 @@ class Cluster:
             names = (n for i in range(spec["replicas"]) if (n := f"{meta['name']}-{i}") not in taken)
         for _ in range(spec["replicas"] - len(living)):
             if name := next(names, ""):
-                self.create("pods", meta["namespace"], {
-                    "metadata": {"name": name, "labels": dict(spec["template"]["metadata"]["labels"]),
-                                 "ownerReferences": [owned_by(owner)]},
-                    "spec": {"containers": [{"name": "main"}, {"name": "sidecar"}]},
-                })  # fmt: skip
+                self.create(
+                    "pods",
+                    meta["namespace"],
+                    {
+                        "metadata": {
+                            "name": name,
+                            "labels": dict(spec["template"]["metadata"]["labels"]),
+                            "ownerReferences": [owned_by(owner)],
+                        },
+                        "spec": {"containers": [{"name": "main"}, {"name": "sidecar"}]},
+                    },
+                )
         for pod in living[spec["replicas"] :]:
             self.delete("pods", meta["namespace"], pod["metadata"]["name"], {})
         status = {"readyReplicas": sum(map(is_ready, living)), "observedGeneration": meta["generation"]}

@@ -21,7 +21,8 @@ class Authority:
     """A certificate authority of the test's own, and the files of what it issued."""
 
     def __init__(self, folder: Path) -> None:
-        self._authority, self._folder = trustme.CA(), folder
+        self._authority = trustme.CA()
+        self._folder = folder
         self.ca = str(folder / "ca.pem")
         self._authority.cert_pem.write_to_path(self.ca)
 

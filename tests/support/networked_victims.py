@@ -166,7 +166,8 @@ class Ruled(Victim):
     }
 
     def __init__(self, folder: Path) -> None:
-        self.folder, self.stack = folder / self.name, ExitStack()
+        self.folder = folder / self.name
+        self.stack = ExitStack()
         self.folder.mkdir()
         self.net: Network = self.stack.enter_context(network(3))
         self._join()
@@ -205,9 +206,15 @@ class Ruled(Victim):
             if node.name in self.servers and self.servers[node.name].poll() is None:
                 continue
             server = self.net.start(
-                node, sys.executable, "-m", "http.server", "80", cwd=self.folder,
-                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-            )  # fmt: skip
+                node,
+                sys.executable,
+                "-m",
+                "http.server",
+                "80",
+                cwd=self.folder,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,
+            )
             self.servers[node.name] = server
             (self.folder / f"{node.name}.pid").write_text(str(server.pid))
             until(lambda server=server: networks.listening([server.pid], server.pid) == [80])

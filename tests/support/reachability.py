@@ -87,7 +87,8 @@ class Seats:
     """A program at each seat of a lab, including that of the clients."""
 
     def __init__(self, record: Record) -> None:
-        self._record, self._rounds = record, itertools.count(1)
+        self._record = record
+        self._rounds = itertools.count(1)
         self._programs = {
             name: subprocess.Popen(
                 [
@@ -141,10 +142,16 @@ class Seats:
         """Sends `count` datagrams from each seat to each other one; the result lacks pairs without any arrival."""
         number, addresses = next(self._rounds), set(self._names)
         messages = {
-            name: {"do": "send", "round": number, "count": count, "size": size, "pause": pause,
-                   "to": sorted(addresses - {self._record.seats[name]["address"]})}
+            name: {
+                "do": "send",
+                "round": number,
+                "count": count,
+                "size": size,
+                "pause": pause,
+                "to": sorted(addresses - {self._record.seats[name]["address"]}),
+            }
             for name in self._programs
-        }  # fmt: skip
+        }
         self._ask(messages)
         time.sleep(settles)  # datagrams that have not arrived by then are lost
         heard = self._ask({name: {"do": "heard", "round": number} for name in self._programs})

@@ -17,7 +17,8 @@ class FarEnd:
     """`python -m engine.undo.remote` on the other end of a pipe; `argv` says how it is started."""
 
     def __init__(self, state: Path, argv: Sequence[str] = HERE, **how: Any) -> None:
-        self.state, self._numbers = state, itertools.count()
+        self.state = state
+        self._numbers = itertools.count()
         self.process = subprocess.Popen(
             [*argv, str(state)], cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, **how
         )

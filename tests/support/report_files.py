@@ -79,7 +79,8 @@ class _Page(HTMLParser):
         self.figures: dict[str, str] = {}
         self.addresses: list[str] = []
         self.scripts = self._cell = 0
-        self._key, self._text = "", ""
+        self._key = ""
+        self._text = ""
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
         given = dict(attrs)

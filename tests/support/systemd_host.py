@@ -70,7 +70,8 @@ class Booted:
         if os.geteuid() != 0 or not Path(INIT).exists() or not shutil.which("unshare"):
             assert os.environ.get("CI") != "true", "systemd cannot be started: it takes root and systemd"
             pytest.skip("starting a systemd of its own takes root, unshare and systemd")
-        self.mode, self.log = mode, folder / "boot.log"
+        self.mode = mode
+        self.log = folder / "boot.log"
         self.name = f"chaosboard-test-{os.getpid()}-{mode}-{folder.name}"
         units = folder / "units"
         units.mkdir()

@@ -12,7 +12,9 @@ import pytest
 class WebServer(ThreadingHTTPServer):
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), _Answer)
-        self.status, self.headers, self.text = 200, dict[str, str](), b""
+        self.status = 200
+        self.headers = dict[str, str]()
+        self.text = b""
         self.posted: list[tuple[str, str, Any]] = []  # path, authorization and document of each request
 
     @property

@@ -24,7 +24,8 @@ class Mapper:
     """`doors` are ports by the name of a node."""
 
     def __init__(self, port: int, doors: Mapping[str, int]) -> None:
-        self._port, self._doors = port, doors
+        self._port = port
+        self._doors = doors
         self._about: dict[str, bytes] = {}  # the request by which each node registered
         self._creation = 0
 

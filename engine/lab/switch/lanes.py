@@ -20,7 +20,8 @@ class Lane:
     """The way from one port to another. `effects` are by mark; packets delayed by an earlier effect still arrive."""
 
     def __init__(self, loop: Loop, source: Port, target: Port) -> None:
-        self.source, self.target = source, target
+        self.source = source
+        self.target = target
         self.effects: dict[str, Effect] = {}
         self.clear = True
         self._loop = loop

@@ -32,7 +32,8 @@ class Held:
 
 class Session:
     def __init__(self, up: Flow, down: Flow) -> None:
-        self.up, self.down = Up(self, up), Down(self, down)
+        self.up = Up(self, up)
+        self.down = Down(self, down)
         self.lost = False  # the data cannot be parsed, and passes unchanged
         self._streams: Streams | None = None  # set when the first stream is hit
         self._reader = headers.Reader()

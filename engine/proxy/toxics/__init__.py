@@ -29,7 +29,8 @@ class Stage:
     max_pending: int = MAX_PENDING  # bytes, above which the flow reads no more
 
     def __init__(self, flow: AnyFlow, toxic: "Toxic") -> None:
-        self.flow, self.toxic = flow, toxic
+        self.flow = flow
+        self.toxic = toxic
         self.next: Sink = flow
 
     @classmethod

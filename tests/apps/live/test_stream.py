@@ -18,7 +18,9 @@ class Stored:
     """Stands for the table of events."""
 
     def __init__(self, channel: str) -> None:
-        self.channel, self.events, self.reads = channel, [], 0
+        self.channel = channel
+        self.events = []
+        self.reads = 0
 
     async def replay(self, after: int) -> list[dict]:
         self.reads += 1

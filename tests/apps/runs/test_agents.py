@@ -42,7 +42,9 @@ class Worker:
     """`python manage.py agent NAME` as on a host that knows only REDIS_URL."""
 
     def __init__(self, folder: Path, url: str, name: str = "far-away") -> None:
-        self.folder, self.name, self.state = folder, name, folder / "agents" / name
+        self.folder = folder
+        self.name = name
+        self.state = folder / "agents" / name
         kept = {k: v for k, v in os.environ.items() if not k.startswith(("DJANGO_", "CHAOSBOARD_"))}
         self.environ = {**kept, "CHAOSBOARD_STATE": str(folder), "REDIS_URL": url, "DATABASE_URL": NOWHERE}
         self.log = folder.with_name(f"{folder.name}-{len(list(folder.parent.iterdir()))}.log")

@@ -35,7 +35,8 @@ class Inside:
     """One container, and chaosboard's engine on its host."""
 
     def __init__(self, engine: DockerEngine, folder: Any) -> None:
-        self.engine, self.folder = engine, folder
+        self.engine = engine
+        self.folder = folder
         pool = sdk.types.IPAMPool(subnet="172.31.80.0/24")
         engine.client.networks.create("shop", driver="bridge", ipam=sdk.types.IPAMConfig(pool_configs=[pool]))
         self.container = engine.run(

@@ -56,7 +56,8 @@ class Place:
     """Its own /etc, with a resolv.conf that names a real name server; in it a process that asks for names."""
 
     def __init__(self, folder: Path, *, network: bool, link: bool = False) -> None:
-        self.folder, self.etc = folder, folder / "etc"
+        self.folder = folder
+        self.etc = folder / "etc"
         self.etc.mkdir()
         for name in FILES:
             if os.path.exists(f"/etc/{name}"):
