@@ -48,9 +48,11 @@ class Watched:
             return row.calendar_id is not None
         return self.kind == "node" and bool(row.target.selector)
 
-    def values(self, row: Model) -> dict[str, Any]:
+    def values(self, row: Any) -> dict[str, Any]:
         """The fields that are not empty."""
         values = {name: _plain(getattr(row, name)) for name in self.fields}
+        if "role" in values:  # an owner is stored as "editor"
+            values["role"] = row.get_role_display().lower()
         return {
             name: f"{SEALED}{value}" if name in self.secrets else value  # as `difference` hides it
             for name, value in values.items()

@@ -59,7 +59,7 @@ def test_the_command_gives_roles_but_keeps_one_administrator(admin_user: object)
     call_command("user", "bert", role="viewer")
     bert = type(admin_user).objects.get(username="bert")
     assert role_of(bert) == Role.VIEWER
-    assert Entry.objects.filter(kind="user", name="bert")[0].changes == {"role": ["editor", "viewer"]}
+    assert Entry.objects.filter(kind="user", name="bert")[0].changes == {"role": ["owner", "viewer"]}
     with pytest.raises(CommandError, match="only administrator"):
         call_command("user", "admin", role="owner")
     call_command("user", "bert", role="administrator")
