@@ -10,6 +10,7 @@ from pathlib import Path
 
 from apps.histories.models import History
 from engine.history.nemesis import windows
+from engine.host.actor import first_to_go
 from engine.json_object import Json
 from engine.state import write as write_json
 
@@ -42,6 +43,7 @@ def judge(history: History, heard: Heard) -> Json:
             stderr=subprocess.PIPE,
             text=True,
         )
+        first_to_go(child.pid)  # a small archive can hold a huge history
         words = _listen(child)
         try:
             ended = _follow(child, words, heard, time.monotonic() + allowed)
@@ -104,8 +106,17 @@ def _answer(history: History, out: Path, ended: bool, status: int, words: list[s
 
 def _undecided(history: History, headline: str) -> Json:
     answer = {
-        "verdict": "unknown", "spec": history.spec, "headline": headline, "findings": [], "stories": [],
-        "found": 0, "windows": [], "zero": 0, "operations": None, "duration": None, "seconds": None,
-    }  # fmt: skip
+        "verdict": "unknown",
+        "spec": history.spec,
+        "headline": headline,
+        "findings": [],
+        "stories": [],
+        "found": 0,
+        "windows": [],
+        "zero": 0,
+        "operations": None,
+        "duration": None,
+        "seconds": None,
+    }
     write_json(history.directory / "result.json", answer)
     return answer

@@ -105,10 +105,10 @@ def spawn(argv: Sequence[str]) -> "subprocess.Popen[bytes]":
     )
 
 
-def first_to_go() -> None:
-    """Makes the kernel end this process and its children before any other where memory runs out."""
+def first_to_go(pid: int | None = None) -> None:
+    """Makes the kernel end a process, by default this one, and its children before any other where memory runs out."""
     with contextlib.suppress(OSError):
-        Path("/proc/self/oom_score_adj").write_text("1000")
+        Path(f"/proc/{pid or 'self'}/oom_score_adj").write_text("1000")
 
 
 def acting() -> None:

@@ -6,9 +6,10 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import psutil
 import pytest
 
-from apps.histories import services
+from apps.histories import judge_process, services
 from apps.histories.models import History
 from engine.errors import BadInput, Refused
 from engine.history.arrow_writer import Writer
@@ -77,12 +78,25 @@ def test_rules_that_do_not_fit_are_told_and_others_may_be_chosen(sent: list[int]
 
 
 def test_a_history_that_takes_too_long_is_unknown(monkeypatch) -> None:
-    from apps.histories import judge_process
-
     monkeypatch.setattr(judge_process, "OVERHEAD", -60.0)
     history = judged(limit=59)
     assert (history.state, history.verdict) == ("judged", "unknown")
     assert "a longer limit may decide it" in history.headline
+
+
+def test_an_analysis_ends_before_any_other_process_when_memory_runs_out() -> None:
+    scores = []
+
+    def kill(_progress: str) -> bool:
+        for child in psutil.Process().children():
+            if "--story" in child.cmdline():
+                scores.append(Path(f"/proc/{child.pid}/oom_score_adj").read_text())
+                child.kill()
+        return True
+
+    answer = judge_process.judge(judged(), kill)
+    assert (scores, answer["verdict"]) == (["1000\n"], "unknown")
+    assert "memory" in answer["headline"]
 
 
 def test_the_initial_value_is_found_out_or_said() -> None:
