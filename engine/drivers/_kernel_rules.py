@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from engine.host import nft
 from engine.target.disturbances import PacketDisturbance
 
 PARTS = 1_000_000  # of which a share is counted out
@@ -51,7 +52,7 @@ def rules(
 
 
 def _forward(place: Place, how: PacketDisturbance, seconds: float, shaper: Shaper) -> str:
-    lines = [_live(seconds, "ether_type", ("ip", "ip6")), *_sets(place.peers)]
+    lines = [nft.lease(seconds), *_sets(place.peers)]
     for i, device in enumerate(shaper.devices):
         lines.append(f' chain arrives{i} {{ type filter hook ingress device "{device}" priority -300;')
         lines += [
@@ -64,7 +65,6 @@ def _forward(place: Place, how: PacketDisturbance, seconds: float, shaper: Shape
         "\n".join(lines)
         .replace("meta nfproto ipv4", "meta protocol ip")
         .replace("meta nfproto ipv6", "meta protocol ip6")
-        .replace("meta nfproto @live", "meta protocol @live")
     )
 
 
@@ -72,7 +72,7 @@ def _filter(place: Place, how: PacketDisturbance, seconds: float, what: str) -> 
     ways = [("arrives", "input", "s"), ("leaves", "output", "d")]
     if how.get("direction", "both") != "both":
         ways = ways[:1] if how["direction"] == "to-node" else ways[1:]
-    lines = [_live(seconds, "nf_proto", ("ipv4", "ipv6")), *_sets(place.peers), f" chain hurt {{ {what} }}"]
+    lines = [nft.lease(seconds), *_sets(place.peers), f" chain hurt {{ {what} }}"]
     for name, hook, end in ways:
         lines.append(f" chain {name} {{ type filter hook {hook} priority -300;")
         lines += [f"  {rule}" for rule in _picked(place, how.get("between", "peers"), end)]
@@ -97,9 +97,8 @@ def _verdict(how: PacketDisturbance) -> str:
         return _ANSWERS[how.get("answer", "silence")]
     if "loss" in how:
         return f"numgen random mod {PARTS} < {round(how['loss'] * PARTS)} counter drop;"
-    rate = max(
-        1, round(how["rate"])
-    )  # beside others there is no queue of its own: what is too much is dropped
+    # beside others there is no queue of its own: what is too much is dropped
+    rate = max(1, round(how["rate"]))
     return f"limit rate over {rate} bytes/second burst {max(3000, rate // 10)} bytes counter drop;"
 
 
@@ -119,7 +118,7 @@ def _picked(place: Place, between: str, end: str, verdict: str = "goto hurt") ->
         ways = [own + others + match for match in _at(place.ports, here)]
         if place.ports and between != "clients":  # what it opens to its peers itself
             ways += [own + peers + match for match in _at(place.theirs, end) if match]
-        lines += [f"meta nfproto ipv{version} meta nfproto @live {match}{verdict};" for match in ways]
+        lines += [f"meta nfproto ipv{version} {nft.LEASED} {match}{verdict};" for match in ways]
     return lines
 
 
@@ -140,12 +139,6 @@ def _spared(place: Place) -> list[str]:
             for end in ("d", "s")
         ]
     return lines
-
-
-def _live(seconds: float, kind: str, names: Sequence[str]) -> str:
-    left = f"{max(1, round(seconds * 1000))}ms"
-    elements = ", ".join(f"{name} timeout {left}" for name in names)
-    return f" set live {{ type {kind}; flags timeout; elements = {{ {elements} }} }}"
 
 
 def _sets(peers: Sequence[str]) -> list[str]:

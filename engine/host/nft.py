@@ -13,6 +13,8 @@ from engine.errors import EngineError, Refused
 
 _GONE = "No such file or directory"
 _OURS = "chaosboard"
+# Matches every packet while the lease lasts. The key is no protocol: after a set of those, nftables 1.1 refuses `ip` and `tcp`.
+LEASED = "meta mark & 0 @live"
 
 
 def why_not_available() -> str:
@@ -51,7 +53,7 @@ def order(text: str) -> str:
         library.nft_ctx_buffer_error(context)
         if library.nft_run_cmd_from_buffer(context, text.encode()):
             message = (library.nft_ctx_get_error_buffer(context) or b"").decode(errors="replace").strip()
-            raise EngineError(f"nftables refused an order: {message or 'without a word'}")
+            raise EngineError(f"nftables refused a command: {message or 'no reason given'}")
         return (library.nft_ctx_get_output_buffer(context) or b"").decode(errors="replace")
     finally:
         library.nft_ctx_free(context)
@@ -104,6 +106,22 @@ def make(mark: str, bodies: dict[str, str]) -> None:
         for family, body in bodies.items()
     ]
     order(anew + "".join(tables))
+
+
+def lease(seconds: float) -> str:
+    """The line of a table by which the kernel itself ends the rules with LEASED."""
+    return f" set live {{ type mark; flags timeout; elements = {_expiring(seconds)} }}"
+
+
+def renew(mark: str, seconds: float) -> None:
+    """Raises EngineError where the table is gone."""
+    live = f"inet {table_of(mark)} live"
+    order(f"flush set {live}\nadd element {live} {_expiring(seconds)}")
+
+
+def _expiring(seconds: float) -> str:
+    whole, milliseconds = divmod(max(1, round(seconds * 1000)), 1000)
+    return f"{{ 0 timeout {whole}s{milliseconds}ms }}"
 
 
 def refuse_foreign(mark: str) -> None:

@@ -19,7 +19,6 @@ from engine.target.disturbances import LinkDisturbance
 
 LEASE = 5  # seconds that the kernel redirects without a renewal
 RENEW_INTERVAL = 0.5  # seconds
-_ELEMENTS = f"{{ ipv4 timeout {LEASE}s, ipv6 timeout {LEASE}s }}"
 
 
 def serve(
@@ -45,9 +44,7 @@ def serve(
         if not alive():
             link.stop()
             raise SystemExit
-        nft.order(
-            f"flush set inet {nft.table_of(mark)} live\nadd element inet {nft.table_of(mark)} live {_ELEMENTS}"
-        )
+        nft.renew(mark, LEASE)
         loop.after(RENEW_INTERVAL, renew)
 
     ready()
@@ -60,10 +57,10 @@ def serve(
 
 def rules(port: int, proxy_port: int) -> str:
     """The body of the nftables table that redirects what others send to `port`."""
-    outside = 'iifname != "lo" meta nfproto @live'
+    outside = f'iifname != "lo" {nft.LEASED}'
     return "\n".join(
         (
-            f" set live {{ type nf_proto; flags timeout; elements = {_ELEMENTS} }}",
+            nft.lease(LEASE),
             " chain begins { type nat hook prerouting priority -100;",
             f"  {outside} tcp dport {port} redirect to :{proxy_port};",
             " }",
