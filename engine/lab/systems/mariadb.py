@@ -94,7 +94,8 @@ class Mariadb(System):
 
 def _where(data: Path) -> tuple[str, ...]:
     user = ("--user=root",) if os.geteuid() == 0 else ()
-    return ("--no-defaults", f"--datadir={data}", *user)
+    # A starting server deletes all temporary tables in its tmpdir: in /tmp, also those of other servers.
+    return ("--no-defaults", f"--datadir={data}", f"--tmpdir={data}", *user)
 
 
 def _init_file(folder: Path, name: str) -> Path:
@@ -103,8 +104,20 @@ def _init_file(folder: Path, name: str) -> Path:
 
 def _ask(node: Server, query: str) -> str:
     """The server's answer as text; "" where it does not answer."""
-    argv = (MARIADB_CLIENT.get(), "--no-defaults", "-h", node.host, "-P", str(node.port), "-u", "root",
-            "--connect-timeout=1", "-E", "-e", query)  # fmt: skip
+    argv = (
+        MARIADB_CLIENT.get(),
+        "--no-defaults",
+        "-h",
+        node.host,
+        "-P",
+        str(node.port),
+        "-u",
+        "root",
+        "--connect-timeout=1",
+        "-E",
+        "-e",
+        query,
+    )
     done = subprocess.run(argv, capture_output=True, text=True)
     return done.stdout if done.returncode == 0 else ""
 

@@ -169,3 +169,13 @@ def tell(node: Server, query: str) -> Any:
         query,
     ]
     return subprocess.run(argv, capture_output=True, text=True).stdout
+
+
+def test_mariadb_leaves_the_temporary_tables_of_other_servers_alone(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    table = tmp_path / "#sql-temptable-4ca8-1-26.MAI"
+    table.touch()
+    with up(Mariadb()):
+        assert table.exists()
