@@ -47,6 +47,7 @@ ifndef FAST
 	@.ci/package nginx-light nginx 'the lab'
 	@.ci/package zookeeper /usr/share/java/zookeeper.jar 'the lab'
 	@.ci/package ceph-mon ceph-mon 'the lab'
+	@.ci/package ceph-base monmaptool 'the lab'
 	@.ci/package python3-rados /usr/share/doc/python3-rados 'workloads on Ceph monitors'
 	@.ci/package rabbitmq-server rabbitmq-server 'the lab'
 	@.ci/package mariadb-server mariadbd 'the lab'
@@ -54,6 +55,7 @@ ifndef FAST
 	@.ci/package prometheus promtool 'the test of alerts'
 	@.ci/package prometheus-alertmanager prometheus-alertmanager 'the test of alerts'
 	@.ci/package poppler-utils pdftotext 'the tests of reports, which read the PDF'
+	@.ci/package npm npm "the tests of Toxiproxy's clients"
 	@.ci/npm tests/clients
 endif
 	@BIN=$(BIN) .ci/test $(TESTS)

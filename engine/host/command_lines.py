@@ -21,13 +21,8 @@ from engine.host.processes import describe
 TIMEOUT = 1.0  # seconds for a Redis on this host to name its configuration file
 _REDIS = re.compile(r"(\S*(?:redis|valkey)-(?:server|sentinel))\b.*:(\d+)(?: \[(\w+)\])?\Z")
 _SECRETS = ("requirepass", "masterauth", "tls-key-file-pass", "tls-client-key-file-pass")
-_SEVERAL_WORDS = (
-    "save",
-    "bind",
-    "replicaof",
-    "client-output-buffer-limit",
-    "oom-score-adj-values",
-)  # options of Redis
+# options of Redis
+_SEVERAL_WORDS = ("save", "bind", "replicaof", "client-output-buffer-limit", "oom-score-adj-values")
 # What a program tells itself when it runs itself anew, such as its sockets and workers; started so, it would wait for them.
 _OWN_NOTES = re.compile(
     r"HAPROXY_(MWORKER\w*|PROCESSES|CLI|MASTER_CLI|CFGFILES|STARTUP_VERSION)=|GUNICORN_(FD|PID)=|NGINX=(\d+;)+\Z"
@@ -97,12 +92,11 @@ def _redis_arguments(port: int, login: tuple[str, str]) -> list[str]:
             info = str(_call(stream, "INFO", "server"))
             file = re.findall(r"^config_file:(\S.*?)\r?$", info, re.MULTILINE)
             pairs = _call(stream, "CONFIG", "GET", "*")
-            is_old = re.search(
-                r"^redis_version:[0-6]\.", info, re.MULTILINE
-            )  # takes fewer words for an option
+            # takes fewer words for an option
+            is_old = re.search(r"^redis_version:[0-6]\.", info, re.MULTILINE)
             if is_old or not isinstance(pairs, list):  # as of a Sentinel
                 return file
-            if not file and (_call(stream, "MODULE", "LIST") or len(_call(stream, "ACL", "LIST") or "") > 1):
+            if not file and (_has_loaded_modules(stream) or len(_call(stream, "ACL", "LIST") or "") > 1):
                 return []
     except (OSError, ValueError):
         return []
@@ -117,6 +111,12 @@ def _redis_arguments(port: int, login: tuple[str, str]) -> list[str]:
         for name, value in options.items()
     ]
     return [*file, *(word for option in words for word in option)]
+
+
+def _has_loaded_modules(stream: "BufferedRWPair[Any, Any]") -> bool:
+    """Those that are built in, as in Redis 8, have no file."""
+    modules = (dict(zip(row[::2], row[1::2], strict=True)) for row in _call(stream, "MODULE", "LIST") or [])
+    return any(module.get("path") != "" for module in modules)
 
 
 def _call(stream: "BufferedRWPair[Any, Any]", *words: str) -> Any:

@@ -75,6 +75,8 @@ def _heeding(pid: int) -> elf.Program:
         why = "is statically linked, so no library can be loaded into it"
     elif program and "musl" in program.interpreter:
         why = "is linked with musl, and libfaketime with glibc"
+    elif wrapping.mapped(pid, "libjemalloc") and b"\0mallocx\0" in Path(path).read_bytes():
+        why = "calls jemalloc itself, which hangs under libfaketime"  # as Redis 8; see `loaded_besides`
     if program is None or why:
         raise Refused(
             f"{describe(pid)} {why}; its clock cannot be set apart from that of the host.",

@@ -84,7 +84,7 @@ RABBITMQ = Program(
     elsewhere=("/usr/lib/rabbitmq/lib/rabbitmq_server-*/sbin/rabbitmq-server",),
 )
 CEPH_MON = Program("Ceph monitor", ("ceph-mon",), "ceph-mon")
-MONMAPTOOL = Program("monmaptool", ("monmaptool",), "ceph-common")
+MONMAPTOOL = Program("monmaptool", ("monmaptool",), "ceph-base")
 MARIADB = Program("MariaDB", ("mariadbd",), "mariadb-server")
 MARIADB_INSTALL = Program("mariadb-install-db", ("mariadb-install-db",), "mariadb-server")
 MARIADB_CLIENT = Program("MariaDB client", ("mariadb",), "mariadb-client")

@@ -41,14 +41,18 @@ class Sshd:
     """
 
     def __init__(self, folder: Path, *, users: bool = False, space: Space | None = None) -> None:
-        self.users, self.space = users, space
+        self.users = users
+        self.space = space
         self.address = space.address if space else "127.0.0.1"
         self.binary = shutil.which("sshd") or shutil.which("sshd", path="/usr/sbin:/usr/local/sbin")
         if not self.binary:
             assert os.environ.get("CI") != "true", "sshd is missing: install openssh-server"
             pytest.skip("there is no sshd here: install openssh-server")
-        self.folder, self.port = folder, ports.choose(1)[0]
-        self.key, self.known_hosts, self.home = folder / "key", folder / "known_hosts", folder / "far"
+        self.folder = folder
+        self.port = ports.choose(1)[0]
+        self.key = folder / "key"
+        self.known_hosts = folder / "known_hosts"
+        self.home = folder / "far"
         keygen(self.key)
         keygen(folder / "host_key")
         (folder / "authorized_keys").write_text(self.key.with_suffix(".pub").read_text())
@@ -114,8 +118,12 @@ class Sshd:
         }
 
     def connections(self) -> list[psutil.Process]:
-        """What serves one connection each: the children of the one that listens."""
-        return psutil.Process(self.process.pid).children()
+        """What serves one connection each: the children of the one that listens, or since OpenSSH 9.8 a child of each."""
+        serving = []
+        for child in psutil.Process(self.process.pid).children():
+            with contextlib.suppress(psutil.NoSuchProcess):
+                serving.append(next((p for p in child.children() if p.name() == "sshd-session"), child))
+        return serving
 
     def stop(self) -> None:
         for child in [*self.connections(), psutil.Process(self.process.pid)]:

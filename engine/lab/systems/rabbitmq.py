@@ -23,8 +23,6 @@ ERLANG_FLAGS = "+S 1:1 +sbwt none +sbwtdcpu none +sbwtdio none"
 # net_ticktime. Without cluster_partition_handling, partitioned nodes stay apart until they are restarted by hand.
 CONF = """\
 cluster_formation.peer_discovery_backend = classic_config
-cluster_formation.randomized_startup_delay_range.min = 0
-cluster_formation.randomized_startup_delay_range.max = 1
 net_ticktime = 8
 cluster_partition_handling = pause_minority
 {members}
@@ -60,9 +58,17 @@ class Rabbitmq(System):
             environ = _environ(site, name, place, port, members) | started
             environ |= {"RABBITMQ_DIST_PORT": str(dist), "ERL_EPMD_PORT": str(epmd)}
             nodes.append(
-                Server(name, own.listen, site.directory, place, (binary,), environ=environ, behind=own.upstream,
-                       doors=(door,))
-            )  # fmt: skip
+                Server(
+                    name,
+                    own.listen,
+                    site.directory,
+                    place,
+                    (binary,),
+                    environ=environ,
+                    behind=own.upstream,
+                    doors=(door,),
+                )
+            )
         return [*nodes, *mapper]
 
     def _mapper(self, site: Site, port: int, doors: list[Door]) -> Server:
@@ -121,9 +127,7 @@ def _environ(site: Site, name: str, place: Place, port: int, members: str) -> di
         "RABBITMQ_NODE_IP_ADDRESS": place.host,
         "RABBITMQ_MNESIA_BASE": str(folder),
         "RABBITMQ_LOGS": str(site.directory / f"{name}.log"),
-        "RABBITMQ_LOG_BASE": str(
-            site.directory
-        ),  # of other logs, which it keeps where only its own user may write
+        "RABBITMQ_LOG_BASE": str(site.directory),  # of other logs; by default only its own user may write
         "RABBITMQ_CONFIG_FILE": str(folder / "rabbitmq.conf"),
         "RABBITMQ_CONF_ENV_FILE": str(folder / "env.conf"),
         "RABBITMQ_ENABLED_PLUGINS_FILE": str(folder / "plugins"),

@@ -126,13 +126,13 @@ def inject(state: Path, name: str, fault: Any, node: Node) -> undo.UndoRecord:
 
 
 def shared() -> set[str]:
-    """What libfaketime keeps in memory for processes that are gone."""
-    names = (path.name for path in Path("/dev/shm").glob("*faketime*"))
-    return {name for name in names if not psutil.pid_exists(int(name.rpartition("_")[2]))}
+    """What libfaketime keeps in memory, named by pids."""
+    return {path.name for path in Path("/dev/shm").glob("*faketime*")}
 
 
 def leftovers(state: Path) -> list[str]:
-    return [*(shared() - BEFORE), *(path.name for path in (state / "clock").iterdir())]
+    of_gone = (name for name in shared() - BEFORE if not psutil.pid_exists(int(name.rpartition("_")[2])))
+    return [*of_gone, *(path.name for path in state.glob("clock/*"))]
 
 
 @pytest.mark.systems
@@ -143,7 +143,9 @@ def test_a_valkey_tells_the_wrong_time_and_then_the_right_one(
     before = respawn.capture(valkey.pid)
     record = inject(state, "clock-skew", ClockSkew(by=HOUR, direction=direction), valkey.node)
     assert abs(off(valkey) - wrong) < NEAR
-    assert preloaded(valkey.pid)
+    assert bool(preloaded(valkey.pid)) == (
+        record.captured["way"] == "library"
+    )  # Redis 8 is changed in memory
 
     assert undo.heal(state, record.id).state == "clean"
     until(lambda: processes.listeners(valkey.port))
@@ -200,28 +202,29 @@ def test_a_prepared_process_keeps_its_pid_and_its_file(state: Path, tmp_path: Pa
     file = tmp_path / "its own time"
     file.write_text("-5\n")
     environ = {
-        "LD_PRELOAD": f"{faketime.library(os.getpid())} libc.so.6",  # libc's memory, for one with jemalloc
+        "LD_PRELOAD": faketime.library(os.getpid()),
         "FAKETIME_TIMESTAMP_FILE": str(file),
         "FAKETIME_NO_CACHE": "1",
         "DONT_FAKE_MONOTONIC": "1",
     }
-    served = Served(tmp_path, *VALKEY, environ=environ)
+    served = Served(tmp_path, sys.executable, "-c", TELL, "PORT", environ=environ)
     try:
         record = inject(state, "clock-skew", ClockSkew(by=HOUR), served.node)
-        assert abs(off(served) - HOUR) < NEAR
+        assert abs(served.told()[0] - time.time() - HOUR) < NEAR
         assert undo.heal(state, record.id).state == "clean"
-        assert abs(off(served)) < NEAR
+        assert abs(served.told()[0] - time.time()) < NEAR
         assert (served.pid, file.read_text()) == (served.child.pid, "-5\n")
 
         with injected(state, "clock-strobe", ClockStrobe(by=HOUR, every=0.1), served.node) as record:
             for wrong in (HOUR, 0.0, HOUR):
-                until(lambda wrong=wrong: abs(off(served) - wrong) < NEAR)
+                until(lambda wrong=wrong: abs(served.told()[0] - time.time() - wrong) < NEAR)
         assert undo.heal(state, record.id).state == "clean"
         assert (served.pid, file.read_text(), marked(record.id)) == (served.child.pid, "-5\n", [])
         with pytest.raises(Refused, match="a rate would count from its start"):
             undo.prepare(state, "r", "f0", "clock-skew", ClockSkew(rate=2.0), served.node, 60)
     finally:
         served.stop()
+        faketime._clear_shared(served.child.pid)
 
 
 @pytest.fixture

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import ssl
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -63,7 +64,8 @@ def test_etcd(state: Path, authority: Authority, tmp_path: Path) -> None:
         def told(path: str, **body: Any) -> bool:
             url = f"https://127.0.0.1:{clients[0]}/v3/{path}"
             try:
-                return httpx.post(url, json=body, verify=authority.ca, trust_env=False).is_success
+                trusted = ssl.create_default_context(cafile=authority.ca)
+                return httpx.post(url, json=body, verify=trusted, trust_env=False).is_success
             except httpx.TransportError:
                 return False
 
