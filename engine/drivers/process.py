@@ -19,8 +19,19 @@ from engine.drivers import Driver, Life, Selector, _systemctl
 from engine.drivers._host_nodes import Servers
 from engine.drivers._processes import wait_until, why_not_node
 from engine.errors import EngineError, Refused, Unreachable
-from engine.host import cgroups, holding, networks, processes, respawn, restartable, stand_in, successors
+from engine.host import (
+    cgroups,
+    holding,
+    networks,
+    processes,
+    respawn,
+    restartable,
+    shutdowns,
+    stand_in,
+    successors,
+)
 from engine.host.processes import SIGNALS, Identity, describe, holder, identity, short, status
+from engine.host.wrapping import MAX_GRACE
 from engine.parameters import param
 from engine.target import Node
 from engine.target.capabilities import Captured, Limit, ReadBack
@@ -29,8 +40,17 @@ from engine.text import join, seconds
 SUPERVISOR_POLL_INTERVAL = 0.05  # seconds
 TRACE_ROOM = 4096  # bytes by which the trace of a process may grow on a full disk
 INHERITED = (  # variables that a started command gets of this process's, as systemd gives them to its services
-    "HOME", "LANG", "LC_ALL", "LOGNAME", "PATH", "SHELL", "TMPDIR", "TZ", "USER", "XDG_RUNTIME_DIR",
-)  # fmt: skip
+    "HOME",
+    "LANG",
+    "LC_ALL",
+    "LOGNAME",
+    "PATH",
+    "SHELL",
+    "TMPDIR",
+    "TZ",
+    "USER",
+    "XDG_RUNTIME_DIR",
+)
 
 
 @dataclass(frozen=True)
@@ -291,8 +311,12 @@ class Process(Driver):
 
     def stop(self, captured: Captured, grace: float) -> None:
         self._refuse_lonely(captured)
+        with shutdowns.noted(captured["family"][0]):
+            self._shut_down(captured, grace)
+
+    def _shut_down(self, captured: Captured, grace: float) -> None:
         main = captured["family"][0]
-        processes.send(main, signals.SIGTERM)
+        processes.send(main, shutdowns.signal_for(main))
         if not wait_until(lambda: status(main) == "gone", grace):
             self.signal(captured, "KILL")
             wait_until(lambda: status(main) == "gone", 5.0)
@@ -304,6 +328,9 @@ class Process(Driver):
         Idempotent; a killed process that still ends does not count.
         """
         main = captured["family"][0]
+        with shutdowns.taken_over(main) as begun:
+            if begun and status(main) != "gone":
+                self._shut_down(captured, MAX_GRACE)
         wait_until(lambda: not processes.dying(main), processes.KILL_TIMEOUT)
         while not self._runs(node, captured):
             if captured.get("unit", ("", ""))[1]:

@@ -31,6 +31,7 @@ Identity = dict[str, int]
 TICKS_PER_SECOND = os.sysconf("SC_CLK_TCK") if sys.platform == "linux" else 1000
 KILL_TIMEOUT = 5.0  # seconds for a killed process to be gone
 SIGNAL_TIMEOUT = 1.0  # seconds for a process to end by another signal, which it may ignore
+EXEC_TIMEOUT = 1.0  # seconds for a new process to have a command line
 LISTENERS_TTL = 0.2  # seconds for which the listening processes stay known
 _SECRET_ARGUMENT = re.compile(r"([\w-]*(?:pass|secret|token|auth|key)[\w-]*[= ])(?!-)\S+", re.IGNORECASE)
 _lock = threading.Lock()
@@ -79,6 +80,19 @@ def dying(process: Identity) -> bool:
         return False
     pending = (int(line.split()[1], 16) for line in lines if line.startswith(("SigPnd:", "ShdPnd:")))
     return any(mask >> (signal.SIGKILL - 1) & 1 for mask in pending)
+
+
+def wait_for_exec(process: psutil.Process) -> bool:
+    """Waits for the command line, which a process lacks in the middle of exec, like its environment.
+
+    Returns False for a thread of the kernel, which never gets one. Raises psutil.Error.
+    """
+    deadline = time.monotonic() + EXEC_TIMEOUT
+    while not process.cmdline() and process.status() != psutil.STATUS_ZOMBIE:
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(0.01)  # /proc has no event for the end of exec
+    return True
 
 
 def describe(pid: int) -> str:
@@ -259,10 +273,10 @@ def why_protected(pid: int, holders: Mapping[int, set[int]] | None = None) -> st
     if pid == os.getpid() or pid in ancestors(os.getpid()):
         return f"Can't target {describe(pid)}: chaosboard depends on it."
     process = psutil.Process(pid)
+    if not wait_for_exec(process):
+        return f"Can't target pid {pid}: it belongs to the kernel."
     if process.name() in HOST_LIFELINES:
         return f"Can't target {describe(pid)}: it keeps this host reachable."
-    if not process.cmdline() and process.status() != psutil.STATUS_ZOMBIE:
-        return f"Can't target pid {pid}: it belongs to the kernel."
     if PART in process.environ():
         return f"Can't target {describe(pid)}: it is part of chaosboard."
     for name, host, port in own_services():

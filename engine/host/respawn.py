@@ -6,7 +6,6 @@ import select
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Required, TypedDict
@@ -17,11 +16,8 @@ from engine import ROOT
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import restartable, standing
 from engine.host.command_lines import REMEDY, given
-from engine.host.processes import Identity, describe, identity, link, status
+from engine.host.processes import Identity, describe, identity, link, status, wait_for_exec
 from engine.state import OWNER, PART, usual_umask
-
-EXEC_TIMEOUT = 1.0  # seconds for a new process to have a command line
-POLL_INTERVAL = 0.01  # seconds between two checks for it
 
 
 class Launch(TypedDict, total=False):
@@ -45,11 +41,9 @@ def capture(pid: int, restart_command: list[str] | None = None, login: tuple[str
 
     Raises Unreachable where it is gone, Refused where it could not be started again as it was.
     """
-    end = time.monotonic() + EXEC_TIMEOUT
-    while not _told(pid) and time.monotonic() < end:
-        time.sleep(POLL_INTERVAL)
     try:
         process = psutil.Process(pid)
+        wait_for_exec(process)
         why = restartable.why_not(pid) if sys.platform == "linux" else ""
         if why and not restart_command:
             raise Refused(f"{describe(pid)} {why}, so it could not be started again.", REMEDY)
@@ -210,14 +204,6 @@ def start_part(module: str, part: str, folder: Path) -> None:
             start_new_session=True,
             cwd=ROOT,
         )
-
-
-def _told(pid: int) -> bool:
-    """Whether it has a command line: one that has just been started gets it a moment later."""
-    try:
-        return bool(psutil.Process(pid).cmdline())
-    except psutil.Error:
-        return True  # there is nothing to wait for
 
 
 def _regular(path: str) -> str:

@@ -26,6 +26,8 @@ START_POLL_INTERVAL = 0.05  # seconds between two checks of a starting node
 STOP_POLL_INTERVAL = 0.01  # seconds between two checks of ending processes
 KILL_TIMEOUT = 5.0  # seconds for killed processes to be gone
 MAX_GRACE = 2.0  # seconds that a rollback gives processes to end: it must be over 5 s after the lease
+RETRY_INTERVAL = 1.0  # seconds between two starts: PostgreSQL refuses one until its old process is reaped
+ENDED = "it does not run"
 Carries = Callable[[int], bool]
 
 
@@ -99,29 +101,41 @@ def carrying(carries: Carries) -> list[int]:
 
 
 def restart(
-    driver: Any, node: Node, captured: Captured, carries: Carries, *,
-    environ: Mapping[str, str | None], before: Sequence[str], grace: float, within: float,
-) -> None:  # fmt: skip
+    driver: Any,
+    node: Node,
+    captured: Captured,
+    carries: Carries,
+    *,
+    environ: Mapping[str, str | None],
+    before: Sequence[str],
+    grace: float,
+    within: float,
+) -> None:
     """Stops the node and starts it in the changed environment; returns when it serves on `captured["ports"]`.
 
     Raises EngineError where it does not within `within` seconds.
     """
     driver.stop(captured, grace)
     driver.start_in(node, captured, environ, before)
-    end = time.monotonic() + within
+    started = time.monotonic()
+    end = started + within
     while trouble := _trouble(driver, node, captured, carries):
         if time.monotonic() > end:
             raise EngineError(
                 f"{node.name} was started again for this fault, but {trouble} after {within:g} s.",
                 "It was restored without the fault.",
             )
+        if trouble == ENDED and time.monotonic() > started + RETRY_INTERVAL:
+            driver.start_in(node, captured, environ, before)
+            started = time.monotonic()
         time.sleep(START_POLL_INTERVAL)
 
 
 def _trouble(driver: Any, node: Node, captured: Captured, carries: Carries) -> str:
-    if not driver.running(node, captured).gone:
-        return "it does not run"
+    runs = driver.running(node, captured).gone
     pids = set(carrying(among_new(captured, carries)))
+    if not runs:
+        return "it has not started" if pids else ENDED
     if not pids:
         return "it runs as before, untouched,"
     wanted = captured["ports"]

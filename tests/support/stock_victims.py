@@ -100,6 +100,11 @@ class Postgres(Stock):
         options = ["-D", str(self.data), "-p", str(self.port), "-k", str(self.data)]
         return list(rights.unprivileged([POSTGRES.get(), *options]))
 
+    def wrong(self, state: Path) -> list[str]:
+        """During a shutdown it still listens, and refuses every client."""
+        stopping = self.pid_file.exists() and "stopping" in self.pid_file.read_text()
+        return ["postgres: is shutting down"] if stopping else super().wrong(state)
+
     @property
     def url(self) -> str:
         return f"postgres://postgres@127.0.0.1:{self.port}/postgres"

@@ -26,10 +26,18 @@ from tests.support.unprivileged_scenes import settled
 
 Faults = dict[str, dict[str, Any]]
 ON_PROCESSES: Faults = {
-    "kill": {}, "pause": {}, "restart": {}, "stop": {}, "crash-loop": {"lives": "300ms", "down": "200ms"},
-    "descriptors": {}, "throttle": {"cpu": 0.2}, "clock-skew": {}, "clock-strobe": {"every": "500ms"},
-    "dns-failure": {"mode": "timeout"}, "dns-delay": {"delay": "200ms"},
-}  # fmt: skip
+    "kill": {},
+    "pause": {},
+    "restart": {},
+    "stop": {},
+    "crash-loop": {"lives": "300ms", "down": "200ms"},
+    "descriptors": {},
+    "throttle": {"cpu": 0.2},
+    "clock-skew": {},
+    "clock-strobe": {"every": "500ms"},
+    "dns-failure": {"mode": "timeout"},
+    "dns-delay": {"delay": "200ms"},
+}
 ON_HOSTS: Faults = {
     "cpu": {"load": "30%", "workers": 1},
     "memory": {"size": "32MiB"},
@@ -134,9 +142,12 @@ class Store(Single):
         super().__init__(folder)
         directory = {"directory": str(self.folder)}
         self.faults = {
-            **ON_PROCESSES, **ON_LINKS, "truncate-files": {**directory, "files": "**/*.aof", "bytes": "16B"},
-            "corrupt-files": {**directory, "files": "**/*.rdb"}, "full-disk": directory,
-        }  # fmt: skip
+            **ON_PROCESSES,
+            **ON_LINKS,
+            "truncate-files": {**directory, "files": "**/*.aof", "bytes": "16B"},
+            "corrupt-files": {**directory, "files": "**/*.rdb"},
+            "full-disk": directory,
+        }
 
     def command(self) -> list[str]:
         return [
@@ -150,9 +161,14 @@ class Cluster(Victim):
 
     name, kind, linked = "cluster", "etcd", False
     faults: Faults = {
-        "kill": {"nodes": ["leader"]}, "pause": {"nodes": ["leader"]}, "rolling-restart": {"pause": "200ms"},
-        "transfer-leader": {}, "add-member": {}, "crash-loop": {"nodes": ["one"]}, "throttle": {"cpu": 0.2},
-    }  # fmt: skip
+        "kill": {"nodes": ["leader"]},
+        "pause": {"nodes": ["leader"]},
+        "rolling-restart": {"pause": "200ms"},
+        "transfer-leader": {"nodes": ["leader"]},
+        "add-member": {},
+        "crash-loop": {"nodes": ["one"]},
+        "throttle": {"cpu": 0.2},
+    }
 
     def __init__(self, folder: Path) -> None:
         """Its servers carry the mark of a state directory of their own, so that they survive when the board is killed."""
@@ -206,11 +222,15 @@ class Linked(Cluster):
 
     name, linked = "linked", True
     faults: Faults = {
-        "partition halves": {"topology": "halves"}, "partition one-way": {"topology": "one-way"},
-        "partition leader": {"topology": "leader-alone"}, "partition clients": {"between": "clients"},
-        "latency": {"delay": "30ms", "between": "peers"}, "loss": {"share": "30%", "between": "peers"},
-        "bandwidth": {"rate": "20kB", "between": "peers"}, "kill": {},
-    }  # fmt: skip
+        "partition halves": {"topology": "halves"},
+        "partition one-way": {"topology": "one-way"},
+        "partition leader": {"topology": "leader-alone"},
+        "partition clients": {"between": "clients"},
+        "latency": {"delay": "30ms", "between": "peers"},
+        "loss": {"share": "30%", "between": "peers"},
+        "bandwidth": {"rate": "20kB", "between": "peers"},
+        "kill": {},
+    }
     # without corrupt: the link proxy changes data after the TCP checksum, and etcd panics at some of it for good
 
     def wrong(self, state: Path) -> list[str]:
@@ -259,9 +279,15 @@ def chosen(folder: Path, only: Sequence[str] = ()) -> list[Victim]:
     from tests.support import isolation, networked_victims, stock_victims
 
     kinds: list[type[Victim]] = [
-        Web, Store, Cluster, Linked,
-        stock_victims.Nginx, stock_victims.Redis, stock_victims.Postgres, stock_victims.Gunicorn,
-    ]  # fmt: skip
+        Web,
+        Store,
+        Cluster,
+        Linked,
+        stock_victims.Nginx,
+        stock_victims.Redis,
+        stock_victims.Postgres,
+        stock_victims.Gunicorn,
+    ]
     if isolation.apart():
         kinds += [networked_victims.Switched, networked_victims.Ruled]
     return [kind(folder) for kind in kinds if not only or kind.name in only]

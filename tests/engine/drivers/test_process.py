@@ -1,3 +1,4 @@
+import json
 import os
 import resource
 import signal
@@ -20,7 +21,11 @@ from engine.parameters import build
 from engine.target import Node
 from tests.support.deadline import until
 
+pytestmark = pytest.mark.systems
+
 NAP = "import socket, sys, time; s = socket.create_server(('127.0.0.1', int(sys.argv[1]))); time.sleep(60)"
+DRAINS = f"import signal; signal.signal(signal.SIGTERM, lambda *_: s.close()); {NAP}"  # and never ends
+STOPS = "import json, sys; from engine.drivers.process import Process; Process(pid=1).stop(json.load(sys.stdin), 600)"
 
 
 @pytest.fixture(autouse=True)
@@ -44,8 +49,8 @@ class Napper:
 
 
 @pytest.fixture
-def napper() -> Iterator[Napper]:
-    started = Napper()
+def napper(request: pytest.FixtureRequest) -> Iterator[Napper]:
+    started = Napper(getattr(request, "param", NAP))
     yield started
     for pid in {started.pid, *processes.listeners(started.port)}:
         if psutil.pid_exists(pid):
@@ -63,6 +68,25 @@ def test_a_process_is_found_by_pid_pid_file_port_and_command_line(napper: Napper
         Process(match=f"time.sleep(60) {napper.port}"),
     ]
     assert [way.find(napper.node) for way in ways] == [napper.pid] * 4
+
+
+@pytest.mark.parametrize("napper", [DRAINS], indirect=True, ids=["drains"])
+@pytest.mark.parametrize("fate", [signal.SIGKILL, signal.SIGSTOP])
+def test_a_rollback_ends_the_shutdown_that_a_lost_run_began(napper: Napper, fate: signal.Signals) -> None:
+    driver = Process(pid=napper.pid)
+    captured = driver.capture(napper.node)
+    with subprocess.Popen(
+        [sys.executable, "-c", STOPS], stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+    ) as run:
+        with run.stdin:
+            json.dump(captured, run.stdin)
+        until(lambda: not processes.listeners(napper.port))
+        run.send_signal(fate)
+        driver.start(napper.node, captured)
+        run.send_signal(signal.SIGCONT)
+        assert napper.child.poll() == -signal.SIGKILL
+        assert fate == signal.SIGKILL or "rolled back during the shutdown" in run.stderr.read()
+    until(lambda: processes.listeners(napper.port))
 
 
 def test_a_killed_process_is_started_again_as_it_was(napper: Napper) -> None:
@@ -83,7 +107,6 @@ def test_a_killed_process_is_started_again_as_it_was(napper: Napper) -> None:
     assert driver.find(napper.node) != napper.pid
 
 
-@pytest.mark.systems
 def test_one_that_was_just_killed_is_not_taken_for_one_that_runs() -> None:
     """Who holds much memory is there for a while when it is killed already."""
     script = f"held = bytearray(400_000_000)\n{NAP}"
@@ -139,13 +162,16 @@ def test_chaosboard_and_what_started_it_are_refused() -> None:
         assert "t target" in why
 
 
-def test_a_part_of_chaosboard_is_refused() -> None:
-    child = subprocess.Popen(["sleep", "60"], env={**os.environ, "CHAOSBOARD_PART": "web"})
-    try:
-        until(lambda: "part of chaosboard" in processes.why_not_inject(child.pid))
-    finally:
-        child.kill()
-        child.wait()
+@pytest.mark.parametrize(
+    ("marks", "why"), [({}, ""), ({"CHAOSBOARD_PART": "web"}, "it is part of chaosboard.")]
+)
+def test_a_new_process_is_refused_only_as_a_part_of_chaosboard(marks: dict[str, str], why: str) -> None:
+    """Popen returns in the middle of exec, which many arguments make longer."""
+    for _ in range(20):
+        with subprocess.Popen(["sleep", *["1"] * 50_000], env={**os.environ, **marks}) as child:
+            answer = processes.why_not_inject(child.pid)
+            child.kill()
+        assert answer.rpartition(": ")[2] == why
 
 
 def test_a_pid_that_is_gone_is_named() -> None:
