@@ -37,7 +37,8 @@ class Server:
     """A web server that fails in one way."""
 
     def __init__(self, failure: str) -> None:
-        self.failure, self.port = failure, ports.choose(1)[0]
+        self.failure = failure
+        self.port = ports.choose(1)[0]
         argv = [sys.executable, "-m", "bench._failing_server", str(self.port)]
         self.process = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         waits_for(self.port, self.process)
@@ -113,6 +114,8 @@ def main() -> int:
             f"{server.failure:<10}{len(calm):>7}{len(calm) - len(off):>9}{len(of_none):>10}"
             f"{median(off or [0]) * 1e3:>27.1f} ms{max(off, default=0) * 1e3:>7.0f} ms"
         )
+        for outage in of_none:
+            print(f"  invented: {outage}")
         errors += off
         missed, invented = missed + len(calm) - len(off), invented + len(of_none)
         disturbed += len(happened[i]) - len(calm)

@@ -1,0 +1,3 @@
+from engine.garbage import collect_seldom
+
+collect_seldom()

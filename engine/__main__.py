@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from engine import exchange, inspection, state, undo
+from engine import exchange, garbage, inspection, state, undo
 from engine import proxy as link_proxy
 from engine import text as words
 from engine.errors import BadInput, EngineError, Problem
@@ -266,4 +266,5 @@ def watch(arguments: Any) -> int:
 
 
 if __name__ == "__main__":
+    garbage.collect_seldom()
     sys.exit(main())

@@ -55,7 +55,7 @@ class Writer:
         flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC
         self._fd = os.open(path, flags, 0o644)
         self._strings_fd = os.open(strings or path.with_name("strings.jsonl"), flags, 0o644)
-        self._complete_path = path.with_suffix(COMPLETE)
+        self._complete_fd = os.open(path.with_suffix(COMPLETE), flags & ~os.O_APPEND, 0o644)
         self._numbers: dict[str, int] = {"": 0}
         self._records = bytearray()
         self._strings = bytearray()
@@ -86,13 +86,13 @@ class Writer:
         for fd, buffer in ((self._strings_fd, self._strings), (self._fd, self._records)):
             while buffer:
                 del buffer[: os.write(fd, buffer)]
-        if complete_before:
-            self._complete_path.write_bytes(complete_before.to_bytes(8, "little"))
+        if complete_before:  # in place: to truncate a file, ext4 waits for the disk, and all checks with it
+            os.pwrite(self._complete_fd, complete_before.to_bytes(8, "little"), 0)
 
     def close(self) -> None:
         self.flush()
-        os.close(self._fd)
-        os.close(self._strings_fd)
+        for fd in (self._fd, self._strings_fd, self._complete_fd):
+            os.close(fd)
 
 
 class _GrowingFile:
@@ -105,6 +105,8 @@ class _GrowingFile:
     def _new(self, whole: Callable[[bytes], int]) -> bytes:
         """The complete records since the last read; `whole` says how many bytes of the data they are."""
         try:
+            if os.stat(self._path).st_size <= self._offset:  # as most of the time
+                return b""
             with self._path.open("rb") as file:
                 file.seek(self._offset)
                 data = file.read()

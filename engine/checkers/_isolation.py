@@ -15,9 +15,9 @@ from engine.checkers._graph import KINDS, TIME, Edge, Graph
 from engine.checkers._replay import MAX_BRUTE_FORCE, Step, brute_force_order, replay_error, steps
 from engine.checkers._search import search
 from engine.checkers._transactions import Transactions, transactions
+from engine.garbage import paused
 from engine.history import History, Op
 from engine.history.columns import NEVER, Bools, Ints
-from engine.history.gc_pause import paused
 from engine.parameters import param
 from engine.samples import Outcome
 from engine.specs import REGISTRY as SPECS

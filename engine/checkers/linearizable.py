@@ -15,9 +15,9 @@ from engine.checkers._search import Search, SearchResult, search, searching
 from engine.checkers._wrong_answer import as_finding, wrong_answer
 from engine.checkers._zones import Zones, zones
 from engine.checkers.versions import VersionOrder
+from engine.garbage import paused
 from engine.history import History
 from engine.history.columns import Bools, Ints
-from engine.history.gc_pause import paused
 from engine.history.online import OnlineChecker
 from engine.parameters import param
 from engine.samples import Outcome

@@ -22,9 +22,9 @@ from engine.checkers._replay import (
     steps,
 )
 from engine.checkers._zones import zones
+from engine.garbage import paused
 from engine.history import History
 from engine.history.columns import NEVER, Columns, Ints
-from engine.history.gc_pause import paused
 from engine.parameters import param
 from engine.samples import Outcome
 from engine.specs import REGISTRY as SPECS

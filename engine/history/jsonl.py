@@ -8,9 +8,9 @@ from typing import Any
 import numpy as np
 import orjson
 
+from engine.garbage import paused
 from engine.history.event_block import Block
 from engine.history.event_builder import EventBuilder, flat
-from engine.history.gc_pause import paused
 from engine.history.jsonl_arrow import block, blocks
 from engine.history.pairing import Events, bad
 from engine.history.source import Data

@@ -1,5 +1,5 @@
 import asyncio
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from engine.host.simulated import wrong
 from engine.probes import GOOD, Probe, Reading, Session, nodes_param
@@ -7,7 +7,7 @@ from engine.samples import Status
 from engine.target import Node
 
 REFUSED = Reading(False, "connection refused", Status.CONNECTION)
-POLL_INTERVAL = 0.002  # seconds
+POLL_INTERVAL, MAX_POLL_INTERVAL = 0.002, 0.1  # seconds; it grows with the pause
 
 
 @dataclass(frozen=True)
@@ -20,13 +20,18 @@ class Memory(Probe):
         return _Session(node)
 
 
-@dataclass(frozen=True)
+@dataclass
 class _Session(Session):
     node: Node
+    polling: asyncio.Lock = field(default_factory=asyncio.Lock)  # one for all checks that wait
+    interval: float = POLL_INTERVAL
 
     async def look(self) -> Reading:
-        while (state := wrong(self.node)).get("paused"):
-            await asyncio.sleep(POLL_INTERVAL)
+        async with self.polling:
+            while (state := wrong(self.node)).get("paused"):
+                await asyncio.sleep(self.interval)
+                self.interval = min(self.interval * 1.01, MAX_POLL_INTERVAL)
+        self.interval = POLL_INTERVAL
         return REFUSED if state.get("down") else GOOD
 
     async def close(self) -> None:

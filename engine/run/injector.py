@@ -48,9 +48,8 @@ class FaultWindow:
     waited: bool = False  # an earlier window of the same step was not healed yet, so this one ends later too
     over: bool = False  # its end has come while nodes were still being injected one by one
     missed: list[str] = field(default_factory=list)  # the nodes whose turn had not come by then
-    looks: list["Future[ReadBack]"] = field(
-        default_factory=list
-    )  # at what the systems show of the active fault
+    # at what the systems show of the active fault
+    looks: list["Future[ReadBack]"] = field(default_factory=list)
     lasted: dict[str, float] = field(default_factory=dict)  # seconds on each node that it left before its end
     planned: float = 0.0  # seconds from the injection to its end
 
@@ -207,6 +206,14 @@ class Injector:
 
     def unfinished(self) -> bool:
         return any(window.state in UNFINISHED for window in self.windows)
+
+    def calm_for(self, seconds: float) -> bool:
+        """Whether no window is being injected or healed, and none begins or ends within that time."""
+        if any(window.state in ("injecting", "healing") for window in self.windows):
+            return False
+        starts = [self._began + int(w.start * 1e9) for w in self.windows if w.state == "planned"]
+        ends = [w.ends for w in self.windows if w.state == "active"]
+        return all(due > now_ns() + seconds * 1e9 for due in (*starts, *ends))
 
     def settled(self) -> bool:
         """Whether every window was injected and healed."""

@@ -143,6 +143,8 @@ class LiveMetrics:
     def _of_balancers(self, good: Samples) -> Samples:
         """The answers of nodes that have named several servers so far, and so are balancers."""
         named = good[good["error"] > 0]
+        if not len(named):
+            return named
         pairs = np.unique(np.concatenate((self._named, named[["node", "error"]])))
         self._named = pairs[:MAX_NAMES]
         return named[np.isin(named["node"], list(balancers(pairs)))]

@@ -11,7 +11,6 @@ get the same turn of a balancer, and the other clients the others.
 """
 
 import asyncio
-import gc
 import os
 import sys
 from collections.abc import Callable
@@ -22,6 +21,7 @@ import orjson
 
 from engine.clock import NS, hurry, now_ns
 from engine.errors import BadInput
+from engine.garbage import keep_pauses_short
 from engine.parameters import build
 from engine.probes import REGISTRY, Probe
 from engine.run.balance_watch import INTERVAL as BALANCE_INTERVAL
@@ -35,9 +35,10 @@ from engine.samples import Writer
 from engine.target import Target, TargetDocument
 from engine.target.clients import refuse_forbidden
 
-FLUSH_INTERVAL = 0.025  # seconds
+FLUSH_INTERVAL = 0.05  # seconds, at most
 JITTER = 0.25  # part of an interval
 MAX_STALL = 0.25  # seconds without running, after which the checks of that time say more of this machine than of the node
+MIN_STALL = 0.02  # seconds
 
 
 class Prober:
@@ -58,6 +59,9 @@ class Prober:
         self.watch: LeaderWatch | None = None
         self.balance: BalanceWatch | None = None
         self._stalls = (directory / "stalls.jsonl").open("ab", buffering=0)
+        # A stall that is a little shorter than the timeout of a check also makes it late.
+        shortest = min([MAX_STALL, *(0.9 * float(row["timeout"]) for row in spec["probes"])])
+        self.max_stall = max(shortest, MIN_STALL)  # seconds
         self._schedules: list[tuple[Callable[[int], None], int, float]] = []  # (tick, ns between two, jitter)
         for i, row in enumerate(spec["probes"]):
             probe = build(REGISTRY.get(row["kind"], f"probes.{i}"), row["params"], f"probes.{i}.params")
@@ -100,9 +104,9 @@ class Prober:
         self.start()
         ready, woke = False, now_ns()
         while not ending.done():
-            await asyncio.wait([ending], timeout=FLUSH_INTERVAL)
+            await asyncio.wait([ending], timeout=min(FLUSH_INTERVAL, self.max_stall / 4))
             slept_since, woke = woke, now_ns()
-            if woke - slept_since > MAX_STALL * NS:
+            if woke - slept_since > self.max_stall * NS:
                 self._leave_out(slept_since, woke)
             self.writer.flush(self._all_answered_before())
             if not ready and all(lane.answered for lane in self.lanes):
@@ -142,9 +146,7 @@ def _fire_all(lanes: list[Lane]) -> Callable[[int], None]:
 async def main(pipe: ParentPipe, spec: ProberSpec) -> None:
     hurry()
     prober = Prober(spec)
-    gc.collect()
-    gc.freeze()
-    gc.set_threshold(50_000, 50, 100)
+    keep_pauses_short()
     await prober.run(pipe.ending(prober.follow))
     say("done")
     sys.stdout.flush()

@@ -312,7 +312,8 @@ class _Run:
         while not self.injector.settled():
             self.injector.tick(self.faults_began)
             self.tick()
-            time.sleep(TICK_INTERVAL)
+            # While no fault is about to change, only the next events are due.
+            time.sleep(EMIT_INTERVAL if self.injector.calm_for(EMIT_INTERVAL) else TICK_INTERVAL)
 
     def recovery(self) -> None:
         """Waits until the target was steady for long enough, or the time is up: that is judged, not an error."""

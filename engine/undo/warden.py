@@ -25,6 +25,7 @@ from engine.host.respawn import start_part
 from engine.host.sweeping import Sweeper
 
 POLL_INTERVAL = 0.05  # seconds between two checks of the leases
+RECORDS_PER_SECOND = 100  # that are read: with many faults, the interval grows up to that without any
 IDLE_POLL_INTERVAL = 0.25  # seconds, while there are no faults; a new fault has a longer lease than that
 MIN_RETRY_DELAY = 0.25  # seconds before a fault that did not heal is healed again; doubled after each try
 MAX_RETRY_DELAY = 5.0  # seconds
@@ -114,7 +115,8 @@ def main(state: Path, *, stay: bool = False) -> int:
             sweep = pool.submit(_sweep, sweeper)
         if resting and not stay:
             break
-        time.sleep(POLL_INTERVAL if records else RESTING_POLL_INTERVAL if resting else IDLE_POLL_INTERVAL)
+        interval = min(max(POLL_INTERVAL, len(records) / RECORDS_PER_SECOND), IDLE_POLL_INTERVAL)
+        time.sleep(interval if records else RESTING_POLL_INTERVAL if resting else IDLE_POLL_INTERVAL)
     pool.shutdown(wait=True, cancel_futures=True)
     lock.close()
     return 0

@@ -2,8 +2,10 @@
 
 import asyncio
 import json
+import math
 import os
 import signal
+import time
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -46,7 +48,9 @@ def check_distances(samples: Any, every: int) -> None:
 
 async def probe_for(seconds: float, directory: Path, what: dict[str, Any], **probe: Any) -> Any:
     ending: asyncio.Future[str] = asyncio.get_running_loop().create_future()
-    running = asyncio.create_task(Prober(spec(directory, what, **probe)).run(ending))
+    prober = Prober(spec(directory, what, **probe))
+    prober.max_stall = math.inf  # the tests count checks, also on a busy machine
+    running = asyncio.create_task(prober.run(ending))
     await asyncio.sleep(seconds)
     ending.set_result("stop")
     await running
@@ -127,13 +131,14 @@ def test_it_is_ready_after_the_first_readings_and_done_after_stop(tmp_path: Path
         prober.stop()
 
 
-def test_checks_that_this_machine_held_up_say_nothing_of_the_node(tmp_path: Path) -> None:
+@pytest.mark.parametrize("timeout", [0.5, 0.08, 0.03])
+def test_checks_that_this_machine_held_up_say_nothing_of_the_node(tmp_path: Path, timeout: float) -> None:
     stalls = tmp_path / "stalls.jsonl"
-    with child("engine.run.prober", spec(tmp_path, memory(), timeout=0.5)) as prober:
+    with child("engine.run.prober", spec(tmp_path, memory(), timeout=timeout)) as prober:
         before = len(stalls.read_text())
         os.kill(prober.process.pid, signal.SIGSTOP)
         stopped = now_ns()
-        until(lambda: now_ns() - stopped > NS)  # twice the time-out of a check
+        time.sleep(1.2 * timeout)  # the stall itself
         continued = now_ns()
         os.kill(prober.process.pid, signal.SIGCONT)
         until(lambda: len(stalls.read_text()) > before)
@@ -141,10 +146,8 @@ def test_checks_that_this_machine_held_up_say_nothing_of_the_node(tmp_path: Path
     samples = load(tmp_path / "samples.bin")
     assert set(samples["status"]) == {Status.OK}
     assert not ((samples["scheduled"] > stopped) & (samples["scheduled"] < continued)).any()
-    stall = max(
-        (json.loads(line) for line in stalls.read_text().splitlines()), key=lambda s: s["to"] - s["from"]
-    )
-    assert stall["from"] <= stopped < continued <= stall["to"]
+    recorded = map(json.loads, stalls.read_text().splitlines())
+    assert any(stall["from"] <= stopped < continued <= stall["to"] for stall in recorded)
 
 
 def test_it_ends_at_once_when_its_parent_is_gone(tmp_path: Path) -> None:

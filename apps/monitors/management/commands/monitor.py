@@ -1,4 +1,3 @@
-import gc
 import logging
 import os
 import signal
@@ -13,6 +12,7 @@ from django.core.management.base import BaseCommand
 from apps.live import presence
 from apps.monitors import process
 from engine import VERSION, state
+from engine.garbage import keep_pauses_short
 
 READY = "Monitoring services."
 MIN_LIFE = (
@@ -32,8 +32,7 @@ class Command(BaseCommand):
         with lock:
             self.stdout.write(READY)
             self.stdout.flush()
-            gc.freeze()  # the modules stay; searching them for garbage takes a fifth of the processor time
-            gc.set_threshold(50_000, 50, 100)
+            keep_pauses_short()
             parent = _fork()
             presence.announce("monitor", VERSION)
             uvloop.run(process.run(lambda: _end_without(parent)))
