@@ -4,15 +4,16 @@ import json
 import os
 import subprocess
 import sys
+import time
 from pathlib import Path
 from typing import Any
 
 from bench import _many_rows
 from engine import ROOT
-from tests.support.board import Board
+from tests.support.board import Board, Command
 from tests.support.deadline import until
 
-VIEWERS, RUNS, SECONDS = 200, 20, 60
+VIEWERS, RUNS, SECONDS = 200, 20, 120
 P99 = 500.0  # ms
 RUN = {
     "steady_state": [{"probe": {"memory": {}}, "every": "100ms", "tolerance": {"availability": ">= 50%"}}],
@@ -27,7 +28,10 @@ def measure(state: Path, services: int = _many_rows.SERVICES, runs: int = _many_
     board = Board(state)
     environ = {**os.environ, "CHAOSBOARD_STATE": str(state), "DJANGO_SETTINGS_MODULE": "chaosboard.settings"}
     filled = [sys.executable, "-m", "bench._many_rows", str(services), str(runs)]
+    board.command.end()  # monitoring would store its own rows about the services meanwhile
     over = subprocess.run(filled, cwd=ROOT, env=environ, check=False).returncode
+    board.command = Command(state, board.port)
+    board.command.wait_for("Press Ctrl-C")
     worker = subprocess.Popen(
         [sys.executable, "-m", "celery", "-A", "chaosboard", "worker", "-Q", "runs", "-c", str(RUNS), "-n", "more@%h"],
         cwd=ROOT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
@@ -54,7 +58,10 @@ def _start(board: Board) -> list[str]:
         runs.append(str(board.api("POST", f"experiments/{made['id']}/start")["id"]))
 
     def live(run: str) -> bool:
-        return bool(board.api("GET", f"runs/{run}")["phase"] == "fault")
+        shown = board.api("GET", f"runs/{run}")
+        assert shown["state"] != "done", shown["headline"]
+        time.sleep(0.1)
+        return bool(shown["phase"] == "fault")
 
     until(lambda: all(map(live, runs)), 300)
     return runs

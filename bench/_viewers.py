@@ -1,5 +1,6 @@
 """Simulates people who look at a board: `python -m bench._viewers URL COOKIE COUNT SECONDS RUN …`.
 
+They come in the first minute.
 A third each has the overview, a list and a running run open. Each page asks for its changes every five seconds, as
 `static/js/refresh.js` does, and is opened anew once a minute; the page of a run also follows its socket. Prints one
 line of JSON: the time of each answer in ms, what went wrong, and the number of messages from sockets.
@@ -12,7 +13,7 @@ import re
 import sys
 import time
 
-import httpx
+import aiohttp  # httpx would take a sixth of a core from the board
 from websockets.asyncio.client import connect
 from websockets.exceptions import ConnectionClosed
 
@@ -24,41 +25,40 @@ PART = re.compile(r'data-part="([^"]+)" data-tag="([^"]+)"')
 
 class Crowd:
     def __init__(self, url: str, cookie: str, until: float) -> None:
-        self.url, self.cookie, self.until = url, cookie, until
+        self.url = url
+        self.cookie = cookie
+        self.until = until
         self.times: list[float] = []
         self.errors: list[str] = []
         self.messages = 0
-        self.client = httpx.AsyncClient(
-            base_url=url,
-            headers={"Cookie": cookie},
-            trust_env=False,
-            timeout=30,
-            limits=httpx.Limits(max_connections=None),
-        )
 
-    async def get(self, path: str, **more: object) -> httpx.Response | None:
+    async def get(self, browser: aiohttp.ClientSession, path: str, tags: dict[str, str]) -> str:
+        """The answer, or "" after an error."""
         began = time.perf_counter()
         try:
-            answer = await self.client.get(path, **more)  # type: ignore[arg-type]
-        except httpx.HTTPError as error:
+            async with asyncio.timeout(30), browser.get(path, params=tags, allow_redirects=False) as answer:
+                text = await answer.text()
+        except (aiohttp.ClientError, TimeoutError) as error:
             self.errors.append(f"{path}: {error!r}")
-            return None
+            return ""
         self.times.append((time.perf_counter() - began) * 1e3)
-        if answer.status_code != 200:
-            self.errors.append(f"{path}: {answer.status_code}")
-        return answer
+        if answer.status != 200:
+            self.errors.append(f"{path}: {answer.status}")
+            return ""
+        return text
 
     async def look(self, path: str) -> None:
-        await asyncio.sleep(random.uniform(0, EVERY))
-        while time.monotonic() < self.until:
-            if page := await self.get(path):
-                await self.stay(dict(PART.findall(page.text)), min(time.monotonic() + STAY, self.until))
+        await asyncio.sleep(random.uniform(0, STAY))
+        async with aiohttp.ClientSession(self.url, headers={"Cookie": self.cookie}) as browser:
+            while time.monotonic() < self.until:
+                tags = dict(PART.findall(await self.get(browser, path, {})))
+                await self.stay(browser, tags, min(time.monotonic() + STAY, self.until))
 
-    async def stay(self, tags: dict[str, str], until: float) -> None:
+    async def stay(self, browser: aiohttp.ClientSession, tags: dict[str, str], until: float) -> None:
         while time.monotonic() < until:
             await asyncio.sleep(EVERY)
-            if answer := await self.get("/changes/", params=tags):
-                tags |= {name: part["tag"] for name, part in answer.json().items()}
+            if answer := await self.get(browser, "/changes/", tags):
+                tags |= {name: part["tag"] for name, part in json.loads(answer).items()}
 
     async def follow(self, run: str) -> None:
         """The socket of a run."""

@@ -193,7 +193,7 @@ def measure(count: int, seconds: float, folder: Path) -> int:
         )
 
         ours.kill()
-        time.sleep(0.3 * seconds)
+        time.sleep(0.4 * seconds)
         silence = targets.ask("tell")["ours"]["silence"]
         print(
             f"monitors: {silence:.1f} s without a check after the process was killed (load {os.getloadavg()[0]:.1f})"

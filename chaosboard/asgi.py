@@ -1,9 +1,10 @@
+import gc
 import os
 from typing import Any
 
 import django
 from django.conf import settings
-from django.urls import re_path
+from django.urls import get_resolver, re_path
 from uvicorn.middleware.proxy_headers import ProxyHeadersMiddleware
 
 from chaosboard.paths import STATE
@@ -57,3 +58,6 @@ application = ProxyHeadersMiddleware(
     ),
     settings.CHAOSBOARD_PROXIES,
 )
+
+get_resolver().url_patterns  # noqa: B018 - imports all pages
+gc.freeze()  # no request waits while the modules are searched for garbage

@@ -80,7 +80,7 @@ def _state(node: Node) -> str:
 
 
 def _runs() -> Iterator[GaugeMetricFamily]:
-    unfinished = Run.objects.exclude(state=Run.State.DONE)
+    unfinished = Run.objects.filter(state__in=Run.ACTIVE)
     yield _gauge(
         "runs", "Runs that are not over.", ["state"], _counts(unfinished, "state", ("queued", "running"))
     )

@@ -8,6 +8,7 @@ from typing import Any
 
 from asgiref.sync import ThreadSensitiveContext, sync_to_async
 from django.core.handlers.asgi import ASGIHandler
+from django.http import HttpRequest, HttpResponseBase
 
 BLOCK_SIZE = 2**18  # bytes of a download that are read at a time
 MAX_PARALLEL = 16  # requests; more would only wait for each other's processor time and take connections
@@ -31,6 +32,13 @@ class Pages(ASGIHandler):
                     await self.handle(scope, receive, send)
             finally:
                 thread.submit(self._idle.append, thread)  # once it is done with whatever it still does
+
+    def load_middleware(self, is_async: bool = False) -> None:
+        """All of it runs in the thread of the request. Django would go there and back for each hook of each one."""
+        super().load_middleware(is_async=False)
+
+    async def get_response_async(self, request: HttpRequest) -> HttpResponseBase:
+        return await sync_to_async(self.get_response)(request)
 
     async def send_response(self, response: Any, send: Any) -> None:
         """Django would read a download into memory as a whole before it sends the first byte."""

@@ -38,13 +38,12 @@ def services(asked: QueryDict) -> dict[str, object]:
         "listing": listing,
         "services": _services(targets, trials_by_target),
         "trend": _trend(targets, trials_by_target),
-        "trend_days": TREND_DAYS,
     }
 
 
 def activity() -> dict[str, object]:
     """What runs, what comes next, and what needs attention."""
-    active = Run.objects.exclude(state=Run.State.DONE).select_related("version__experiment", "target")
+    active = Run.objects.filter(state__in=Run.ACTIVE).select_related("version__experiment", "target")
     active = active.defer("result").order_by("-state", "created_at")  # running before queued
     shown = list(active[: MAX_ACTIVE + 1])
     more = active.count() - MAX_ACTIVE if len(shown) > MAX_ACTIVE else 0
@@ -105,7 +104,8 @@ class Planned:
     """A run as the key of its plan, which never changes."""
 
     def __init__(self, run: Run) -> None:
-        self.run, self.key = run, (run.pk, run.version_id, run.created_at)
+        self.run = run
+        self.key = (run.pk, run.version_id, run.created_at)
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Planned) and self.key == other.key

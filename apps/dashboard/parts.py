@@ -1,7 +1,7 @@
 """Parts of pages that stay up to date: each is rendered once for all who see the same, and sent only where it changed."""
 
 import time
-from collections import OrderedDict
+from collections import OrderedDict, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from hashlib import blake2b
@@ -30,6 +30,7 @@ MAX_KEPT = 200  # parts, of all searches and pages
 MAX_ASKED = 10  # parts in one request
 MIN_AGE = 1.0  # seconds for which a part is sent again as it is
 MAX_SHARE = 0.05  # of a core that one part may take, however many look at it
+CROWD, CROWD_WINDOW = 5, 5.0  # so many open pages that ask within so many seconds
 MAX_BANNERS = 3  # active faults at the top of every page; the others are counted
 FAILED = ("stuck", "unverified")  # the states of a rollback that somebody must look at
 NO_FAULTS = {"pill": "unknown", "text": "No active faults"}
@@ -53,6 +54,7 @@ class Kept:
     part: Part | None = None
     until: float = 0.0  # in monotonic seconds
     lock: Lock = field(default_factory=Lock)
+    asked_at: deque[float] = field(default_factory=lambda: deque(maxlen=CROWD))
 
 
 def status(_: QueryDict | None = None) -> dict[str, Any]:
@@ -108,9 +110,20 @@ def render(name: str, context: dict[str, Any] | None = None) -> Part:
     return kept.part
 
 
+def for_new_page(name: str) -> Part:
+    """The part as it is now, unless a crowd looks at it: then as they see it."""
+    kept = _keep(name)
+    if len(kept.asked_at) == CROWD and time.monotonic() - kept.asked_at[0] < CROWD_WINDOW:
+        return shared(name)
+    earlier = kept.part
+    with kept.lock:  # pages that are opened at the same moment share one rendering
+        return kept.part if kept.part and kept.part is not earlier else render(name)
+
+
 def shared(name: str) -> Part:
     """The part as it was a moment ago. One caller renders it anew when its time has come; the others do not wait."""
     kept = _keep(name)
+    kept.asked_at.append(time.monotonic())
     if time.monotonic() < kept.until and kept.part:
         return kept.part
     if not kept.lock.acquire(blocking=kept.part is None) and kept.part:

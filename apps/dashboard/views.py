@@ -6,8 +6,8 @@ from django.views.decorators.http import require_POST, require_safe
 
 from apps import deletions
 from apps.accounts.roles import Role, role_of
-from apps.dashboard import home as home_page
 from apps.dashboard import parts
+from apps.dashboard.home import TREND_DAYS
 from apps.dashboard.search import search as find
 from apps.targets.models import Target
 from engine.errors import Refused
@@ -15,10 +15,11 @@ from engine.errors import Refused
 
 @require_safe
 def home(request: HttpRequest) -> HttpResponse:
-    asked = request.GET.urlencode()
-    services = home_page.services(request.GET)
-    any_service = bool(services["listing"].total or services["listing"].q)
-    context = {**services, "asked": asked, "any_service": any_service}
+    context = {
+        "any_service": Target.objects.exists(),
+        "asked": request.GET.urlencode(),
+        "trend_days": TREND_DAYS,
+    }
     return render(request, "dashboard/home.html", context)
 
 

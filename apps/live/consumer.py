@@ -11,6 +11,7 @@ from urllib.parse import parse_qs
 from channels.exceptions import StopConsumer
 from channels.generic.websocket import AsyncWebsocketConsumer
 from django.db import DatabaseError
+from uvicorn.protocols.utils import ClientDisconnected
 
 from apps.live.feed import Feed, number
 
@@ -98,8 +99,8 @@ class EventStream(AsyncWebsocketConsumer, ABC):
                 async for text in messages:
                     if text:
                         await send({"type": "websocket.send", "text": text})
-        except asyncio.CancelledError:
-            raise
+        except ClientDisconnected:  # the browser left just then
+            return
         except Exception:  # close, so that the browser reconnects and resumes instead of waiting in vain
             log.exception("live: %s ended", feed.channel)
             await self.close(code=1011)

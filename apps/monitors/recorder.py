@@ -1,6 +1,7 @@
 """The database side of monitoring: which services are checked, and what becomes of their checks."""
 
 import socket
+import time
 from collections import deque
 from datetime import datetime, timedelta
 
@@ -21,6 +22,8 @@ from engine.state import state_id
 
 WRITE_INTERVAL = timedelta(seconds=30)  # while no node changes; a change is written at once
 HOLD = timedelta(seconds=45)  # for which another host leaves the monitoring to this one
+SERVICES_AT_ONCE = 250  # in a transaction: SQLite has one writer at a time, and runs wait for it
+WRITE_PAUSE = 0.1  # seconds between two of them, in which a waiting writer tries again
 MAX_WAITING = 100_000  # checks that wait for the database
 
 
@@ -28,9 +31,7 @@ class Recorder:
     """`take` is called by the event loop, all else by one thread."""
 
     def __init__(self) -> None:
-        self.unsettled: set[int] = (
-            set()
-        )  # services that need more checks soon, to know whether there is an incident
+        self.unsettled: set[int] = set()  # services that need more checks to decide on an incident
         self._taken: deque[tuple[int, datetime, Check, bool]] = deque()
         self._waiting: deque[ServiceCheck] = deque(maxlen=MAX_WAITING)
         self._basis: object = None  # what decided last which services are checked
@@ -38,6 +39,7 @@ class Recorder:
         self._every: dict[int, float] = {}
         self._maintenance: dict[int, datetime] = {}  # until when
         self._seen: dict[int, list[tuple[object, object]]] = {}  # health and leadership of each node
+        self._saved: set[tuple[int, datetime]] = set()  # the first check after a change is written at once
         self._changed = False
         self._written_at: datetime | None = None
         self._holder = f"{socket.gethostname()} {state_id(settings.CHAOSBOARD_STATE)}"
@@ -65,9 +67,13 @@ class Recorder:
     def write(self) -> None:
         """Stores all checks so far."""
         self._sort_in()
-        if self._waiting:
-            self.unsettled = rollup.store(self._waiting)
-            self._waiting.clear()
+        keys = sorted({check.target for check in self._waiting})
+        for first in range(0, len(keys), SERVICES_AT_ONCE):
+            time.sleep(WRITE_PAUSE if first else 0)
+            some = set(keys[first : first + SERVICES_AT_ONCE])
+            unsettled = rollup.store(check for check in self._waiting if check.target in some)
+            self.unsettled = self.unsettled - some | unsettled
+            self._waiting = deque((c for c in self._waiting if c.target not in some), MAX_WAITING)
         self._changed = False
 
     def _is_due(self, now: datetime) -> bool:
@@ -110,7 +116,9 @@ class Recorder:
         targets = [target for target in active if is_ours(target)]
         self._every = {target.pk: target.look_every for target in targets}
         self._maintenance = {t.pk: t.maintenance_until for t in targets if t.maintenance_until}
-        self._seen = {pk: seen for pk, seen in self._seen.items() if pk in self._every}
+        saved = {(target.pk, target.updated_at) for target in targets}
+        self._seen = {pk: self._seen[pk] for pk, _ in saved & self._saved if pk in self._seen}
+        self._saved = saved
         return {target.pk: (target.to_engine(), target.look_every) for target in targets}
 
     def _hold(self, now: datetime) -> bool:

@@ -3,11 +3,11 @@
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 from typing import Any, NamedTuple, TypedDict
 
-from django.db.models import F, Q, Sum
-from django.db.models.functions import TruncDate
+from django.db.models import DateField, F, Q, QuerySet, Sum, Value
+from django.db.models.functions import Cast
 from django.utils import timezone
 
 from apps.monitors.models import Bucket
@@ -78,6 +78,19 @@ class DailyUptime(NamedTuple):
     share: float | None
 
 
+class _Minute(NamedTuple):
+    """The counts of a bucket."""
+
+    target_id: int
+    start: datetime
+    up: int
+    part: int
+    failing: int
+    down: int
+    hurt: int
+    seconds: float
+
+
 class _Sums(TypedDict):
     """The checks of one service in a window."""
 
@@ -92,20 +105,27 @@ def summaries(targets: Iterable[Target], now: datetime | None = None) -> dict[in
     """The uptime of each target, by its key."""
     now = now or timezone.now()
     keys = [target.pk for target in targets]
-    minutes: dict[int, list[Bucket]] = {}
+    minutes: dict[int, list[_Minute]] = {}
     recent = Bucket.objects.filter(target__in=keys, span=Bucket.Span.MINUTE, start__gt=now - HOUR)
-    for bucket in recent:
+    for bucket in map(_Minute._make, recent.values_list(*_Minute._fields)):
         minutes.setdefault(bucket.target_id, []).append(bucket)
     sums = _sums(keys, now)
     return {
         pk: UptimeSummary(
             _bars(minutes.get(pk, []), now),
             _uptime(HOUR, _sum([bucket for bucket in minutes.get(pk, []) if bucket.start <= now])),
-            _uptime(DAY, sums.get((pk, Bucket.Span.MINUTE))),
-            _uptime(MONTH, sums.get((pk, Bucket.Span.HOUR))),
+            _uptime(DAY, sums.get((pk, DAY.days))),
+            _uptime(MONTH, sums.get((pk, MONTH.days))),
         )
         for pk in keys
     }
+
+
+def last_day(targets: Iterable[Target]) -> dict[int, Uptime]:
+    """The `day` of `summaries` alone."""
+    keys = [target.pk for target in targets]
+    sums = {row["target"]: row for row in _summed(_last_day(keys, timezone.now()), DAY)}
+    return {pk: _uptime(DAY, sums.get(pk)) for pk in keys}
 
 
 def daily(targets: Iterable[Target], count: int, now: datetime | None = None) -> dict[int, DailyUptime]:
@@ -114,7 +134,8 @@ def daily(targets: Iterable[Target], count: int, now: datetime | None = None) ->
     today = floor(now, 86400)
     starts = [today - timedelta(days=i) for i in reversed(range(count))]
     hours = Bucket.objects.filter(target__in=targets, span=Bucket.Span.HOUR, start__range=(starts[0], now))
-    rows = hours.annotate(day=TruncDate("start", tzinfo=UTC)).order_by().values("target", "day")
+    # Django's connections are in UTC. For TruncDate, SQLite would call Python with each row.
+    rows = hours.annotate(day=Cast("start", DateField())).order_by().values("target", "day")
     known = {(row["target"], row["day"]): row for row in rows.annotate(**SUMS, hurts=Sum("hurt"))}
     uptimes = {}
     for target in targets:
@@ -139,7 +160,7 @@ def _duration(seconds: float) -> str:
     return f"{seconds // size:.0f} {unit}"
 
 
-def _sum(buckets: list[Bucket]) -> _Sums | None:
+def _sum(buckets: list[_Minute]) -> _Sums | None:
     if not buckets:
         return None
     return {
@@ -152,12 +173,23 @@ def _sum(buckets: list[Bucket]) -> _Sums | None:
 
 
 def _sums(keys: list[int], now: datetime) -> dict[tuple[int, int], _Sums]:
-    """Of the last day by minutes, and of the last month by hours; by target and span."""
-    day = Q(span=Bucket.Span.MINUTE, start__gt=now - DAY)
-    month = Q(span=Bucket.Span.HOUR, start__gt=now - MONTH)
-    rows = Bucket.objects.filter(day | month, target__in=keys, start__lte=now).order_by()
-    sums = rows.values("target", "span").annotate(**SUMS)
-    return {(row["target"], row["span"]): row for row in sums}
+    """Of the last day and of the last month; by target and number of days."""
+    month = Q(target__in=keys, span=Bucket.Span.HOUR, start__gt=now - MONTH, start__lte=now)
+    sums = _summed(_last_day(keys, now), DAY).union(_summed(month, MONTH), all=True)
+    return {(row["target"], row["days"]): row for row in sums}
+
+
+def _last_day(keys: list[int], now: datetime) -> Q:
+    """Its buckets: minutes until its first whole hour, then hours."""
+    first_hour = floor(now - DAY, 3600) + HOUR
+    minutes = Q(target__in=keys, span=Bucket.Span.MINUTE, start__gt=now - DAY, start__lt=first_hour)
+    return minutes | Q(target__in=keys, span=Bucket.Span.HOUR, start__range=(first_hour, now))
+
+
+def _summed(buckets: Q, window: timedelta) -> QuerySet:
+    return (
+        Bucket.objects.filter(buckets).order_by().values("target").annotate(**SUMS, days=Value(window.days))
+    )
 
 
 def _uptime(window: timedelta, row: _Sums | None) -> Uptime:
@@ -168,18 +200,18 @@ def _uptime(window: timedelta, row: _Sums | None) -> Uptime:
     return Uptime(window, successful / total if total else None, row["covered"])
 
 
-def _bars(minutes: list[Bucket], now: datetime) -> list[str]:
+def _bars(minutes: list[_Minute], now: datetime) -> list[str]:
     """The status of each bar: the worst of its checks."""
     width = 3600 // BARS  # seconds
     last = floor(now, width)
-    by_bar: dict[datetime, list[Bucket]] = {}
+    by_bar: dict[datetime, list[_Minute]] = {}
     for bucket in minutes:
         by_bar.setdefault(floor(bucket.start, width), []).append(bucket)
     starts = [last - timedelta(seconds=width * i) for i in reversed(range(BARS))]
     return [_kind(by_bar.get(start, [])) for start in starts]
 
 
-def _kind(buckets: list[Bucket]) -> str:
+def _kind(buckets: list[_Minute]) -> str:
     return next(
         (k for k in ("down", "failing", "part", "hurt", "up") if any(getattr(b, k) for b in buckets)), "none"
     )

@@ -49,20 +49,18 @@ def trials_of(first: dict[int, int | None], now: datetime | None = None) -> dict
         return {}
     now = now or timezone.now()
     either = reduce(or_, (Q(target=pk, run__gte=run or 0) for pk, run in first.items()))
-    rows = list(
-        JUDGED.filter(either).order_by("-run_id").only("target", "at", "verdict", "recover", "evidence")
-    )
-    metrics.complete([row for row in rows if row.evidence is None])
+    judged = JUDGED.filter(either).order_by("-run_id")
+    rows = judged.values_list("target", "run", "at", "verdict", "recover", "evidence")
+    if any(evidence is None for *_, evidence in rows):
+        metrics.complete([row for row in judged if row.evidence is None])
+        rows = rows.all()
     trials: dict[int, list[Trial]] = {}
-    for row in rows:
-        trials.setdefault(row.target_id, []).append(_trial(row, now))
+    for target, run, at, verdict, recover, evidence in rows:
+        evidence["faults"] = tuple(evidence["faults"])
+        age = max((now - at).total_seconds() / 86400, 0.0)
+        trial = Trial(run=run, held=verdict == "held", age=age, recovered_in=recover, **evidence)
+        trials.setdefault(target, []).append(trial)
     return trials
-
-
-def _trial(row: Figures, now: datetime) -> Trial:
-    said = {**row.evidence, "faults": tuple(row.evidence["faults"])}
-    age = max((now - row.at).total_seconds() / 86400, 0.0)
-    return Trial(run=row.run_id, held=row.verdict == "held", age=age, recovered_in=row.recover, **said)
 
 
 @lru_cache
@@ -81,9 +79,10 @@ def possible(target: Any) -> frozenset[str]:
 @lru_cache(maxsize=500)
 def _possible(target: Any, updated_at: datetime, now: int) -> frozenset[str]:
     nodes = [node.to_engine() for node in target.nodes.all()]
+    by_need = {fault.needs: name for name, fault in FAULTS}  # many faults need the same
     areas = {
         area(name)
-        for name, fault in FAULTS
-        if any(not drivers.why_not_supported(n, fault.needs) for n in nodes)
+        for needs, name in by_need.items()
+        if any(not drivers.why_not_supported(n, needs) for n in nodes)
     }
     return frozenset(areas - {"others"})

@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import TypedDict
 
 from django.conf import settings
+from django.db.models import F
 from django.urls import reverse
 
 from apps import sites
@@ -39,8 +40,9 @@ def record(run: Run, data: Json) -> None:
 def refresh() -> int:
     """Updates the unfinished faults of runs that are over from the files here; returns how many have changed."""
     changed = 0
-    unfinished = Injection.objects.filter(state__in=Injection.UNFINISHED, run__state=Run.State.DONE)
-    unfinished = unfinished.filter(run__site__in=sites.here())
+    unfinished = Injection.objects.filter(state__in=Injection.UNFINISHED, run__site__in=sites.here())
+    # Asked for the runs that are done, SQLite would read them all.
+    unfinished = unfinished.exclude(run__state__in=Run.ACTIVE)
     for injection in unfinished:
         stored = undo.record_of(state_directory(), injection.record_id) if injection.record_id else None
         state = stored.state if stored else "unverified"
@@ -79,11 +81,12 @@ class ActiveRow(TypedDict):
 
 def active_faults() -> list[ActiveRow]:
     """The active faults as the database knows them; those that did not heal stay until they are clean."""
-    rows = Injection.objects.filter(state__in=Injection.UNFINISHED).select_related("run__target")
+    rows = Injection.objects.filter(state__in=Injection.UNFINISHED)
+    rows = rows.annotate(target=F("run__target__name"))
     return [
         {
             "run_id": row.run_id,
-            "target": row.run.target.name,
+            "target": row.target,
             "node": row.node,
             "line": row.line,
             "state": row.state,

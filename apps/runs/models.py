@@ -21,6 +21,8 @@ class Run(models.Model):
         RUNNING = "running"
         DONE = "done"
 
+    ACTIVE = (State.QUEUED, State.RUNNING)  # the index finds these, but not "all that are not done"
+
     version = models.ForeignKey("experiments.ExperimentVersion", models.PROTECT, related_name="runs")
     target = models.ForeignKey("targets.Target", models.PROTECT, related_name="runs")
     target_document = models.JSONField(help_text="the target as it was when the run was asked for")

@@ -45,6 +45,7 @@ class Recorder:
         self._pending: list[Event] = []
         self._interventions: list[Intervention] = []
         self._published = True  # whether the browsers got the last batch
+        self._taken_at = 0.0  # monotonic seconds
         self._urgent = False
         self._closing = False
         self._changed = threading.Condition()
@@ -125,7 +126,7 @@ class Recorder:
         try:
             transitions.store(self.run, batch)
             stop_reason = Run.objects.values_list("stop_reason", flat=True).get(pk=self.run.pk)
-            taken = interventions.take(self.run)
+            taken = self._take_interventions(at_once=bool(stop_reason) or not batch)
         except (Lost, Run.DoesNotExist) as error:
             with self._changed:
                 self.lost = error if isinstance(error, Lost) else Lost(f"{self.run} was deleted")
@@ -147,6 +148,13 @@ class Recorder:
         if batch:
             with self._changed:
                 self._changed.wait_for(lambda: self._urgent or self._closing, BATCH_INTERVAL)
+
+    def _take_interventions(self, *, at_once: bool) -> list[Intervention]:
+        """Once per heartbeat, however many batches there are."""
+        if not at_once and time.monotonic() - self._taken_at < HEARTBEAT_INTERVAL:
+            return []
+        self._taken_at = time.monotonic()
+        return interventions.take(self.run)
 
     def _publish(self, batch: list[Event]) -> None:
         """Sends the events to the browsers; after a failure of Redis, a hint makes them fetch what they missed."""

@@ -158,7 +158,7 @@ def _halt_page(request: HttpRequest, error: EngineError | None = None) -> HttpRe
         "halted": services.halted(),
         "halts": Halt.objects.all()[:20],
         "hurt": services.active_faults(),
-        "running": ALL.exclude(state=Run.State.DONE),
+        "running": ALL.filter(state__in=Run.ACTIVE),
         "error": error,
     }
     return render(request, "runs/halt.html", context, status=400 if error else 200)

@@ -7,6 +7,7 @@ from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from functools import lru_cache
 from zoneinfo import ZoneInfo
 
 from cron_descriptor import Options, get_description
@@ -109,6 +110,7 @@ def _wrong(cron: str) -> str:
     return ""
 
 
+@lru_cache(maxsize=1000)
 def words(cron: str) -> str:
     """`At 02:30, Monday through Friday`; the line itself if there are no words for it."""
     if moment := once(cron):

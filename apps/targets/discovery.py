@@ -11,6 +11,7 @@ from apps.targets.services import save_target
 from engine.errors import EngineError
 from engine.inspection import Discovered
 from engine.json_object import Json
+from engine.target import UDP
 
 
 @dataclass(frozen=True)
@@ -40,17 +41,20 @@ def offers(discovered: Sequence[Discovered]) -> list[Offer]:
     Those of other teams are left out.
     """
     owners = {}
-    for node in Node._base_manager.select_related("target"):
-        for address in (node.address, node.to_engine().own_address, *node.aliases):
-            owners[address.replace("localhost:", "127.0.0.1:")] = node.target
-    seen = set(Target.objects.values_list("pk", flat=True))
+    nodes = Node._base_manager.values_list("target", "address", "upstream", "aliases")
+    for target, listen, upstream, aliases in nodes:
+        for address in (listen, upstream.removeprefix(UDP) or listen, *aliases):
+            owners[address.replace("localhost:", "127.0.0.1:")] = target
+    addresses = {node.address for item in discovered for node in item.service.nodes}
+    seen = Target.objects.in_bulk({owners[address] for address in addresses & owners.keys()})
     taken = set(Target._base_manager.values_list("name", flat=True))
     names: dict[str, str] = {}
     registered: dict[str, Target] = {}
     for service in (item.service for item in discovered):
-        owner = next((owners[node.address] for node in service.nodes if node.address in owners), None)
-        if owner and owner.pk not in seen:
+        key = next((owners[node.address] for node in service.nodes if node.address in owners), None)
+        if key and key not in seen:
             continue
+        owner = seen.get(key)
         if owner:
             registered[service.name] = owner
         names[service.name] = owner.name if owner else _free(service.name, taken)

@@ -28,11 +28,22 @@ NO_NODE = "Add at least one node address."
 NO_DRIVER = "None (monitor only)"
 
 CONNECTION_LABELS = {  # of parameters whose names are abbreviations
-    "tls": "TLS", "verify": "Check certificate", "ca": "CA certificates", "certificate": "Client certificate",
-    "certificate_key": "Client key", "server_name": "Name in certificate", "path": "HTTP path",
-    "host": "HTTP host", "headers": "HTTP headers", "http2": "HTTP/2 only", "redirects": "Follow redirects",
-    "port": "Check port", "status": "Good statuses", "contains": "Expected text", "json": "JSON condition",
-}  # fmt: skip
+    "tls": "TLS",
+    "verify": "Check certificate",
+    "ca": "CA certificates",
+    "certificate": "Client certificate",
+    "certificate_key": "Client key",
+    "server_name": "Name in certificate",
+    "path": "HTTP path",
+    "host": "HTTP host",
+    "headers": "HTTP headers",
+    "http2": "HTTP/2 only",
+    "redirects": "Follow redirects",
+    "port": "Check port",
+    "status": "Good statuses",
+    "contains": "Expected text",
+    "json": "JSON condition",
+}
 
 
 def chosen_drivers() -> list[tuple[str, type[Driver]]]:
@@ -40,9 +51,13 @@ def chosen_drivers() -> list[tuple[str, type[Driver]]]:
 
 
 SELECTOR_LABELS = {
-    "project": "Compose project", "service": "Compose services", "base_url": "Docker address",
-    "kubeconfig": "Kubeconfig file", "match": "Command line", "user_manager": "User unit",
-}  # fmt: skip
+    "project": "Compose project",
+    "service": "Compose services",
+    "base_url": "Docker address",
+    "kubeconfig": "Kubeconfig file",
+    "match": "Command line",
+    "user_manager": "User unit",
+}
 
 
 class NodeForm(forms.Form):
@@ -91,9 +106,14 @@ class NodeForm(forms.Form):
 
     @property
     def groups(self) -> list[tuple[str, str, list[forms.BoundField]]]:
-        """For each driver: its name, its summary and its fields."""
+        """For each driver: its name, its summary and its fields.
+
+        A node that has a driver shows only that one. The page copies the fields of another from the blank row.
+        """
+        own = self["control"].value()
+        shown = {d: names for d, names in self.parameters.items() if d == own or not own}
         about = {name: (cls.__doc__ or "").strip().split("\n")[0] for name, cls in chosen_drivers()}
-        return [(d, about[d], [self[name] for name in names]) for d, names in self.parameters.items()]
+        return [(d, about[d], [self[name] for name in names]) for d, names in shown.items()]
 
     @property
     def filled(self) -> bool:

@@ -1,6 +1,7 @@
 import json
 
 from django.contrib import messages
+from django.db.models import QuerySet
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_http_methods, require_POST, require_safe
@@ -15,14 +16,15 @@ from engine.target import Target as EngineTarget
 page = require_http_methods(["GET", "HEAD", "POST"])
 
 
-def _targets() -> "object":
+def _targets() -> QuerySet[Target]:
     return Target.objects.select_related("environment").prefetch_related("nodes", "depends_on", "needed_by")
 
 
 @require_safe
 def index(request: HttpRequest) -> HttpResponse:
     columns = ("name", "kind", "description", "environment__name", "nodes__name")
-    listing = paging.listing(_targets().distinct(), request.GET, *columns)
+    rows = Target.objects.select_related("environment").prefetch_related("nodes")
+    listing = paging.listing(rows.distinct() if request.GET.get("q") else rows, request.GET, *columns)
     return render(request, "targets/list.html", {"listing": listing, "targets": list(listing.rows)})
 
 

@@ -5,7 +5,7 @@ from datetime import datetime, timedelta
 from statistics import median
 from typing import NamedTuple
 
-from django.db.models import Max, QuerySet
+from django.db.models import OuterRef, QuerySet, Subquery
 
 from apps.runs.models import Figures
 from apps.targets.models import Target
@@ -34,8 +34,15 @@ class Row(NamedTuple):
 
 
 COLUMNS = (
-    "run", "experiment", "experiment__name", "target__name", "verdict", "recover", "uncertainty", "availability"
-)  # fmt: skip
+    "run",
+    "experiment",
+    "experiment__name",
+    "target__name",
+    "verdict",
+    "recover",
+    "uncertainty",
+    "availability",
+)
 
 
 @dataclass(frozen=True)
@@ -96,9 +103,9 @@ class Week:
 def week(end: datetime) -> Week:
     """The summary of the seven days until `end`, compared with the four weeks before."""
     start = end - WEEK
-    rows = Figures.objects.order_by("run_id")
+    rows = Figures.objects.order_by("at", "run_id")
     now = _by_experiment(rows.filter(at__gte=start, at__lt=end))
-    before = _by_experiment(rows.filter(at__gte=start - COMPARED, at__lt=start, experiment__in=list(now)))
+    before = _by_experiment(rows.filter(at__gte=start - COMPARED, at__lt=start))
     tested = [_tested(rows) for rows in now.values()]
     worse = [w for pk, rows in now.items() if (w := _worse(rows, before.get(pk, [])))]
     return Week(
@@ -157,11 +164,11 @@ def _worse(now: list[Row], before: list[Row]) -> Worse | None:
 def _untested(end: datetime) -> list[Untested]:
     """Services without a recent conclusive run; those never tested first."""
     known = Figures.objects.exclude(verdict="unknown").filter(at__lt=end)
-    last = dict(known.values_list("target").annotate(last=Max("at")).values_list("target", "last"))
+    newest = Subquery(known.filter(target=OuterRef("pk")).order_by("-run_id").values("at")[:1])
     untested = [
-        Untested(name, pk, last.get(pk))
-        for pk, name in Target.objects.values_list("pk", "name")
-        if last.get(pk) is None or last[pk] < end - UNTESTED_AFTER
+        Untested(name, pk, last)
+        for pk, name, last in Target.objects.values_list("pk", "name", newest)
+        if last is None or last < end - UNTESTED_AFTER
     ]
     return sorted(
         untested, key=lambda service: (service.last is not None, service.last or end, service.service)

@@ -36,7 +36,7 @@ def receive(request: HttpRequest, abort: bool = True) -> Any:
         raise BadInput([Problem("alerts", "must be a list of alerts, as Alertmanager sends them")])
     firing = [alert.get("labels", {}) for alert in alerts if alert.get("status") == "firing"]
     aborted = []
-    for run in Run.objects.exclude(state=Run.State.DONE).select_related("target", "version"):
+    for run in Run.objects.filter(state__in=Run.ACTIVE).select_related("target", "version"):
         watched = _services_of(run)
         names = [
             str(labels.get("alertname") or "unnamed")[:100]

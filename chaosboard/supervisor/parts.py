@@ -73,6 +73,7 @@ def board(state: Path, host: str, port: int) -> list[Part]:
         python, "-m", "uvicorn", "chaosboard.asgi:application", "--host", host, "--port", str(port),
         "--ws-per-message-deflate", "false",  # would compress each message again for each browser
         "--ws-max-size", "65536",  # browsers send nothing but the handshake
+        "--timeout-keep-alive", "75",  # not 5 s, after which pages ask again; and longer than nginx
         "--no-proxy-headers",  # chaosboard.asgi reads them, of CHAOSBOARD_PROXIES only
     )  # fmt: skip
     beat = (*celery, "beat", "-l", "INFO", "--pidfile=")

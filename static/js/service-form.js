@@ -16,7 +16,16 @@ function removal(row) {
   return row.querySelector("input[name$='-DELETE']");
 }
 
+function addDriverFields(row) {
+  const group = `[data-driver="${control(row).value}"]`;
+  const fields = blank.content.querySelector(group);
+  if (!fields || row.querySelector(group)) return;
+  const number = control(row).name.split("-")[1];
+  row.lastElementChild.insertAdjacentHTML("beforebegin", fields.outerHTML.replaceAll("__prefix__", number));
+}
+
 function draw(row) {
+  addDriverFields(row);
   for (const group of row.querySelectorAll("[data-driver]")) {
     group.hidden = group.dataset.driver !== control(row).value;
   }

@@ -13,8 +13,9 @@ register = template.Library()
 
 @register.simple_tag(takes_context=True)
 def live(context: Any, name: str, asked: str = "", id: str = "", **known: Any) -> SafeString:
-    """A `div` with the part as it is now. `asked` is its query; `known` is its context, if the page has it already."""
-    part = parts.render(f"{name}?{asked}" if asked else name, known or None)
+    """A `div` with the part. `asked` is its query; `known` is its context, if the page has it already."""
+    wanted = f"{name}?{asked}" if asked else name
+    part = parts.render(wanted, known) if known else parts.for_new_page(wanted)
     text = mark_safe(part.html(context["request"]))
     return format_html(
         '<div id="{}" data-part="{}" data-tag="{}">{}</div>', id or name, part.name, part.tag, text

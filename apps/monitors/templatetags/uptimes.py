@@ -13,8 +13,8 @@ register = template.Library()
 
 
 @register.simple_tag
-def uptime_summaries(targets: Iterable[Target]) -> dict[int, uptime.UptimeSummary]:
-    return uptime.summaries(targets)
+def uptime_of_last_day(targets: Iterable[Target]) -> dict[int, uptime.Uptime]:
+    return uptime.last_day(targets)
 
 
 @register.simple_tag
@@ -38,5 +38,5 @@ def remaining(end: datetime) -> str:
 
 
 @register.filter
-def for_target(summaries: dict[int, uptime.UptimeSummary], target: Target) -> uptime.UptimeSummary | None:
-    return summaries.get(target.pk)
+def for_target(uptimes: dict[int, uptime.Uptime], target: Target) -> uptime.Uptime | None:
+    return uptimes.get(target.pk)

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import orjson
 from django import template
 from django.utils import timezone
-from django.utils.html import format_html
+from django.utils.html import escape, format_html
 from django.utils.safestring import SafeString, mark_safe
 
 from engine import text
@@ -172,10 +172,11 @@ def default_of(parameter: Parameter) -> str:
 
 
 @register.filter
-def beats(recent: Iterable[Any]) -> list[str]:
-    """Checks, oldest first, as the classes of their bars: up, down, part or none."""
+def beats(recent: Iterable[Any]) -> SafeString:
+    """Checks, oldest first, as bars of the class up, down, part or none. A list has thousands: too many for a template."""
     words = {True: "up", False: "down"}
-    return [item if isinstance(item, str) else words.get(item, "none") for item in recent or []]
+    classes = (escape(item) if isinstance(item, str) else words.get(item, "none") for item in recent or [])
+    return mark_safe("".join(f'<i class="{name}"></i>' for name in classes))
 
 
 @register.filter

@@ -1,6 +1,9 @@
 """Live parts: what an open page asks for."""
 
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from threading import Event, Lock
 
 import pytest
 from django.test import Client
@@ -39,6 +42,33 @@ def test_what_all_see_is_rendered_once(monkeypatch: pytest.MonkeyPatch, admin_cl
     assert parts.shared("services") is first
     assert "shop" in admin_client.get("/").content.decode()  # who opens a page sees it as it is now
     assert "shop" in parts.shared("services").text
+
+
+def test_pages_opened_at_the_same_moment_share_one_rendering(monkeypatch: pytest.MonkeyPatch) -> None:
+    kept, waiting, lock = parts._keep("services"), Event(), Lock()
+
+    @contextmanager
+    def announced() -> Iterator[None]:
+        waiting.set()
+        with lock:
+            yield
+
+    monkeypatch.setattr(kept, "lock", announced())
+    with ThreadPoolExecutor() as pool, lock:
+        second = pool.submit(parts.for_new_page, "services")
+        assert waiting.wait(30)
+        first = parts.render("services")
+    assert second.result() is first
+
+
+def test_who_joins_a_crowd_sees_what_it_sees(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(parts, "MIN_AGE", 3600)
+    monkeypatch.setattr(parts, "CROWD_WINDOW", 3600)
+    seen = [parts.shared("services") for _ in range(parts.CROWD)]
+    factories.target("shop")
+    assert parts.for_new_page("services") is seen[0]
+    monkeypatch.setattr(parts, "CROWD_WINDOW", 0)
+    assert "shop" in parts.for_new_page("services").text
 
 
 def test_a_form_in_a_part_has_the_token_of_whoever_looks(admin_client: Client) -> None:

@@ -8,9 +8,12 @@ import time
 from pathlib import Path
 
 import psutil
+import pytest
 
 from apps.monitors.management.commands.monitor import MIN_LIFE
 from tests.support.deadline import until
+
+pytestmark = pytest.mark.systems
 
 ROOT = Path(__file__).parents[3]
 

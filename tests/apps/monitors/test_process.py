@@ -4,14 +4,17 @@ from collections.abc import Iterator
 from datetime import timedelta
 
 import pytest
-from django.db import transaction
+from django.db import OperationalError, transaction
 from django.test import Client
 from django.urls import reverse
 from django.utils import timezone
 
+from apps.monitors.incidents import ServiceCheck
 from apps.monitors.models import Bucket, Watch, Watcher
 from apps.monitors.recorder import Recorder
+from apps.monitors.rollup import store
 from apps.targets.models import Node
+from engine.inspection import Health
 from tests.support import factories
 from tests.support.deadline import until
 from tests.support.monitoring import monitoring as monitoring_thread
@@ -39,6 +42,28 @@ def test_services_are_checked_until_they_are_paused(monitoring: None, admin_clie
     assert "Resume monitoring" in page
     admin_client.post(address, {"do": "resume"})
     until(lambda: Node.objects.filter(up=True).count() == 3)
+
+
+def test_checks_are_stored_once_where_a_later_transaction_fails(monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail_after_the_first(checks: Iterator[ServiceCheck]) -> set[int]:
+        if Watch.objects.exists():
+            raise OperationalError("database is locked")
+        return store(checks)
+
+    targets, recorder = [factories.target(name) for name in "abc"], Recorder()
+    recorder.exchange()
+    for target in targets:
+        recorder.take(
+            target.pk, {"nodes": [{"name": "n1", "health": Health.UP, "answer": "", "leads": None}]}, True
+        )
+    monkeypatch.setattr("apps.monitors.recorder.SERVICES_AT_ONCE", 2)
+    monkeypatch.setattr("apps.monitors.rollup.store", fail_after_the_first)
+    with pytest.raises(OperationalError):
+        recorder.write()
+    assert Watch.objects.count() == 2
+    monkeypatch.undo()
+    recorder.write()
+    assert [bucket.up for bucket in Bucket.objects.filter(span=60)] == [1, 1, 1]
 
 
 def test_another_host_takes_over_when_the_first_is_silent() -> None:

@@ -68,6 +68,16 @@ def test_what_was_never_seen_is_unknown():
     assert (summary.hour.share, summary.day.share, summary.month.share) == (None, None, None)
 
 
+@pytest.mark.parametrize(("past", "share"), [(0, 4 / 8), (1830, 3 / 6), (1799, 4 / 7), (3539, 3 / 5)])
+def test_a_day_is_exact_to_the_minute(past: int, share: float, monkeypatch: pytest.MonkeyPatch):
+    target, end = service(), 86400 + past
+    for i, at in enumerate([0, 60, 1800, 1860, 3540, 3600, 3660, 50_000, end]):
+        look(target, at, *[i % 2 == 0] * target.nodes.count())
+    monkeypatch.setattr(uptime.timezone, "now", lambda: START + timedelta(seconds=end))
+    assert uptime.last_day([target])[target.pk] == seen(target, end).day
+    assert seen(target, end).day.share == share
+
+
 def test_ten_minutes_of_looks_are_ten_rows_and_one_of_the_hour():
     target = service()
     looks(target, 0, 600, True, True)

@@ -209,6 +209,7 @@ def real(experiment) -> Run:
 
 
 @pytest.mark.django_db(transaction=True)
+@pytest.mark.systems
 def test_a_stored_run_is_judged_again_from_its_files_and_the_old_judgement_is_kept(browser) -> None:
     experiment = factories.experiment(
         baseline="300ms", faults=[{"at": "0s", "for": "300ms", "pause": {"nodes": ["one"]}}]

@@ -112,7 +112,9 @@ def test_a_shown_name_that_is_too_long_is_refused(admin_client: Client) -> None:
     assert "Shown name of orders: " in answer.content.decode()
 
 
-def test_uptime_by_day() -> None:
+@pytest.mark.parametrize("zone", ["UTC", "America/Los_Angeles"])
+def test_uptime_is_by_days_of_utc(settings, zone: str) -> None:
+    settings.TIME_ZONE = zone
     target, now = factories.target(), datetime(2026, 3, 4, 12, tzinfo=UTC)
     for day, healths in ((2, [Health.UP] * 5), (3, [Health.UP, Health.DOWN])):
         for hour, health in enumerate(healths):
