@@ -12,6 +12,7 @@ RUN pip install --no-cache-dir -r requirements.txt
 COPY . .
 RUN sphinx-build -q -b json docs docs/_build \
  && python -m compileall -q apps chaosboard engine \
+ && chmod -R a+rX . \
  && useradd --uid 10001 --home-dir /var/lib/chaosboard --create-home chaosboard \
  && chmod 700 /var/lib/chaosboard
 

@@ -15,9 +15,10 @@ x-chaosboard: &chaosboard
   volumes: &volumes
     - state:/var/lib/chaosboard
     - shared:/tmp
-  depends_on: &after
+  depends_on:
     migrate: {condition: service_completed_successfully}
-  pid: "service:warden"  # it rolls back what the others started
+  # The warden rolls back what the others started. In its namespace, they would end with it, and not all be restarted.
+  pid: host
 
 services:
   database:
@@ -42,19 +43,12 @@ services:
       database: {condition: service_healthy}
       redis: {condition: service_started}
 
-  warden:
-    image: chaosboard
-    restart: always
-    init: true
-    command: [part, warden]
-    environment: *settings
-    volumes: *volumes
-    depends_on: *after
+  warden: {<<: *chaosboard, command: [part, warden]}
   links: {<<: *chaosboard, command: [part, links]}
   web:
     <<: *chaosboard
     command: [part, web]
-    ports: ["127.0.0.1:8000-8009:8000"]  # one for each web process
+    ports: ["127.0.0.1:8000:8000"]
   worker-runs: {<<: *chaosboard, command: [part, worker-runs], stop_grace_period: 60s}
   worker-control: {<<: *chaosboard, command: [part, worker-control]}
   beat: {<<: *chaosboard, command: [part, beat]}

@@ -74,14 +74,19 @@ class Client(httpx.Client):
         assert answer.is_success, answer.text
         return answer.json()
 
-    def ready(self) -> bool:
+    def ready(self, **problems: str) -> bool:
         with suppress(httpx.TransportError, ValueError):
-            return self.get("/readyz").json() == {"status": "ok", "problems": {}}
+            return self.get("/readyz").json() == {"status": "ok", "problems": problems}
         return False
 
     def sign_in(self) -> None:
         token = re.findall(r'name="csrfmiddlewaretoken" value="(.*?)"', self.get("/login/").text)[0]
+        self._send_cookies()
         self.post("/login/", data={"username": "admin", "password": PASSWORD, "csrfmiddlewaretoken": token})
+        self._send_cookies()
+
+    def _send_cookies(self) -> None:
+        """Also without TLS, as nginx does."""
         self.headers["Cookie"] = "; ".join(f"{name}={value}" for name, value in self.cookies.items())
 
     def ended(self, run: int) -> Any:
@@ -93,7 +98,8 @@ class Board:
     """`people` ask through nginx; `at_first` and `at_second` ask the web process of that host."""
 
     def __init__(self, first: Machine, second: Machine) -> None:
-        self.first, self.second = first, second
+        self.first = first
+        self.second = second
         subprocess.run(f"ip link add cable type veth peer name cable netns {second.init}".split(), check=True)
         for machine, address in ((first, FIRST), (second, SECOND)):
             machine.run(f"ip address add {address}/24 dev cable; ip link set cable up")

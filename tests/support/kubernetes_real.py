@@ -158,19 +158,18 @@ class RealCluster:
 
     def add_engine_image(self) -> None:
         self.inside("engine.tar").write_bytes(_image(ENGINE_IMAGE, _engine_files()))
-        for name in NODES:
-            self._import(name, "engine.tar")
+        self.add_images(self.folder / "engine.tar")
 
-    def _import(self, node: str, archive: str) -> None:
+    def add_images(self, archive: Path) -> None:
+        for name in NODES:
+            self._import(name, archive)
+
+    def _import(self, node: str, archive: Path) -> None:
         ctr = [
             str(Path(CONTAINERD.get()).with_name("ctr")),
             f"--address={self.folder}/{node}/containerd.sock",
         ]
-        until(
-            lambda: self.run(
-                *ctr, "--namespace=k8s.io", "images", "import", f"{self.folder}/{archive}", check=False
-            )
-        )
+        until(lambda: self.run(*ctr, "--namespace=k8s.io", "images", "import", str(archive), check=False))
 
     def _start_control(self) -> None:
         home, server = str(self.folder), Path(SERVER.get())
@@ -180,21 +179,34 @@ class RealCluster:
         keys = self.write("accounts.key", text.decode())
         tokens = self.write("tokens.csv", f'{TOKEN},admin,1,"system:masters"\n')
         self.start(
-            str(server), "apiserver", etcd_servers="http://127.0.0.1:2379", secure_port=6443, cert_dir=f"{home}/certificates",
-            advertise_address="10.88.0.1", endpoint_reconciler_type="none", authorization_mode="Node,RBAC",
-            token_auth_file=tokens, service_account_issuer=URL, service_account_key_file=keys,
-            service_account_signing_key_file=keys, service_cluster_ip_range="10.96.0.0/16", allow_privileged="true",
+            str(server),
+            "apiserver",
+            etcd_servers="http://127.0.0.1:2379",
+            secure_port=6443,
+            cert_dir=f"{home}/certificates",
+            advertise_address="10.88.0.1",
+            endpoint_reconciler_type="none",
+            authorization_mode="Node,RBAC",
+            token_auth_file=tokens,
+            service_account_issuer=URL,
+            service_account_key_file=keys,
+            service_account_signing_key_file=keys,
+            service_cluster_ip_range="10.96.0.0/16",
+            allow_privileged="true",
             kubelet_preferred_address_types="InternalIP",
-        )  # fmt: skip
+        )
         certificate = self.inside("certificates/apiserver.crt")
         until(lambda: certificate.exists() and certificate.read_text())
         self.config = self.write("config", self.kubeconfig(TOKEN))
         until(lambda: self.kubectl("get", "--raw", "/readyz", check=False) == "ok")
         common = {"kubeconfig": self.config, "leader_elect": "false"}
         self.start(
-            str(server.with_name("kube-controller-manager")), "controllers", service_account_private_key_file=keys,
-            root_ca_file=f"{home}/certificates/apiserver.crt", **common
-        )  # fmt: skip
+            str(server.with_name("kube-controller-manager")),
+            "controllers",
+            service_account_private_key_file=keys,
+            root_ca_file=f"{home}/certificates/apiserver.crt",
+            **common,
+        )
         self.start(str(server.with_name("kube-scheduler")), "scheduler", **common)
 
     def kubeconfig(self, token: str) -> str:
@@ -224,9 +236,17 @@ class RealCluster:
             "rangeEnd": f"10.88.{number}.250",
         }
         network = {
-            "cniVersion": "0.4.0", "name": "pods", "type": "bridge", "bridge": "pods",
-            "ipam": {"type": "host-local", "dataDir": f"{home}/addresses", "ranges": [[pods]], "routes": [{"dst": "0.0.0.0/0"}]},
-        }  # fmt: skip
+            "cniVersion": "0.4.0",
+            "name": "pods",
+            "type": "bridge",
+            "bridge": "pods",
+            "ipam": {
+                "type": "host-local",
+                "dataDir": f"{home}/addresses",
+                "ranges": [[pods]],
+                "routes": [{"dst": "0.0.0.0/0"}],
+            },
+        }
         self.write(f"{name}/networks/pods.conf", json.dumps(network))
         socket = f"{home}/containerd.sock"
         runtime = f"""version = 2
@@ -248,18 +268,35 @@ conf_dir = "{home}/networks"
         if not image.exists():
             image.write_bytes(_image(IMAGE, root_file_system((), {})))
         kubelet = {
-            "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration", "address": address,
+            "apiVersion": "kubelet.config.k8s.io/v1beta1",
+            "kind": "KubeletConfiguration",
+            "address": address,
             "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}},
-            "authorization": {"mode": "AlwaysAllow"}, "cgroupDriver": "cgroupfs", "cgroupRoot": group, "failCgroupV1": False,
-            "failSwapOn": False, "enforceNodeAllocatable": [], "healthzPort": 0, "podLogsDir": f"{home}/logs",
-            "containerRuntimeEndpoint": f"unix://{socket}", "makeIPTablesUtilChains": False, "resolvConf": "",
-            "evictionHard": {"memory.available": "0%"}, "localStorageCapacityIsolation": False,
-        }  # fmt: skip
-        self._import(name, "image.tar")
+            "authorization": {"mode": "AlwaysAllow"},
+            "cgroupDriver": "cgroupfs",
+            "cgroupRoot": group,
+            "failCgroupV1": False,
+            "failSwapOn": False,
+            "enforceNodeAllocatable": [],
+            "healthzPort": 0,
+            "podLogsDir": f"{home}/logs",
+            "containerRuntimeEndpoint": f"unix://{socket}",
+            "makeIPTablesUtilChains": False,
+            "resolvConf": "",
+            "evictionHard": {"memory.available": "0%"},
+            "localStorageCapacityIsolation": False,
+        }
+        self._import(name, self.folder / "image.tar")
         self.start(
-            KUBELET.get(), name, config=self.write(f"{name}/kubelet.yaml", json.dumps(kubelet)), kubeconfig=self.config,
-            root_dir=f"{home}/kubelet", cert_dir=f"{home}/certificates", hostname_override=name, node_ip=address,
-        )  # fmt: skip
+            KUBELET.get(),
+            name,
+            config=self.write(f"{name}/kubelet.yaml", json.dumps(kubelet)),
+            kubeconfig=self.config,
+            root_dir=f"{home}/kubelet",
+            cert_dir=f"{home}/certificates",
+            hostname_override=name,
+            node_ip=address,
+        )
 
     def run(self, *command: str, check: bool = True, stdin: str = "") -> str:
         enter = ["nsenter", f"--target={self.pid}", "--mount", "--net", "--"]
@@ -307,9 +344,11 @@ def _image(tag: str, layer: bytes) -> bytes:
     """The archive of an image, as `docker save` writes it. It sleeps, as the one that keeps a pod's network must."""
     settings = {"Cmd": ["sleep", "infinity"], "Env": ["PATH=/bin"]}
     config = {
-        "architecture": "amd64", "os": "linux", "config": settings,
+        "architecture": "amd64",
+        "os": "linux",
+        "config": settings,
         "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}"]},
-    }  # fmt: skip
+    }
     manifest = [{"Config": "config.json", "RepoTags": [tag], "Layers": ["layer.tar"]}]
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as tar:
