@@ -1,17 +1,41 @@
 """Fixtures for all tests, what they are marked by, and how they are spread over processes."""
 
+import gc
 import os
+import shutil
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from tests.support.board import tables
+
 pytest_plugins = ["tests.support.systems", "tests.support.kernel_nodes", "tests.support.docker_engine"]
 
 # fixtures that start one
 SYSTEMS = {
-    "running_etcd", "running_valkey", "running_shop", "running_board", "proxy", "net", "docker_engine",
-}  # fmt: skip
+    "running_etcd",
+    "running_valkey",
+    "running_shop",
+    "running_board",
+    "proxy",
+    "net",
+    "docker_engine",
+    "server",
+    "etcd",
+    "victim",
+}
+
+
+@pytest.fixture(scope="session")
+def django_db_keepdb(django_db_keepdb: bool, django_db_modify_db_settings: None) -> bool:
+    """On SQLite, the tests begin with a copy of empty tables: each process would take ten seconds to make its own."""
+    from django.db import connection
+
+    if django_db_keepdb or connection.vendor != "sqlite":
+        return django_db_keepdb
+    shutil.copy(tables(), connection.settings_dict["TEST"]["NAME"])
+    return True
 
 
 @pytest.fixture(scope="session")
@@ -41,6 +65,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         ranks[item.path] = min(_rank(item), ranks.get(item.path, 2))
     items.sort(key=lambda item: ranks[item.path])
+    gc.freeze()  # all modules and tests are loaded, and stay
 
 
 def _rank(item: pytest.Item) -> int:

@@ -7,7 +7,9 @@ import sys
 import threading
 import time
 from collections.abc import Iterator
+from http.client import HTTPException
 from pathlib import Path
+from urllib.request import ProxyHandler, build_opener
 
 import httpx
 import pytest
@@ -16,7 +18,7 @@ from chaosboard import ports, processes
 from chaosboard.supervisor.links import LinkKeeper
 from chaosboard.supervisor.links import part as links_part
 from engine import ROOT, proxy
-from tests.support.board import Command, clear
+from tests.support.board import Command, clear, tables
 from tests.support.deadline import until
 
 pytestmark = pytest.mark.systems
@@ -25,6 +27,8 @@ pytestmark = pytest.mark.systems
 @pytest.fixture
 def state(tmp_path: Path) -> Iterator[Path]:
     directory = tmp_path / "state"
+    directory.mkdir(mode=0o700)
+    shutil.copy(tables(), directory / "db.sqlite3")
     yield directory
     clear(directory)
 
@@ -45,15 +49,18 @@ class Shopper(threading.Thread):
 
     def __init__(self, address: str) -> None:
         super().__init__()
-        self.url, self.answers, self.failures = f"http://{address}/", 0, list[str]()
+        self.url = f"http://{address}/"
+        self.answers = 0
+        self.failures = list[str]()
         self.over = threading.Event()
 
     def run(self) -> None:
+        opener = build_opener(ProxyHandler({}))
         while not self.over.wait(0.01):
             try:
-                httpx.get(self.url, trust_env=False, verify=False, timeout=5).raise_for_status()
+                opener.open(self.url, timeout=5).read()
                 self.answers += 1
-            except httpx.HTTPError as error:
+            except (OSError, HTTPException) as error:
                 self.failures.append(f"{time.time()}: {error!r}")
 
 

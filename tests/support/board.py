@@ -61,7 +61,7 @@ def clear(state: Path) -> None:
 @cache
 def tables() -> Path:
     """An SQLite database with empty tables. To make it takes longer than all else at a first start."""
-    migrations = sorted(ROOT.glob("apps/*/migrations/0*.py"))
+    migrations = [ROOT / "requirements.txt", *sorted(ROOT.glob("apps/*/migrations/0*.py"))]
     known = "".join(f"{path.relative_to(ROOT)} {path.stat().st_mtime_ns}" for path in migrations)
     file = Path(tempfile.gettempdir(), f"chaosboard-tables-{sha256(known.encode()).hexdigest()[:16]}.sqlite3")
     if not file.exists():
@@ -82,12 +82,14 @@ class Board:
         if not state.exists() and "DATABASE_URL" not in os.environ:
             state.mkdir(mode=0o700)
             shutil.copy(tables(), state / "db.sqlite3")
-        self.state, self.port = state, ports.choose(1)[0]
+        self.state = state
+        self.port = ports.choose(1)[0]
         self.command = Command(state, self.port, *more)
         self.command.wait_for("Press Ctrl-C to roll back all faults and stop")
         match = re.search(r"Sign in: admin / (\S+)", self.command.printed())
         assert match, self.command.printed()
-        self.url, self.password = f"http://127.0.0.1:{self.port}", match[1]
+        self.url = f"http://127.0.0.1:{self.port}"
+        self.password = match[1]
         self.client = httpx.Client(
             base_url=self.url, trust_env=False, verify=False, timeout=30, follow_redirects=True
         )

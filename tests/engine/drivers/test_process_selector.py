@@ -21,6 +21,8 @@ from engine.target import Target
 from tests.support.deadline import until
 from tests.support.wardens import end_warden
 
+pytestmark = pytest.mark.systems
+
 Start = Callable[..., "subprocess.Popen[bytes]"]
 
 

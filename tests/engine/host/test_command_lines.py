@@ -15,6 +15,8 @@ from engine.host import ports, respawn
 from engine.host.command_lines import given
 from tests.support.deadline import until
 
+pytestmark = pytest.mark.systems
+
 
 @pytest.fixture
 def port() -> int:

@@ -166,6 +166,7 @@ def test_a_program_that_cannot_be_run_changes_nothing(proxy: Proxy) -> None:
         assert client.recv(100) == b"after"
 
 
+@pytest.mark.systems
 def test_the_proxy_ends_when_it_has_no_link_and_no_board(tmp_path: Path) -> None:
     with state.lock(tmp_path / state.BOARD_LOCK, "a board"), serve(echo) as upstream:
         child = subprocess.Popen([sys.executable, "-c", SHORT_LIVED, str(tmp_path)], cwd=ROOT)

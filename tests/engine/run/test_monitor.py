@@ -15,6 +15,8 @@ from tests.support.deadline import until_async
 from tests.support.run_processes import target
 from tests.support.tcp_server import Handler, answer, free_port, request, serving
 
+pytestmark = pytest.mark.systems
+
 Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
 INTERVAL = 1.0  # seconds
 

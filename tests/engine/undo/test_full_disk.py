@@ -21,6 +21,8 @@ from tests.support import small_disk
 from tests.support.deadline import until
 from tests.support.wardens import end_warden
 
+pytestmark = pytest.mark.systems
+
 
 @pytest.fixture
 def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:

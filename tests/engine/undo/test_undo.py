@@ -153,6 +153,7 @@ def test_a_record_of_another_key_waits_for_it_and_hides_no_other(state: Path) ->
     assert undo.heal(state, lost.id).state == "clean"
 
 
+@pytest.mark.systems
 def test_the_warden_heals_when_who_paused_is_killed(state: Path, sleeper: Node) -> None:
     """kill -9 of the injecting process: the paused one runs again within the lease."""
     script = f"""
