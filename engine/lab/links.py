@@ -22,6 +22,7 @@ class Door:
 
     listen: str
     upstream: str
+    retry_for: float = 0.0  # seconds for which a new connection waits until the server listens
 
     def text(self) -> str:
         """The form in the `doors` of a node's driver."""
@@ -35,17 +36,20 @@ class Links:
     doors: list[Door] = field(default_factory=list)
     started: bool = False
 
-    def door(self, address: str) -> Door:
+    def door(self, address: str, retry_for: float = 0.0) -> Door:
         taken = {address, *(door.listen for door in self.doors), *(door.upstream for door in self.doors)}
         free = (f"{HOST}:{port}" for port in ports.choose(len(taken) + 1))
-        self.doors.append(Door(next(listen for listen in free if listen not in taken), address))
+        self.doors.append(Door(next(listen for listen in free if listen not in taken), address, retry_for))
         return self.doors[-1]
 
     def open(self, state: Path) -> None:
         """Opens all of them in the link proxy of a state directory; raises EngineError."""
         self.started = proxy.ensure(state)
         for door in self.doors:
-            proxy.call(state, {"do": "open", "listen": door.listen, "upstream": door.upstream})
+            proxy.call(
+                state,
+                {"do": "open", "listen": door.listen, "upstream": door.upstream, "retry_for": door.retry_for},
+            )
 
     def close(self, state: Path) -> None:
         """Closes them; a link proxy that was started for them and has no others left ends."""

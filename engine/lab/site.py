@@ -42,9 +42,9 @@ class Site:
                 return rows
         raise CannotRun("too few ports are free")
 
-    def door(self, address: str) -> Door:
+    def door(self, address: str, retry_for: float = 0.0) -> Door:
         """The door by which others reach `address`; without link proxies it is the address itself."""
-        return self.links.door(address) if self.links else Door(address, address)
+        return self.links.door(address, retry_for) if self.links else Door(address, address)
 
     def clear(self, *names: str) -> Path:
         """A path inside the directory, with whatever was there removed."""

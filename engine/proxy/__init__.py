@@ -46,6 +46,7 @@ class Order(TypedDict, total=False):
     do: Required[str]
     listen: str
     upstream: str
+    retry_for: float  # seconds for which a new connection waits until the node listens
     command: Sequence[str]
     folder: str
     members: Mapping[str, Sequence[str | int]]

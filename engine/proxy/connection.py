@@ -5,6 +5,7 @@ import socket
 import struct
 from typing import Protocol
 
+from engine.clock import NS
 from engine.proxy import file_limit, http2, succession
 from engine.proxy.flow import Flow
 from engine.proxy.http2.session import Session
@@ -14,6 +15,7 @@ from engine.proxy.side import Side
 from engine.proxy.upstream import Address
 
 _RESET = struct.pack("ii", 1, 0)  # for SO_LINGER: closing sends a reset
+RETRY_INTERVAL = 0.02  # seconds between two attempts to connect to a node that does not listen yet
 
 
 class Owner(Protocol):
@@ -22,6 +24,7 @@ class Owner(Protocol):
     up: Side
     down: Side
     connections: set[AnyConnection]
+    retry_for: float
 
 
 class Connection:
@@ -64,6 +67,8 @@ class Connection:
         if not addresses:
             return self.abort()
         (family, name), self._other_addresses = addresses[0], addresses[1:]
+        if self.loop.now < self.began + self.link.retry_for * NS:
+            self._other_addresses.append(addresses[0])
         try:
             self.node = node = socket.socket(family, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
             result = node.connect_ex(name)
@@ -78,7 +83,10 @@ class Connection:
             self.loop.forget(self.node.fileno())
             self.node.close()
             self.node = None
-        self.connect(self._other_addresses)
+        if self.link.retry_for:
+            self.loop.after(RETRY_INTERVAL, lambda: self.connect(self._other_addresses))
+        else:
+            self.connect(self._other_addresses)
 
     def _connected(self, mask: int) -> None:
         node = self.node

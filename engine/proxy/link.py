@@ -40,6 +40,7 @@ class Link:
         self._updating = False
         self._requested = listen  # where it was asked to listen, as on port 0
         self.members: Members = {}  # see `tell_apart`
+        self.retry_for = 0.0  # seconds for which a new connection waits until the node listens
         self.began = 0  # when it began to listen, in monotonic nanoseconds
 
     @property

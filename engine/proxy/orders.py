@@ -88,6 +88,8 @@ class Orders:
             return self._succeed(message["command"], message["folder"])
         if what == "open":
             opened = self._open(listen, message["upstream"])
+            if "retry_for" in message:
+                self._links[listen].retry_for = float(message["retry_for"])
             self._save()
             return {"marks": self._marks(listen), "opened": opened}
         if listen not in self._links:

@@ -32,6 +32,9 @@ FLAGS = (
 )
 # for log and admin server
 EXTRA_JARS = ("/usr/share/java/slf4j-simple.jar", "/usr/share/java/servlet-api.jar")
+# A follower often connects before its new leader listens. Refused, it would try again, but a link proxy has accepted
+# it already, and a reset costs a whole election.
+LEADER_RETRY = 2.0  # seconds
 MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 
 
@@ -48,7 +51,7 @@ class Zookeeper(System):
     def lay_out(self, site: Site) -> list[Server]:
         numbers = site.ports_with(ADMIN_OFFSET, 2181, 2888, 3888)
         doors = [
-            (site.door(f"{host}:{peer}"), site.door(f"{host}:{election}"))
+            (site.door(f"{host}:{peer}", LEADER_RETRY), site.door(f"{host}:{election}"))
             for host, (_, peer, election) in zip(site.hosts, numbers, strict=True)
         ]
         return [

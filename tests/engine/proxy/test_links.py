@@ -1,6 +1,7 @@
 """The link proxy delays and cuts links, and ends disturbances by itself."""
 
 import asyncio
+import socket
 import time
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
@@ -12,7 +13,8 @@ from chaosboard import ports
 from engine import proxy
 from engine.drivers.link import Link
 from engine.host import processes
-from engine.target import Node
+from engine.target import Node, split_address
+from tests.support.deadline import until
 from tests.support.proxies import end_proxies
 
 
@@ -100,3 +102,37 @@ async def test_links_are_opened_again_after_the_proxy_was_killed(node: Node, sta
 async def test_a_port_that_is_taken_is_named(node: Node) -> None:
     taken = Node("two", node.upstream, upstream=node.address)
     assert f"Port {taken.port} is used by pid" in Link().why_not_inject(taken)
+
+
+@pytest.fixture
+def unserved(state: Path) -> Iterator[Node]:
+    """A link to a port on which nothing listens."""
+    node = Node("one", f"127.0.0.1:{ports.choose(1)[0]}", upstream=f"127.0.0.1:{ports.choose(1)[0]}")
+    Link().prepare(node)
+    yield node
+    Link().release(node)
+
+
+def retry(state: Path, node: Node, seconds: float) -> None:
+    proxy.call(state, {"do": "open", "listen": node.address, "upstream": node.upstream, "retry_for": seconds})
+
+
+def test_a_link_that_retries_waits_until_its_node_listens(state: Path, unserved: Node) -> None:
+    retry(state, unserved, 600)
+    with socket.create_connection((unserved.host, unserved.port)) as client:
+        client.sendall(b"hello")
+        until(lambda: proxy.call(state, {"do": "links"})["links"][0]["connections"])
+        with socket.create_server(split_address(unserved.upstream)) as server, server.accept()[0] as served:
+            assert served.recv(5) == b"hello"
+
+
+@pytest.mark.parametrize("seconds", [0, 0.1])
+def test_a_client_is_reset_if_the_node_does_not_listen_in_time(
+    state: Path, unserved: Node, seconds: float
+) -> None:
+    retry(state, unserved, seconds)
+    with (
+        pytest.raises(ConnectionResetError),
+        socket.create_connection((unserved.host, unserved.port), 60) as client,
+    ):
+        client.recv(1)
