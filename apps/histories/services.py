@@ -179,9 +179,11 @@ def tick() -> None:
     History.objects.filter(state=State.JUDGING, heard_at__lt=now - LOST_AFTER).update(
         state=State.WAITING, claim="", sent_at=None
     )
-    waiting = History.objects.filter(
-        Q(sent_at=None) | Q(sent_at__lt=now - RESEND_INTERVAL), state=State.WAITING
-    )
+    _send_oldest(Q(sent_at=None) | Q(sent_at__lt=now - RESEND_INTERVAL))
+
+
+def _send_oldest(*conditions: Q) -> None:
+    waiting = History.objects.filter(*conditions, state=State.WAITING)
     for pk in waiting.order_by("pk").values_list("pk", flat=True)[:MAX_PARALLEL]:
         _send(pk)
 
@@ -214,6 +216,6 @@ def perform(pk: int) -> None:
             judged_at=timezone.now(),
             progress="",
         )
-    sites.tick_now()  # another history may wait for this place
+    _send_oldest()  # also those whose message found no free place
     if not History.objects.filter(pk=pk).exists():
         shutil.rmtree(history.directory, ignore_errors=True)

@@ -8,6 +8,7 @@ from typing import Any
 
 import psutil
 import pytest
+from django.utils import timezone
 
 from apps.histories import judge_process, services
 from apps.histories.models import History
@@ -150,9 +151,15 @@ def test_only_some_are_judged_side_by_side() -> None:
     assert history.state == "waiting"
 
 
-def test_what_lost_its_worker_is_sent_again(sent: list[int]) -> None:
-    from django.utils import timezone
+def test_a_history_that_found_no_place_is_sent_as_soon_as_one_is_free(sent: list[int]) -> None:
+    first, refused = kept(), kept()
+    History.objects.filter(pk=refused.pk).update(sent_at=timezone.now())
+    sent.clear()
+    services.perform(first.pk)
+    assert sent == [refused.pk]
 
+
+def test_what_lost_its_worker_is_sent_again(sent: list[int]) -> None:
     lost = History.objects.create(
         name="lost",
         filename="h.jsonl",
