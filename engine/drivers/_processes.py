@@ -8,12 +8,16 @@ from engine.target import Node, split_address
 
 
 def wait_until(done: Callable[[], object], seconds: float, interval: float = 0.01) -> bool:
-    """Whether `done` came true in time; it is asked every `interval` seconds."""
-    end = time.monotonic() + seconds
+    """Whether `done` came true in time; it is asked every `interval` seconds.
+
+    A question that reads all processes is asked less often, so that it leaves the processor to the node.
+    """
+    end, used = time.monotonic() + seconds, time.thread_time()
     while not done():
         if time.monotonic() > end:
             return False
-        time.sleep(interval)
+        time.sleep(max(interval, 3 * (time.thread_time() - used)))
+        used = time.thread_time()
     return True
 
 

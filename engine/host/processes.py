@@ -164,9 +164,11 @@ def listeners(port: int, *, anew: bool = False) -> set[int]:
     """The pids that listen on a TCP port of this host (those that may be seen).
 
     To look them up reads the files of every process, so fifty nodes share one look: its pids are good for
-    LISTENERS_TTL seconds, as long as the process lives. A port without one is looked up again, and any with `anew`.
+    LISTENERS_TTL seconds, as long as the process lives. With `anew` they are looked up again.
     """
     global _known
+    if sys.platform == "linux" and port not in ports.sockets("self", ports.TCP).values():
+        return set()  # as while a node starts: no process needs to be read
     with _lock:
         kept = not anew and time.monotonic() - _known[0] < LISTENERS_TTL
         if kept and (pids := _living(_known[1].get(port, set()))):

@@ -19,7 +19,7 @@ from engine.lab.systems import REGISTRY, System
 from engine.probes import REGISTRY as PROBES
 from engine.target import NodeDocument, NodeOptions, TargetDocument, TargetOptions
 
-POLL_INTERVAL = 0.05  # seconds between two checks of starting servers
+POLL_INTERVAL, MAX_POLL_INTERVAL = 0.05, 0.5  # seconds between two checks of starting servers
 STOP_GRACE = 0.5  # seconds before a server is killed: a system starts without its old data anyway
 
 
@@ -96,13 +96,13 @@ class Cluster:
 
     def wait(self, condition: Callable[[], bool] | None = None) -> None:
         """Waits for the condition, or for `ready`; raises CannotRun where a server ends, or after the timeout."""
-        condition = condition or self.ready
+        condition, began = condition or self.ready, time.monotonic()
         while not condition():
             if dead := [s for s in self.servers if s.pid_file.exists() and not s.running]:
                 raise CannotRun(f"{dead[0].name} ended at once: {dead[0].last_line()}")
             if time.monotonic() > self.deadline:
                 raise CannotRun(f"not ready in time; see {self.directory}")
-            time.sleep(POLL_INTERVAL)
+            time.sleep(min(max(POLL_INTERVAL, (time.monotonic() - began) / 10), MAX_POLL_INTERVAL))
 
     def restore(self, timeout: float = 60.0) -> None:
         """Starts killed servers, continues paused ones, and waits until the system serves again."""
