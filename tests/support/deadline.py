@@ -7,7 +7,8 @@ from typing import TypeVar
 
 DEADLINE = 120.0  # seconds; only what never comes true takes so long, whatever else the machine does
 PAUSE = 0.02  # seconds between two looks at least
-SHARE = 5  # a look that keeps the processor busy is followed by a pause that is so many times as long
+SHARE = 5  # a look is followed by a pause that is so many times as long
+MAX_PAUSE = 0.25  # seconds, unless the look itself kept the processor busy
 
 T = TypeVar("T")
 
@@ -16,11 +17,12 @@ def until(condition: Callable[[], T], timeout: float = DEADLINE) -> T:
     """What `condition` returns as soon as it is true. Asked once more, it may not be."""
     deadline = time.monotonic() + timeout
     while True:
-        began = time.thread_time()
-        if found := condition():
-            return found
+        asked, used = time.monotonic(), time.thread_time()
+        if answer := condition():
+            return answer
         assert time.monotonic() < deadline, f"did not come true within {timeout} s"
-        time.sleep(max(PAUSE, SHARE * (time.thread_time() - began)))
+        for_server = min(SHARE * (time.monotonic() - asked), MAX_PAUSE)  # which has worked for the answer
+        time.sleep(max(PAUSE, for_server, SHARE * (time.thread_time() - used)))
 
 
 async def until_async(condition: Callable[[], object], timeout: float = DEADLINE) -> None:

@@ -8,7 +8,8 @@ hear `from`, according to etcd's metrics.
 
     python -m tests.support.unprivileged_scenes FOLDER SYSTEM
 
-separates the leader of another system from its peers until there is a new one, and prints both.
+checks that the members of another system use their doors, separates its leader from its peers until there is a new
+one, and prints both.
 """
 
 import json
@@ -28,6 +29,7 @@ from engine.lab.systems import REGISTRY
 from engine.lab.systems.etcd import Etcd
 from engine.target import Target
 from tests.support.deadline import until
+from tests.support.doors import assert_only_doors_are_used
 
 Pairs = set[tuple[str, str]]
 ID = re.compile(r'etcd_server_id\{server_id="(\w+)"\} 1')
@@ -69,6 +71,7 @@ def main() -> None:
         if kind == "etcd":
             hurt_and_heal(cluster, state, links)
         else:
+            assert_only_doors_are_used(cluster)
             replace_the_leader(cluster, state)
     finally:
         cluster.stop()

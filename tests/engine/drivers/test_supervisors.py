@@ -75,7 +75,9 @@ class Supervised:
 
     def pids(self) -> list[int]:
         """Of all copies of the server."""
-        return [pid for pid in processes.matching(f"serve.py {self.port}") if pid in self.listeners()]
+        listening = ports.sockets("self", ports.TCP)
+        copies = processes.matching(f"serve.py {self.port}")
+        return [pid for pid in copies if self.port in ports.held_by([pid], listening)]
 
     def listeners(self) -> set[int]:
         return processes.listeners_by_port().get(self.port, set())

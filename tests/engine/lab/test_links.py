@@ -1,6 +1,5 @@
 """Topologies on loopback, without root: each pair of nodes, by the connections that one opened to the other."""
 
-import itertools
 import json
 import os
 import signal
@@ -14,32 +13,28 @@ from random import Random
 from typing import Any
 
 import httpx
-import psutil
 import psycopg
 import pytest
 import yaml
 
 from engine import ROOT, inspection, proxy, undo
 from engine.errors import Unreachable
-from engine.faults.kill import Kill
 from engine.faults.partition import Partition
 from engine.host import marked
 from engine.lab.cluster import Cluster
 from engine.lab.programs import MARIADB_CLIENT
 from engine.lab.server import Server
 from engine.lab.systems import REGISTRY, System
-from engine.lab.systems.ceph_mon import CephMon
 from engine.lab.systems.etcd import Etcd
 from engine.lab.systems.http import Http
 from engine.lab.systems.mariadb import Mariadb
 from engine.lab.systems.nats import Nats
 from engine.lab.systems.postgres import Postgres, connect
-from engine.lab.systems.rabbitmq import Rabbitmq
 from engine.lab.systems.valkey import Valkey
-from engine.lab.systems.zookeeper import Zookeeper
 from engine.target import Target
 from tests.engine.lab.test_systems import need, served_by
 from tests.support.deadline import until
+from tests.support.doors import assert_only_doors_are_used, direct
 from tests.support.unprivileged_user import another_user
 
 pytestmark = pytest.mark.systems
@@ -109,28 +104,13 @@ def test_without_any_rights_links_of_etcd_are_cut_and_healed_one_by_one_each_way
 
 
 @pytest.mark.parametrize("kind", ["zookeeper", "ceph-mon", "rabbitmq"])
-def test_without_any_rights_a_leader_that_is_cut_from_its_peers_is_replaced(kind: str) -> None:
+def test_without_any_rights_members_use_their_doors_and_replace_a_leader_that_is_cut_off(kind: str) -> None:
+    """Both on one cluster, since these take long to start."""
     need(REGISTRY.get(kind).missing())
     [report] = without_rights(kind)
     assert report["user"] != 0
     assert report["then"] not in (None, report["first"])
     assert (report["healed"], report["left"]) == (["clean"], 0)
-
-
-def direct(cluster: Cluster) -> set[tuple[str, str]]:
-    """The pairs of members of which one has a connection to the other that passes no link proxy."""
-    ends: dict[str, set[Any]] = {}
-    for server in cluster.servers:
-        if server.doors:
-            connections = ends.setdefault(server.name, set())
-            for process in (main := psutil.Process(server.pid), *main.children(recursive=True)):
-                with suppress(psutil.NoSuchProcess):  # one that saves data, for example, ends soon
-                    connections |= {(c.laddr, c.raddr) for c in process.net_connections("tcp") if c.raddr}
-    return {
-        (first, second)
-        for first, second in itertools.combinations(ends, 2)
-        if any((remote, local) in ends[second] for local, remote in ends[first])
-    }
 
 
 def test_without_links_members_are_seen_to_speak_to_each_other_directly(state: Path) -> None:
@@ -144,7 +124,7 @@ def test_without_links_members_are_seen_to_speak_to_each_other_directly(state: P
 
 @pytest.mark.parametrize(
     "system",
-    [Etcd(), Nats(), Valkey(), Postgres(nodes=3), Mariadb(nodes=3), Zookeeper(), CephMon(), Rabbitmq()],
+    [Etcd(), Nats(), Valkey(), Postgres(nodes=3), Mariadb(nodes=3)],
     ids=lambda s: type(s).__name__,
 )
 def test_members_have_no_way_to_each_other_but_their_doors_also_when_one_was_started_again(
@@ -152,13 +132,7 @@ def test_members_have_no_way_to_each_other_but_their_doors_also_when_one_was_sta
 ) -> None:
     need(system.missing())
     with linked(system, state) as cluster:
-        assert len({server.name for server in cluster.servers if server.doors}) >= 3
-        assert direct(cluster) == set()
-        node = Target.from_dict(cluster.document()).node(cluster.nodes[-1].name)
-        record = undo.inject(state, undo.prepare(state, "r", "f", "kill", Kill(), node, 60))
-        assert undo.heal(state, record.id).state == "clean"
-        until(cluster.ready)
-        assert direct(cluster) == set()
+        assert_only_doors_are_used(cluster)
 
 
 @pytest.mark.parametrize("system", [Postgres(nodes=3), Mariadb(nodes=3)], ids=lambda s: type(s).__name__)
