@@ -441,9 +441,10 @@ class Process(Driver):
             pid = self._recorded(self.pid) if self.pid else self.find(node)
             if pid and pid not in {process["pid"] for process in captured["family"]}:
                 return pid
-        if "place" in captured and (successor := successors.successor(captured["place"])):
-            self._note(main, identity(successor))
-            return successor
+        while "place" in captured and (successor := successors.successor(captured["place"])):
+            with contextlib.suppress(Unreachable):  # it has just gone to the background: its child is next
+                self._note(main, identity(successor))
+                return successor
         return self._adopted(captured)
 
     def _adopted(self, captured: Captured) -> int:

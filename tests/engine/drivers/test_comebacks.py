@@ -13,7 +13,7 @@ import pytest
 from engine import ROOT, undo
 from engine.drivers._redis import Servers
 from engine.faults.kill import Kill
-from engine.host import ports, processes, respawn
+from engine.host import ports, processes, respawn, successors
 from engine.lab.programs import HAPROXY
 from engine.target import Node
 from engine.target.connection import Connection
@@ -99,6 +99,24 @@ def test_the_master_of_haproxy_comes_back_with_its_worker(
     assert master not in (1, first)
     until(lambda: int(file.read_text()) == master)
     os.kill(master, signal.SIGKILL)
+
+
+def test_a_program_that_goes_to_the_background_just_then_is_found(
+    state: Path, port: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The process that is found first has ended a moment later, and its child serves."""
+    command = [sys.executable, "-m", "http.server", str(port), "--bind", "127.0.0.1"]
+    start_orphan(command)
+    node = Node("one", f"127.0.0.1:{port}", "", "process", {"pid": listening(port)})
+    record = undo.inject(state, undo.prepare(state, "r", "f0", "kill", Kill(), node, 60))
+    child = start_orphan(command)
+    assert listening(port) == child
+    with subprocess.Popen(["true"]) as launcher:
+        ended, look = [launcher.pid], successors.successor
+    monkeypatch.setattr(successors, "successor", lambda place: ended.pop() if ended else look(place))
+    healed = undo.heal(state, record.id)
+    assert (healed.state, ended) == ("clean", []), healed.text
+    assert f"pid {child} " in healed.text
 
 
 def test_redis_comes_back_with_the_options_that_it_hides(state: Path, tmp_path: Path, port: int) -> None:
