@@ -104,6 +104,6 @@ class LoginRequired(LoginRequiredMiddleware):
             if two_factor.missing(request.user, request.session):
                 return two_factor.lead(request)
             why = access.refusal(request, request.user)
-        except without_database.AWAY:
+        except without_database.DATABASE_ERRORS:
             return without_database.answer(request)
         return render(request, "403.html", {"status": 403, "message": why}, status=403) if why else None

@@ -68,6 +68,6 @@ def not_found(request: HttpRequest, exception: Any = None) -> HttpResponse:
 
 
 def broken(request: HttpRequest) -> HttpResponse:
-    if isinstance(sys.exc_info()[1], without_database.AWAY):
+    if isinstance(sys.exc_info()[1], without_database.DATABASE_ERRORS):
         return without_database.answer(request)
     return render(request, "500.html", {"status": 500}, status=500)

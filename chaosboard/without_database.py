@@ -16,7 +16,7 @@ from apps.runs.services import halt, halted
 from engine import undo
 from engine.errors import BadInput
 
-AWAY = (OperationalError, InterfaceError)
+DATABASE_ERRORS = (OperationalError, InterfaceError)
 COOKIE = "chaosboard_halt"
 LIFETIME = 86400  # seconds; a page that is opened later gives a new one
 

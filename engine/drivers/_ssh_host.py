@@ -18,7 +18,7 @@ KEEPALIVE_INTERVAL = 2  # seconds between two signs of life; three that are miss
 MIN_PYTHON = (3, 11)  # the oldest Python that the engine runs on
 KNOWN_HOSTS = ("~/.ssh/known_hosts", "/etc/ssh/ssh_known_hosts")
 
-LOOK = """
+DESCRIBE_HOST = """
 import json, os, platform, sys
 folder = os.path.expanduser(sys.argv[1])
 try:
@@ -69,7 +69,7 @@ class Place:
 
 
 class HostFacts(TypedDict):
-    """What LOOK prints on a host."""
+    """What DESCRIBE_HOST prints on a host."""
 
     version: list[int]  # of its Python
     psutil: bool
@@ -202,7 +202,7 @@ async def _sudo(connection: Any, place: Place) -> tuple[list[str], str]:
 
 
 async def _look(connection: Any, place: Place) -> HostFacts:
-    said = await _python(connection, place, LOOK, place.folder)
+    said = await _python(connection, place, DESCRIBE_HOST, place.folder)
     host: HostFacts = json.loads(said.strip().splitlines()[-1])  # a login may print a greeting first
     if tuple(host["version"]) < MIN_PYTHON:
         version = ".".join(map(str, host["version"]))

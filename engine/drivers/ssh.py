@@ -40,14 +40,14 @@ class Ssh(RemoteDriver):
         from engine.drivers._ssh_host import Place
 
         return Place(
-            self.host,
-            self.port,
-            self.user,
-            self.key,
-            self.known_hosts,
-            self.python,
-            self.folder,
-            self.passphrase,
-            self.password,
-            self.sudo,
+            host=self.host,
+            port=self.port,
+            user=self.user,
+            key=self.key,
+            known_hosts=self.known_hosts,
+            python=self.python,
+            folder=self.folder,
+            passphrase=self.passphrase,
+            password=self.password,
+            sudo=self.sudo,
         )

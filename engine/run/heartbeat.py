@@ -9,13 +9,13 @@ from engine import undo
 from engine.undo import UndoRecord
 
 INTERVAL = 0.5  # seconds between two renewals
-PATIENCE = 10.0  # seconds for which the run may wait for a disk or a database
+MAX_HANG = 10.0  # seconds for which the run may wait for a disk or a database
 
 
 class Heartbeat:
     """Renews the leases of `records` in a thread of its own, as long as the run comes back to `keep` them.
 
-    A process that is killed or frozen renews nothing, and a run that hangs only for PATIENCE.
+    A process that is killed or frozen renews nothing, and a run that hangs only for MAX_HANG.
     """
 
     def __init__(self, state: Path) -> None:
@@ -34,7 +34,7 @@ class Heartbeat:
 
     def _beat(self) -> None:
         while not self._over.wait(INTERVAL):
-            waits = time.monotonic() - self._kept_at > PATIENCE
+            waits = time.monotonic() - self._kept_at > MAX_HANG
             for record in () if waits else self._records:
                 if undo.exists(self._state, record.id):
                     undo.renew(self._state, record)
