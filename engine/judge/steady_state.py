@@ -7,7 +7,7 @@ import numpy as np
 from engine import text
 from engine.experiment.tolerance import Tolerance
 from engine.judge.expectations import out_of_bound, sentence
-from engine.judge.readings import Readings
+from engine.judge.readings import Flags, Readings
 from engine.judge.recovery import Recovery, in_time, measures
 from engine.verdict import Judgement, Verdict
 
@@ -40,7 +40,7 @@ def steady_state(
 
 
 def without_faults(readings: Readings, windows: Sequence[Window], recoveries: Sequence[Recovery]) -> Readings:
-    """The readings that no fault explains: due before an injection, or after the recovery from it."""
+    """The readings that no fault explains: answered before an injection, or after the recovery from it."""
     scheduled = readings.scheduled
     explained = np.zeros(len(scheduled), dtype=bool)
     for (injected, healed), recovery in zip(windows, recoveries, strict=True):
@@ -49,4 +49,17 @@ def without_faults(readings: Readings, windows: Sequence[Window], recoveries: Se
             ends.append(injected + recovery.from_injected)
         lasts = healed is None or (recovery.broken and recovery.from_injected is None)
         explained |= (scheduled >= injected) & (np.True_ if lasts else scheduled <= max(ends))
-    return readings.where(~explained)
+    return readings.where(~(explained | _on_their_way(readings, [injected for injected, _ in windows])))
+
+
+def _on_their_way(readings: Readings, injections: Sequence[int]) -> Flags:
+    """The readings that waited for a node at an injection, but no longer yet than any answer before the first fault."""
+    scheduled, answers = readings.scheduled, readings.good_answers()
+    arrived = answers.scheduled + answers.latency
+    usual = answers.latency[arrived < min(injections, default=0)].max(initial=0)
+    last = readings.completed.copy()
+    np.maximum.at(last, np.searchsorted(scheduled, answers.scheduled), arrived)
+    met = np.zeros(len(scheduled), dtype=bool)
+    for injected in injections:
+        met |= (injected - usual <= scheduled) & (scheduled < injected) & (last > injected)
+    return met

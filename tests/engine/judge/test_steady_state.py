@@ -1,8 +1,10 @@
 """A service that is unwell without a fault fails its run, whatever the faults did. Readings as in test_recovery."""
 
+import numpy as np
 import pytest
 
 from engine.experiment.tolerance import Tolerance, comparison
+from engine.judge.readings import Answers
 from engine.judge.recovery import measure_recovery
 from engine.judge.steady_state import Window, steady_state
 from engine.verdict import Judgement, Verdict
@@ -44,3 +46,31 @@ def test_slow_answers_count_too() -> None:
 
 def test_where_all_checks_were_made_under_faults_nothing_is_known() -> None:
     assert judged("..........", (0, None)).verdict is Verdict.UNKNOWN
+
+
+@pytest.mark.parametrize(
+    ("injected", "answered", "verdict"),
+    [
+        (405, 1000, Verdict.HELD),  # on its way, as checks usually are for 10 ms
+        (450, 1000, Verdict.VIOLATED),  # it was late before the fault
+        (405, 402, Verdict.VIOLATED),  # it had failed before the fault
+    ],
+)
+def test_a_fault_explains_a_check_that_it_meets_on_its_way(
+    injected: int, answered: int, verdict: Verdict
+) -> None:
+    readings = made("....x" + "." * 15, latency=10)
+    readings.completed[4] = answered * MS
+    tolerance, window = Tolerance((comparison("availability", ">= 100%"),)), (injected * MS, 750 * MS)
+    recovery = measure_recovery(readings, tolerance, *window, 300 * MS)
+    assert steady_state(readings, tolerance, [window], [recovery]).verdict is verdict
+
+
+def test_it_also_explains_the_slow_answer_of_one_node_where_another_was_in_time() -> None:
+    readings = made("." * 20, latency=1)
+    latency = np.tile([MS, 10 * MS], 20)
+    latency[9] = 600 * MS
+    readings = readings._replace(answers=Answers(readings.scheduled.repeat(2), latency))
+    tolerance, window = Tolerance((comparison("max", "<= 400ms"),)), (405 * MS, 750 * MS)
+    recovery = measure_recovery(readings, tolerance, *window, 300 * MS)
+    assert steady_state(readings, tolerance, [window], [recovery]).measured == "max 10.0 ms"
