@@ -46,7 +46,7 @@ def queue(kind: str, site: str) -> str:
 
 def tell(site: str, task: str, *arguments: object, lifetime: float | None = None) -> bool:
     """Has a site do light work, within `lifetime` seconds or never. False where the broker is away."""
-    if not (settings.REDIS_URL and (reachable() or others())):  # the first gives a busy Redis only 0.1 s
+    if not (settings.REDIS_URL and (reachable() or others())):  # the second asks Redis once more
         return False
     try:
         current_app.send_task(

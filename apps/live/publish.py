@@ -15,28 +15,31 @@ from redis.retry import Retry
 
 PREFIX = "chaosboard:live:"
 TIMEOUT = 0.1  # seconds to connect, and again to get the answer
+PING_TIMEOUT = 1.0  # the same where work depends on the answer: a busy or distant Redis is not down
 RETRY_DELAY = 1.0  # seconds after a failure in which nothing is published
 
 log = logging.getLogger(__name__)
 
 
 class Publisher:
-    """One connection to Redis. A publish takes at most twice TIMEOUT."""
+    """Connections to Redis. A publish takes at most twice TIMEOUT."""
 
     def __init__(self, url: str) -> None:
-        self._client = redis.Redis.from_url(
-            url,
-            socket_connect_timeout=TIMEOUT,
-            socket_timeout=TIMEOUT,
-            retry=Retry(NoBackoff(), 0),
-        )
+        self._client = _client(url, TIMEOUT)
+        self._pinging = _client(url, PING_TIMEOUT)
         self._away_until = 0.0
+        self._silent_until = 0.0
 
     def reachable(self) -> bool:
-        try:
-            return bool(self._client.ping())
-        except (redis.RedisError, OSError):
+        if time.monotonic() < self._silent_until:
             return False
+        try:
+            return bool(self._pinging.ping())
+        except redis.TimeoutError:  # whoever asks for many nodes in a row waits only once
+            self._silent_until = time.monotonic() + RETRY_DELAY
+        except (redis.RedisError, OSError):
+            pass
+        return False
 
     def publish(self, channel: str, first_n: int, payload: bytes) -> bool:
         """Whether the message was sent. `payload` is a JSON list of events, numbered from `first_n`."""
@@ -51,6 +54,12 @@ class Publisher:
         return True
 
 
+def _client(url: str, timeout: float) -> redis.Redis:
+    return redis.Redis.from_url(
+        url, socket_connect_timeout=timeout, socket_timeout=timeout, retry=Retry(NoBackoff(), 0)
+    )
+
+
 _publishers: dict[str, Publisher] = {}
 _lock = threading.Lock()
 
@@ -61,7 +70,7 @@ def publish(channel: str, first_n: int, payload: bytes) -> bool:
 
 
 def reachable() -> bool:
-    """Whether Redis answers, within twice TIMEOUT."""
+    """Whether Redis answers, within twice PING_TIMEOUT."""
     publisher = _publisher()
     return publisher is not None and publisher.reachable()
 

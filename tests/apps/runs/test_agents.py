@@ -192,11 +192,12 @@ def test_what_is_refused_there_is_refused_here(worker: Worker) -> None:
 def test_renewals_leave_nothing_behind(worker: Worker, server: Server, state: Path) -> None:
     """They expire while nobody takes them, and no answer of theirs is kept."""
     client = redis.Redis.from_url(server.url)
+    earlier = set(client.scan_iter(f"{PREFIX}*"))  # answers that came too late for other tests
     for _ in range(20):
         wire_agent.post("far-away", {"do": "renew", "id": "none"}, 0)
     wire_agent.post("far-away", {"do": "hello"}, 10)
     until(lambda: client.llen(agents.queue("far-away")) == 0)
-    assert list(client.scan_iter(f"{PREFIX}*")) == []
+    assert set(client.scan_iter(f"{PREFIX}*")) <= earlier
     wire_agent.post("nobody", {"do": "renew", "id": "none"}, 0)
     waiting = json.loads(client.lindex(agents.queue("nobody"), 0))
     assert waiting["headers"]["expires"] is not None
