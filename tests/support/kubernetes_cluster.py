@@ -217,7 +217,7 @@ class Cluster:
         pods = [p for p in self.there("pods", meta["namespace"]) if is_owned(p, owner)]
         living = [p for p in pods if not p["metadata"].get("deletionTimestamp")]
         if resource == "replicasets":
-            names: Iterator[str] = (f"{meta['name']}-{uuid.uuid4().hex[:5]}" for _ in range(99))
+            names: Iterator[str] = (f"{meta['name']}-{self.version:05x}" for _ in range(99))
         else:
             taken = {p["metadata"]["name"] for p in pods}
             names = (n for i in range(spec["replicas"]) if (n := f"{meta['name']}-{i}") not in taken)
