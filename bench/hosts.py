@@ -124,7 +124,7 @@ def main(rounds: int, load: int, seed: int) -> int:
         for number in range(1, rounds + 1):
             host, fault = dice.choice(hosts), dice.choice(list(FAULTS))
             text, wrong = _round(net, host, fault, folder / str(number), dice)
-            refused += text.startswith("not injected")
+            refused += ": not injected: " in text
             untrue += bool(wrong)
             end = time.monotonic() + LEASE + 15
             while (remains := host.wrong()) and time.monotonic() < end:
