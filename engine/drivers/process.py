@@ -403,9 +403,9 @@ class Process(Driver):
         holding.keep_down(captured["place"], alive)
 
     def let_restart(self, captured: Captured) -> None:
-        """Counts the time that its supervisor gets from now on."""
+        """Counts the time that its supervisor gets from the first call on: a rollback may be repeated."""
         captured.pop("killed", None)
-        captured["released"] = processes.ticks()
+        captured.setdefault("released", processes.ticks())
 
     def running(self, node: Node, captured: Captured) -> ReadBack:
         if pid := self._runs(node, captured):
@@ -424,7 +424,7 @@ class Process(Driver):
             family = processes.tree(pid)
         except Unreachable:
             return ReadBack(False, f"{node.name} was started again and ended")
-        if not successors.works(place, family):
+        if not successors.works(place, family, captured.get("released", 0)):
             return ReadBack(False, f"{text}, but does not serve yet", returning=True)
         if "killed" in captured and successors.is_supervised(place, pid):
             delay = successors.delay(captured["killed"], family[0])

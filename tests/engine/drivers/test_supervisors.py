@@ -27,6 +27,7 @@ from tests.support.windows import performed
 pytestmark = pytest.mark.systems
 SERVE = """
 import socket, sys, time
+time.sleep(0.3)  # as a real server, it does not listen at once
 server = socket.socket()
 server.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
 server.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)  # so that a second copy would live
