@@ -25,20 +25,11 @@ from engine.experiment import Experiment
 from engine.json_object import Json
 from engine.parameters import Privilege, dump, privileges
 from engine.probes import REGISTRY as PROBES
+from engine.target import TARGET_KEYS
 from engine.target import Node as EngineNode
 from engine.target import Target as EngineTarget
 
-KEYS = {
-    "name",
-    "kind",
-    "environment",
-    "max_down",
-    "depends_on",
-    "connection",
-    "driver",
-    "selector",
-    "nodes",
-}
+KEYS = set(TARGET_KEYS)
 # stored by the board, unknown to the engine
 BOARD_KEYS = {
     "description",
