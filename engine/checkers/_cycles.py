@@ -5,8 +5,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 import numpy as np
-from scipy.sparse import csr_array
-from scipy.sparse.csgraph import breadth_first_order
+import scipy
 
 from engine.checkers._graph import (
     RW,
@@ -79,11 +78,13 @@ class _CycleSearch:
         back = np.where(from_transaction, time[self.source] - time[self.target], -NEVER)
         pairs = self.source.astype(np.int64) * nodes + self.target
         _, edges = np.unique(pairs, return_index=True)  # one of several between the same nodes
-        matrix = csr_array((edges + 1, (self.source[edges], self.target[edges])), shape=(nodes, nodes))
+        matrix = scipy.sparse.csr_array(
+            (edges + 1, (self.source[edges], self.target[edges])), shape=(nodes, nodes)
+        )
         candidates = []
         for first in np.argsort(-back, kind="stable")[:MAX_TRIED].tolist():
             node, start = int(self.source[first]), int(self.target[first])
-            _, predecessor = breadth_first_order(matrix, start)
+            _, predecessor = scipy.sparse.csgraph.breadth_first_order(matrix, start)
             path: list[int] = []
             while node != start:
                 path.append(int(matrix[predecessor[node], node]) - 1)

@@ -9,9 +9,8 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 import numpy as np
+import scipy  # loads `sparse` at its first use, which would take a third of the start of every command
 from numpy.typing import NDArray
-from scipy.sparse import csr_array
-from scipy.sparse.csgraph import connected_components
 
 from engine.history.columns import NEVER, Ints
 
@@ -186,8 +185,8 @@ def components(nodes: int, source: Nodes, target: Nodes) -> Nodes:
     """The strongly connected component of each node; -1 for a node that is in no cycle."""
     if not len(source):
         return np.full(nodes, -1, np.int32)
-    matrix = csr_array((np.ones(len(source)), (source, target)), shape=(nodes, nodes))
-    number, label = connected_components(matrix, directed=True, connection="strong")
+    matrix = scipy.sparse.csr_array((np.ones(len(source)), (source, target)), shape=(nodes, nodes))
+    number, label = scipy.sparse.csgraph.connected_components(matrix, directed=True, connection="strong")
     if number == nodes:
         return np.full(nodes, -1, np.int32)
     return np.where(np.bincount(label)[label] > 1, label, -1).astype(np.int32)
