@@ -1,7 +1,11 @@
 """The REST API, which calls the same services as the pages. Every error is
 {"error": message, "problems": [{"where", "message"}]}."""
 
+from functools import cached_property
+from typing import Any
+
 from ninja import NinjaAPI
+from ninja.openapi.schema import OpenAPISchema
 
 from chaosboard.api import (
     active_faults,
@@ -21,7 +25,19 @@ from chaosboard.api import (
 from chaosboard.api.access import CALLERS
 from chaosboard.api.answers import install
 
-api = NinjaAPI(
+
+class Api(NinjaAPI):
+    """Makes its OpenAPI document once: that takes a tenth of a second, and callers need no login for it."""
+
+    @cached_property
+    def _document(self) -> OpenAPISchema:
+        return super().get_openapi_schema()
+
+    def get_openapi_schema(self, **_path: Any) -> OpenAPISchema:
+        return self._document
+
+
+api = Api(
     title="chaosboard",
     version="1",
     description="Inject faults, measure recovery, verify data. Send tokens in `Authorization: Bearer`.",
