@@ -19,6 +19,7 @@ from engine.events import StoredEvent
 Z = 1.959964  # of 95 %
 ROUNDS = 400  # of the bootstrap
 BLOCKS = 50  # in which the readings are drawn
+MAX_DRAWN = 100_000  # readings in memory at a time, or those of one round
 FEWEST = 100  # readings, below which no quantile is compared
 Latencies = NDArray[np.float64]
 
@@ -88,8 +89,8 @@ def _resampled(series: Latencies, q: float, dice: np.random.Generator) -> Latenc
     size = len(series) // BLOCKS or 1
     blocks = series[: len(series) // size * size].reshape(-1, size)
     drawn = dice.integers(0, len(blocks), (ROUNDS, len(blocks)))
-    values = [np.percentile(blocks[row].ravel(), q) for row in drawn]
-    return np.asarray(values)
+    batches = np.array_split(drawn, min(ROUNDS * len(series) // MAX_DRAWN + 1, ROUNDS))
+    return np.concatenate([np.percentile(blocks[rows], q, axis=(1, 2)) for rows in batches])
 
 
 def times(name: str, base: float | None, other: float | None, *uncertainties: float | None) -> Difference:
