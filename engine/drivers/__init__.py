@@ -59,7 +59,7 @@ class Driver:
 
     def offers(self, capability: type) -> bool:
         """Whether this driver has the methods of the capability."""
-        return isinstance(self, capability)
+        return issubclass(type(self), capability)  # Python keeps this answer, but not that of isinstance
 
     def others(self) -> list[tuple[str, "Driver"]]:
         """Further drivers that reach the same node, with their names."""
