@@ -10,6 +10,8 @@ from asgiref.sync import ThreadSensitiveContext, sync_to_async
 from django.core.handlers.asgi import ASGIHandler
 from django.http import HttpRequest, HttpResponseBase
 
+from engine.garbage import on_large_stack
+
 BLOCK_SIZE = 2**18  # bytes of a download that are read at a time
 MAX_PARALLEL = 16  # requests; more would only wait for each other's processor time and take connections
 # Halting and probing never wait for a place, and streams, which last for hours, take none.
@@ -38,7 +40,7 @@ class Pages(ASGIHandler):
         super().load_middleware(is_async=False)
 
     async def get_response_async(self, request: HttpRequest) -> HttpResponseBase:
-        return await sync_to_async(self.get_response)(request)
+        return await sync_to_async(on_large_stack)(lambda: self.get_response(request))
 
     async def send_response(self, response: Any, send: Any) -> None:
         """Django would read a download into memory as a whole before it sends the first byte."""

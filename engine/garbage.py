@@ -1,9 +1,12 @@
-"""Python's garbage collector, which costs more than the work where millions of small objects are made."""
+"""How Python frees memory, where that costs more than the work: its garbage collector, and the stack of frames."""
 
 import atexit
 import gc
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from typing import TypeVar
+
+T = TypeVar("T")
 
 
 def collect_seldom() -> None:
@@ -28,3 +31,15 @@ def paused() -> Iterator[None]:
     finally:
         if was:
             gc.enable()
+
+
+def on_large_stack(act: Callable[[], T]) -> T:
+    """What `act` returns; for deep calls such as those of a page, which take a seventh less time.
+
+    CPython keeps frames in blocks of 16 KiB, and maps and unmaps one for each call across the end of a block
+    (python/cpython#142183). This frame claims 512 KiB, which it never touches, and gets a block of twice that.
+    """
+    return act()
+
+
+on_large_stack.__code__ = on_large_stack.__code__.replace(co_stacksize=2**16)

@@ -7,7 +7,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from _pytest import runner
 
+from engine.garbage import on_large_stack
 from tests.support.board import tables
 
 pytest_plugins = ["tests.support.systems", "tests.support.kernel_nodes", "tests.support.docker_engine"]
@@ -25,6 +27,11 @@ SYSTEMS = {
     "etcd",
     "victim",
 }
+LONGEST = (  # and they mostly wait: begun late, one of them would leave the cores idle at the end
+    "tests/whole/test_torture.py",
+    "tests/engine/lab/test_links.py",
+    "tests/engine/run/test_runner.py",
+)
 
 
 @pytest.fixture(scope="session")
@@ -41,11 +48,24 @@ def django_db_keepdb(django_db_keepdb: bool, django_db_modify_db_settings: None)
 @pytest.fixture(scope="session")
 def django_db_setup(django_db_setup: None, django_db_blocker: Any) -> None:
     """On SQLite, a test with transactions of its own empties all tables afterwards, which the audit log would refuse."""
+    from django.apps import apps
+    from django.contrib.auth.management import create_permissions
+    from django.contrib.contenttypes.management import create_contenttypes
     from django.db import connection
+    from django.db.models.signals import post_migrate
 
     if connection.vendor == "sqlite":
         with django_db_blocker.unblock(), connection.cursor() as cursor:
             cursor.execute("DROP TRIGGER audit_entry_no_delete")
+    # Django would fill in the permissions of every model after that; only those of accounts are ever given.
+    post_migrate.disconnect(create_contenttypes)
+    post_migrate.disconnect(dispatch_uid="django.contrib.auth.management.create_permissions")
+    post_migrate.connect(create_permissions, apps.get_app_config("accounts"))
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool:
+    return on_large_stack(lambda: runner.pytest_runtest_protocol(item, nextitem))
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -69,6 +89,6 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 
 def _rank(item: pytest.Item) -> int:
-    if item.path.parent.name == "whole":
+    if item.nodeid.startswith(LONGEST):
         return 0
     return 1 if item.get_closest_marker("systems") else 2
