@@ -36,6 +36,7 @@ class Orders:
         self._resolver = resolver
         self._files = files
         self._links: dict[str, Link] = {}
+        self._retries: dict[str, float] = state.read(folder / "retries.json") or {}  # `retry_for` by link
         self._ordered = time.monotonic()  # when the last order came
 
     def end_when_idle(self) -> None:
@@ -89,7 +90,7 @@ class Orders:
         if what == "open":
             opened = self._open(listen, message["upstream"])
             if "retry_for" in message:
-                self._links[listen].retry_for = float(message["retry_for"])
+                self._retries[listen] = self._links[listen].retry_for = float(message["retry_for"])
             self._save()
             return {"marks": self._marks(listen), "opened": opened}
         if listen not in self._links:
@@ -121,7 +122,9 @@ class Orders:
         address = upstream.removeprefix(UDP)
         split_address(address)
         split_address(listen)
-        return link_type(listen, listen, address, self._loop, self._resolver)
+        link = link_type(listen, listen, address, self._loop, self._resolver)
+        link.retry_for = self._retries.get(listen, 0.0)
+        return link
 
     def _succeed(self, command: Sequence[str], folder: str) -> Answer:
         """Lets another program go on with the links, as soon as this order is answered."""
@@ -176,6 +179,9 @@ class Orders:
 
     def _save(self) -> None:
         state.write(self._folder / "links.json", self._upstreams())
+        if self._retries:
+            self._retries = {name: seconds for name, seconds in self._retries.items() if name in self._links}
+            state.write(self._folder / "retries.json", self._retries)
 
     def _upstreams(self) -> dict[str, str]:
         """The node's address by the link's own, as in the order `open`."""

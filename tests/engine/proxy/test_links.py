@@ -17,6 +17,8 @@ from engine.target import Node, split_address
 from tests.support.deadline import until
 from tests.support.proxies import end_proxies
 
+pytestmark = pytest.mark.systems
+
 
 @pytest.fixture(autouse=True)
 def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
@@ -117,8 +119,14 @@ def retry(state: Path, node: Node, seconds: float) -> None:
     proxy.call(state, {"do": "open", "listen": node.address, "upstream": node.upstream, "retry_for": seconds})
 
 
-def test_a_link_that_retries_waits_until_its_node_listens(state: Path, unserved: Node) -> None:
+@pytest.mark.parametrize("restarted", [False, True])
+def test_a_link_that_retries_waits_until_its_node_listens(
+    state: Path, unserved: Node, restarted: bool
+) -> None:
     retry(state, unserved, 600)
+    if restarted:
+        end_proxies(state)
+        proxy.ensure(state)
     with socket.create_connection((unserved.host, unserved.port)) as client:
         client.sendall(b"hello")
         until(lambda: proxy.call(state, {"do": "links"})["links"][0]["connections"])
