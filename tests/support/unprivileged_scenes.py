@@ -4,7 +4,7 @@
 
 starts an etcd of five nodes on loopback behind link proxies, blocks each LINK by a fault of its own, and rolls these
 back one after the other. Each time it prints a line of JSON with the ordered pairs (from, to) of which `to` does not
-hear `from`, according to etcd's metrics.
+hear `from`, according to the kernel.
 
     python -m tests.support.unprivileged_scenes FOLDER SYSTEM
 
@@ -12,15 +12,15 @@ checks that the members of another system use their doors, separates its leader 
 one, and prints both.
 """
 
+import itertools
 import json
 import os
 import re
+import subprocess
 import sys
 import time
 from pathlib import Path
 from random import Random
-
-import httpx
 
 from engine import inspection, undo
 from engine.faults.partition import Partition
@@ -32,31 +32,34 @@ from tests.support.deadline import until
 from tests.support.doors import assert_only_doors_are_used
 
 Pairs = set[tuple[str, str]]
-ID = re.compile(r'etcd_server_id\{server_id="(\w+)"\} 1')
-HEARD = re.compile(r'etcd_network_active_peers\{Local="\w+",Remote="(\w+)"\} (\d+)')
-SETTLE_TIMEOUT = 30.0  # seconds; etcd takes a peer for inactive when a stream has been silent for 5
+# The remote address of a connection, its process, and the milliseconds since its last bytes came
+CONNECTION = re.compile(r"(\S+) +users:.*?pid=(\d+).* bytes_received:(?:.* lastrcv:(\d+))?")
+SILENT_AFTER = 4000  # milliseconds; a member sends a heartbeat to each peer every 1,667
+SETTLE_TIMEOUT = 30.0  # seconds
 
 
 def silent(cluster: Cluster) -> Pairs:
-    """The silent pairs by the metrics of each member, which are read directly and not through its link."""
-    metrics = {
-        node.name: httpx.get(f"http://{node.behind}/metrics", timeout=5, trust_env=False, verify=False).text
-        for node in cluster.nodes
+    """The silent pairs: a member reads what a peer sends from connections that it opens to the door of that peer.
+
+    The metrics of etcd do not tell: from 3.5 on, a peer that has fallen silent stays active there.
+    """
+    command = ["ss", "--tcp", "--info", "--processes", "--numeric", "--oneline"]
+    sockets = subprocess.run(command, capture_output=True, text=True, check=True).stdout
+    senders = {door.listen: node.name for node in cluster.nodes for door in node.doors}
+    readers = {node.pid: node.name for node in cluster.nodes}
+    heard = {
+        (senders.get(address), readers.get(int(pid)))
+        for address, pid, since in CONNECTION.findall(sockets)
+        if int(since or 0) < SILENT_AFTER
     }
-    names = {match[1]: name for name, text in metrics.items() if (match := ID.search(text))}
-    return {
-        (names[other], name)
-        for name, text in metrics.items()
-        for other, active in HEARD.findall(text)
-        if active == "0"
-    }
+    return set(itertools.permutations(readers.values(), 2)) - heard
 
 
 def settled(cluster: Cluster, wanted: Pairs) -> Pairs:
     """The silent pairs, as soon as they are the `wanted` ones or SETTLE_TIMEOUT is over."""
     end = time.monotonic() + SETTLE_TIMEOUT
     while (seen := silent(cluster)) != wanted and time.monotonic() < end:
-        time.sleep(0.1)  # between two looks
+        time.sleep(0.3)  # between two looks
     return seen
 
 
