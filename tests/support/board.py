@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+from contextlib import suppress
 from functools import cache
 from hashlib import sha256
 from pathlib import Path
@@ -53,7 +54,7 @@ class Command:
 def clear(state: Path) -> None:
     """Ends all processes of a board, also after a failed test."""
     supervisor = state / "supervisor.pid"
-    if supervisor.exists():
+    with suppress(FileNotFoundError, ProcessLookupError):
         os.kill(int(supervisor.read_text()), signal.SIGKILL)
     processes.stop(processes.marked(state))
 

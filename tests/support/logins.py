@@ -1,10 +1,12 @@
 """Certificates of the tests' own, and services that are asked through the connection that is stored with them."""
 
 import asyncio
+import os
+import signal
 import ssl
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -68,11 +70,14 @@ def started(
     argv: Sequence[str], *ports_used: int, environ: Mapping[str, str] | None = None
 ) -> Iterator[None]:
     """A server that listens at its ports."""
-    server = subprocess.Popen(argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env=environ)
+    server = subprocess.Popen(
+        argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env=environ, process_group=0
+    )
     try:
         until(lambda: not any(map(ports.free, ports_used)) or server.poll() is not None)
         assert server.poll() is None, f"{argv[0]} ended with {server.returncode}"
         yield
     finally:
-        server.kill()
+        with suppress(ProcessLookupError):
+            os.killpg(server.pid, signal.SIGKILL)  # with its workers
         server.wait()

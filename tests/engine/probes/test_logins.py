@@ -305,7 +305,7 @@ async def test_nats(authorization: str, login: Any, authority: Authority, tmp_pa
 @pytest.fixture(scope="module")
 def rabbitmq(folder: Path, authority: Authority) -> Iterator[tuple[int, int, int]]:
     """The ports in the clear, for TLS, and of its management API, which speaks TLS."""
-    plain, tls, management, distribution = ports.choose(4)
+    plain, tls, management, distribution, mapper = ports.choose(5)
     key, certificate = authority.files()
     home = folder / "rabbitmq"
     home.mkdir()
@@ -338,8 +338,12 @@ def rabbitmq(folder: Path, authority: Authority) -> Iterator[tuple[int, int, int
         "RABBITMQ_CONF_ENV_FILE": str(home / "env.conf"),
         "RABBITMQ_ENABLED_PLUGINS_FILE": str(home / "plugins"),
         "RUNNING_UNDER_SYSTEMD": "true",
+        "ERL_EPMD_PORT": str(mapper),  # or it would start a port mapper that outlives it
     }
-    with started([RABBITMQ.get()], plain, tls, management, environ=environ):
+    with (
+        started(["epmd", "-port", str(mapper)], mapper),
+        started([RABBITMQ.get()], plain, tls, management, environ=environ),
+    ):
         yield plain, tls, management
 
 
