@@ -18,3 +18,4 @@ _board = importlib.import_module("chaosboard.settings")
 globals().update({name: value for name, value in vars(_board).items() if name.isupper()})
 
 PASSWORD_HASHERS = ["django.contrib.auth.hashers.MD5PasswordHasher"]
+WHITENOISE_AUTOREFRESH = True  # or the client of each test would list all of static/ first

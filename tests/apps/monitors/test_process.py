@@ -13,7 +13,7 @@ from apps.monitors.incidents import ServiceCheck
 from apps.monitors.models import Bucket, Watch, Watcher
 from apps.monitors.recorder import Recorder
 from apps.monitors.rollup import store
-from apps.targets.models import Node
+from apps.targets.models import Node, Target
 from engine.inspection import Health
 from tests.support import factories
 from tests.support.deadline import until
@@ -23,7 +23,8 @@ pytestmark = pytest.mark.django_db(transaction=True)
 
 
 @pytest.fixture
-def monitoring() -> Iterator[None]:
+def monitoring(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    monkeypatch.setattr("apps.monitors.process.POLL_INTERVAL", 0.1)
     with monitoring_thread():
         yield
 
@@ -31,6 +32,7 @@ def monitoring() -> Iterator[None]:
 def test_services_are_checked_until_they_are_paused(monitoring: None, admin_client: Client) -> None:
     with transaction.atomic():
         target = factories.target()
+        Target.objects.update(look_every=0.2)
     until(lambda: Node.objects.filter(up=True, recent__0=True).count() == 3)
     assert Watch.objects.get().status == "up"
     assert {bucket.span for bucket in Bucket.objects.filter(up__gte=1)} == {60, 3600}

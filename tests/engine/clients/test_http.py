@@ -16,6 +16,8 @@ from tests.engine.workloads.test_workloads import assert_whole, judged, recorded
 from tests.support.deadline import until
 from tests.support.run_processes import target
 
+pytestmark = pytest.mark.systems
+
 CLIENT = {"read": "GET /kv/{key}", "write": "PUT /kv/{key}", "remove": "DELETE /kv/{key}"}
 
 

@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from kubernetes.config import incluster_config
 
 from engine.drivers import _kubernetes_answers as answers
 from engine.drivers import _kubernetes_api as wire
@@ -86,7 +85,7 @@ def test_inside_a_cluster_its_own_account_is_used(
     monkeypatch.setenv("KUBERNETES_SERVICE_PORT", "443")
     assert Api().host == server.url, "a pod without a service account"
     for name in ("SERVICE_TOKEN_FILENAME", "SERVICE_CERT_FILENAME"):
-        monkeypatch.setattr(incluster_config, name, str(tmp_path / name))
+        monkeypatch.setattr(f"kubernetes.config.incluster_config.{name}", str(tmp_path / name))
         (tmp_path / name).write_text("of the account")
     api = Api()
     assert api.host == "https://10.0.0.1:443"

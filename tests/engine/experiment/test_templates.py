@@ -53,6 +53,7 @@ def test_the_usual_failures_have_a_template_each_that_says_what_it_teaches() -> 
         assert template.good
 
 
+@pytest.mark.systems
 @pytest.mark.parametrize("system", REGISTRY.names())
 def test_each_template_that_fits_a_system_of_the_lab_is_a_valid_experiment(
     system: str, tmp_path: Path
@@ -65,12 +66,14 @@ def test_each_template_that_fits_a_system_of_the_lab_is_a_valid_experiment(
             assert experiment.target == target.name
 
 
+@pytest.mark.systems
 def test_a_template_uses_the_first_faults_that_the_drivers_can_inject(tmp_path: Path) -> None:
     (postgres,) = services("postgres", tmp_path)
     by_process = fit("slow-database", postgres)["faults"][0]
     assert {"latency", "throttle"} & by_process.keys()
 
 
+@pytest.mark.systems
 def test_a_template_says_why_it_does_not_fit(tmp_path: Path) -> None:
     balancer, backends = services("http", tmp_path)
     with pytest.raises(Refused, match="Needs 2 nodes"):
@@ -138,6 +141,7 @@ def test_the_data_directory_of_a_redis_that_writes_nothing_is_the_one_it_works_i
         child.stdin.close()
 
 
+@pytest.mark.systems
 def test_a_workload_is_left_out_where_no_client_can_run_it(tmp_path: Path) -> None:
     _, backends = services("http", tmp_path)
     template = Template.from_dict(

@@ -2,22 +2,27 @@
 
 import math
 import random
+from typing import Any
 
 import pytest
-from scipy import stats
+import scipy
 
 from engine.proxy import distributions
 
 MEAN, SPREAD, DRAWS = 100.0, 20.0, 20_000
 SHAPE = 3.0
-DEVIATION = stats.pareto(SHAPE).std()
-WANTED = {
-    "uniform": stats.uniform(MEAN - SPREAD, 2 * SPREAD),
-    "normal": stats.norm(MEAN, SPREAD),
-    "pareto": stats.pareto(
-        SHAPE, loc=MEAN - SPREAD * stats.pareto(SHAPE).mean() / DEVIATION, scale=SPREAD / DEVIATION
-    ),
-}
+NAMES = list(distributions.DISTRIBUTIONS)
+
+
+def wanted(name: str) -> Any:
+    """SciPy's distribution. It is loaded at its first use, which takes a second."""
+    pareto = scipy.stats.pareto(SHAPE)
+    scale = SPREAD / pareto.std()
+    return {
+        "uniform": scipy.stats.uniform(MEAN - SPREAD, 2 * SPREAD),
+        "normal": scipy.stats.norm(MEAN, SPREAD),
+        "pareto": scipy.stats.pareto(SHAPE, loc=MEAN - scale * pareto.mean(), scale=scale),
+    }[name]
 
 
 def draws(name: str) -> list[float]:
@@ -25,21 +30,17 @@ def draws(name: str) -> list[float]:
     return [distributions.DISTRIBUTIONS[name](MEAN, SPREAD) for _ in range(DRAWS)]
 
 
-def test_every_distribution_is_tested() -> None:
-    assert set(WANTED) == set(distributions.DISTRIBUTIONS)
-
-
-@pytest.mark.parametrize("name", WANTED)
+@pytest.mark.parametrize("name", NAMES)
 def test_it_is_distributed_as_it_says(name: str) -> None:
-    assert stats.kstest(draws(name), WANTED[name].cdf).pvalue > 0.001
+    assert scipy.stats.kstest(draws(name), wanted(name).cdf).pvalue > 0.001
 
 
-@pytest.mark.parametrize(("name", "other"), [(a, b) for a in WANTED for b in WANTED if a != b])
+@pytest.mark.parametrize(("name", "other"), [(a, b) for a in NAMES for b in NAMES if a != b])
 def test_it_is_told_from_every_other_one(name: str, other: str) -> None:
-    assert stats.kstest(draws(name), WANTED[other].cdf).pvalue < 1e-6
+    assert scipy.stats.kstest(draws(name), wanted(other).cdf).pvalue < 1e-6
 
 
-@pytest.mark.parametrize("name", WANTED)
+@pytest.mark.parametrize("name", NAMES)
 def test_the_mean_is_the_delay_that_was_asked(name: str) -> None:
-    error = WANTED[name].std() / math.sqrt(DRAWS)
+    error = wanted(name).std() / math.sqrt(DRAWS)
     assert abs(sum(draws(name)) / DRAWS - MEAN) < 4 * error
