@@ -38,7 +38,10 @@ class Site:
         """As `ports`, where the first port plus `offset` is free too. Raises CannotRun."""
         for _ in range(50):
             rows = self.ports(*standard)
-            if all(ports.free(row[0] + offset) for row in rows):
+            drawn = [row[0] for row in rows if row[0] not in (*standard, *self.preferred)]
+            if all(ports.free(row[0] + offset) for row in rows) and all(
+                ports.claim(port + offset) for port in drawn
+            ):
                 return rows
         raise CannotRun("too few ports are free")
 
