@@ -85,10 +85,16 @@ class Nats(System):
         return str(file)
 
     def ready(self, cluster: ClusterServers) -> bool:
-        """Whether every server is healthy, and knows all others and the same leader."""
-        clusters = [_jetstream(node) for node in cluster.nodes]
-        return len({meta.get("leader") for meta in clusters}) == 1 and all(
-            meta.get("leader") and meta.get("cluster_size") == self.nodes for meta in clusters
+        """Whether every server is healthy and names the same leader, and that has all others up to date.
+
+        Only the leader is asked for the members: a follower may go on telling the size that the cluster once had.
+        """
+        views = {node.name: _jetstream(node) for node in cluster.nodes}
+        leader, *others = {view.get("leader") for view in views.values()}
+        if others or leader not in views:
+            return False
+        return [peer.get("current") for peer in views[leader].get("replicas", ())] == [True] * (
+            self.nodes - 1
         )
 
 
