@@ -26,7 +26,7 @@ def make() -> tuple[Run, str]:
     person = get_user_model().objects.create_superuser("watcher", password="not used: the session is made")
     session = SessionStore()
     session[SESSION_KEY] = str(person.pk)
-    session[BACKEND_SESSION_KEY] = settings.AUTHENTICATION_BACKENDS[-1]
+    session[BACKEND_SESSION_KEY] = "django.contrib.auth.backends.ModelBackend"
     session[HASH_SESSION_KEY] = person.get_session_auth_hash()
     session.save()
     run = factories.run()
