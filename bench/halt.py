@@ -98,9 +98,9 @@ class Bench:
 
     def browser(self) -> Callable[[], object]:
         self.page.goto(f"{self.board.url}/experiments/")
-        self.page.get_by_role("button", name="Halt everything").click()
-        self.page.get_by_label("Why").fill("a bench")
-        return self.page.get_by_role("button", name="Halt and heal now").click
+        self.page.get_by_role("button", name="Halt all", exact=True).click()
+        self.page.get_by_label("Reason").fill("a bench")
+        return self.page.get_by_role("button", name="Halt all experiments").click
 
     def api(self) -> Callable[[], object]:
         return lambda: self.board.api("POST", "halt", {"reason": "a bench"})

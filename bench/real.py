@@ -200,7 +200,7 @@ def print_result(trial: Trial, result: RunResult, heard: Listener) -> None:
     for check in [*result.checks, *result.expectations]:
         if check.name in ("recovers", "clean") and check.verdict == "held":
             continue
-        print(f"    {check.name:<14}{check.verdict:<9}{check.headline[:150]}")
+        print(f"    {check.name:<17}{check.verdict:<9}{check.headline[:150]}")
         for story in check.stories[:3]:
             print(f"      {story.title}: {' '.join(story.sentences)[:200]}")
     if heard.mark is not None:
