@@ -6,7 +6,7 @@ import random
 import socket
 import sys
 from collections import deque
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from itertools import islice
 from typing import TypeVar
 
@@ -15,6 +15,10 @@ from engine.host import tcp_listeners
 # Tables of /proc/PID/net, and the state in them of a socket that serves anybody: proc_net_tcp(5)
 TCP = dict.fromkeys(("tcp", "tcp6"), "0A")  # listening
 UDP = dict.fromkeys(("udp", "udp6"), "07")  # bound, and not connected
+
+# Below the ports that systems give to outgoing connections by default (Linux: from 32768). Such a connection
+# keeps a server that starts or restarts from its port, and does so for a minute after it was closed.
+SERVER_PORTS = range(12000, 30000)
 
 MAX_CLAIMS = 200
 _claims: deque[socket.socket] = deque()
@@ -33,16 +37,19 @@ def free(port: int, host: str = "127.0.0.1") -> bool:
     return True
 
 
-def choose(count: int, preferred: tuple[int, ...] = ()) -> list[int]:
-    """`count` free ports: the preferred ones if all are free, else some at random.
+def choose(count: int, preferred: tuple[int, ...] = (), offset: int = 0) -> list[int]:
+    """`count` free ports: the preferred ones if all are free, else some of SERVER_PORTS at random.
 
-    They lie below the range from which the system draws ports for outgoing connections, so that
-    a server that was killed finds its port free when it comes back.
+    For servers that also listen on their port plus `offset`, the same holds for that second port.
     """
-    if len(preferred) == count and all(map(free, preferred)):
+
+    def both(test: Callable[[int], bool], port: int) -> bool:
+        return all(map(test, {port, port + offset}))
+
+    if len(preferred) == count and all(both(free, port) for port in preferred):
         return list(preferred)
-    candidates = random.SystemRandom().sample(range(12000, 30000), 2000)
-    return list(islice((port for port in candidates if free(port) and claim(port)), count))
+    candidates = random.SystemRandom().sample(range(SERVER_PORTS.start, SERVER_PORTS.stop - offset), 2000)
+    return list(islice((port for port in candidates if both(free, port) and both(claim, port)), count))
 
 
 def claim(port: int) -> bool:

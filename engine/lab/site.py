@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from engine.host import ports
-from engine.lab import CannotRun
 from engine.lab.links import Door, Links
 from engine.lab.places import Place
 
@@ -24,26 +23,16 @@ class Site:
     def hosts(self) -> list[str]:
         return [place.host for place in self.places]
 
-    def ports(self, *standard: int) -> list[tuple[int, ...]]:
+    def ports(self, *standard: int, offset: int = 0) -> list[tuple[int, ...]]:
         """For each place, one port for each of `standard`.
 
         A place with an address of its own gets the standard ports, one that shares a loopback address free ones.
+        `offset` is for servers that also listen on a port plus `offset`: see `engine.host.ports.choose`.
         """
         shared = [place for place in self.places if place.host.startswith("127.")]
-        chosen = ports.choose(len(shared) * len(standard), self.preferred)
+        chosen = ports.choose(len(shared) * len(standard), self.preferred, offset)
         rows = iter(_rows(chosen, len(shared)))
         return [next(rows) if place in shared else standard for place in self.places]
-
-    def ports_with(self, offset: int, *standard: int) -> list[tuple[int, ...]]:
-        """As `ports`, where the first port plus `offset` is free too. Raises CannotRun."""
-        for _ in range(50):
-            rows = self.ports(*standard)
-            drawn = [row[0] for row in rows if row[0] not in (*standard, *self.preferred)]
-            if all(ports.free(row[0] + offset) for row in rows) and all(
-                ports.claim(port + offset) for port in drawn
-            ):
-                return rows
-        raise CannotRun("too few ports are free")
 
     def door(self, address: str, retry_for: float = 0.0) -> Door:
         """The door by which others reach `address`; without link proxies it is the address itself."""

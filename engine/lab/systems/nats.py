@@ -58,7 +58,7 @@ class Nats(System):
         return servers
 
     def _rows(self, site: Site) -> list[Row]:
-        numbers = site.ports_with(MONITOR_OFFSET, 4222, 6222)
+        numbers = site.ports(4222, 6222, offset=MONITOR_OFFSET)
         return [
             (name, place, client, route, site.door(f"{place.host}:{route}"))
             for name, place, (client, route) in zip(self.names, site.places, numbers, strict=True)

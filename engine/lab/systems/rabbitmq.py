@@ -42,7 +42,7 @@ class Rabbitmq(System):
     linked: ClassVar[str] = "nodes, and clients and each node"
 
     def lay_out(self, site: Site) -> list[Server]:
-        binary, numbers = RABBITMQ.get(), site.ports_with(MANAGEMENT_OFFSET, 5672, 25672)
+        binary, numbers = RABBITMQ.get(), site.ports(5672, 25672, offset=MANAGEMENT_OFFSET)
         epmd = ports.choose(1)[0]
         doors = [site.door(f"{p.host}:{row[1]}") for p, row in zip(site.places, numbers, strict=True)]
         erlang_names = [f"{name}@{host}" for name, host in zip(self.names, site.hosts, strict=True)]

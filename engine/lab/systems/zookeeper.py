@@ -49,7 +49,7 @@ class Zookeeper(System):
     )
 
     def lay_out(self, site: Site) -> list[Server]:
-        numbers = site.ports_with(ADMIN_OFFSET, 2181, 2888, 3888)
+        numbers = site.ports(2181, 2888, 3888, offset=ADMIN_OFFSET)
         doors = [
             (site.door(f"{host}:{peer}", LEADER_RETRY), site.door(f"{host}:{election}"))
             for host, (_, peer, election) in zip(site.hosts, numbers, strict=True)
