@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from chaosboard import processes
+from engine.host import ports
 
 SERVER = """
 import socket
@@ -50,8 +51,7 @@ def answering() -> Iterator[str]:
 
 @pytest.fixture
 def silent() -> str:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return f"127.0.0.1:{listener.getsockname()[1]}"
+    return f"127.0.0.1:{ports.choose(1)[0]}"
 
 
 @pytest.fixture

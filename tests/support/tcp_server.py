@@ -5,6 +5,8 @@ import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 
+from engine.host import ports
+
 Handler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
 
@@ -27,14 +29,9 @@ async def serving(handler: Handler, tls: ssl.SSLContext | None = None) -> AsyncI
         server.close()
 
 
-async def free_port() -> int:
-    """A port on which nothing listens."""
-    async with serving(nothing) as port:
-        return port
-
-
-async def nothing(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    return
+def free_port() -> int:
+    """A port on which nothing listens, and which no other test will get."""
+    return ports.choose(1)[0]
 
 
 async def request(reader: asyncio.StreamReader) -> bytes:

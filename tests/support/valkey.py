@@ -1,19 +1,17 @@
 """A Valkey server on a free port that tests can kill and restart."""
 
-import socket
 import subprocess
 import time
 
 import redis
 
+from engine.host import ports
 from engine.lab.programs import VALKEY
 
 
 class Server:
     def __init__(self) -> None:
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            self.port = probe.getsockname()[1]
+        (self.port,) = ports.choose(1)
         self.process: subprocess.Popen[bytes] | None = None
 
     @property

@@ -1,7 +1,6 @@
 """Experiments of other tools on the pages, in the API and in commands."""
 
 import json
-import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -14,6 +13,7 @@ from django.test import Client
 from apps.experiments.models import Experiment
 from apps.targets.models import Target
 from engine import ROOT
+from engine.host import ports
 from engine.host.processes import listeners
 from tests.apps.experiments.conftest import make_target
 from tests.apps.experiments.test_pages import fields_of
@@ -79,9 +79,7 @@ def test_the_api_takes_both_ways(ada: Client) -> None:
 def test_a_command_registers_the_services_of_the_file(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        port = free.getsockname()[1]
+    (port,) = ports.choose(1)
     file = tmp_path / "experiment.json"
     server = subprocess.Popen([sys.executable, "-m", "http.server", str(port), "--bind", "127.0.0.1"])
     try:

@@ -4,6 +4,7 @@ import pytest
 import redis
 
 from apps.live.publish import PREFIX, TIMEOUT, Publisher, publish
+from engine.host import ports
 from tests.support.deadline import shortest, until
 
 
@@ -17,9 +18,7 @@ def test_a_message_goes_to_the_subscribers(server) -> None:
 
 
 def test_a_server_that_is_away_costs_nothing_but_the_message() -> None:
-    with socket.socket() as listening:
-        listening.bind(("127.0.0.1", 0))
-        port = listening.getsockname()[1]
+    (port,) = ports.choose(1)
 
     def try_it() -> None:
         assert not Publisher(f"redis://127.0.0.1:{port}/0").publish("run.1", 1, b"[]")

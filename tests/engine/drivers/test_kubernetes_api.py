@@ -1,6 +1,5 @@
 """How the driver speaks to an API server: on the wire, against the tests' own (see `kubernetes_api`)."""
 
-import socket
 import threading
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,6 +13,7 @@ from engine.drivers import _kubernetes_client as client
 from engine.drivers._kubernetes_answers import Conflict, Gone, NotThere, Place, TooMany
 from engine.drivers._kubernetes_api import Api
 from engine.errors import Refused, Unreachable
+from engine.host import ports
 from tests.support.deadline import until
 from tests.support.kubernetes_api import Said, Server, serving
 
@@ -52,9 +52,7 @@ def test_credentials_that_are_not_accepted_are_told_at_once(server: Server, tmp_
 
 
 def test_an_api_that_nobody_answers_is_unreachable(server: Server, tmp_path: Path) -> None:
-    closed = socket.create_server(("127.0.0.1", 0))
-    url = f"http://127.0.0.1:{closed.getsockname()[1]}"
-    closed.close()
+    url = f"http://127.0.0.1:{ports.choose(1)[0]}"
     with pytest.raises(Unreachable, match=f"The Kubernetes API at {url} did not answer: .*refused"):
         Api(server.kubeconfig(tmp_path / "closed", url)).every(PODS)
 

@@ -38,7 +38,7 @@ async def view(probe: Probe, address: str) -> View:
 
 @pytest.mark.parametrize("name", REMOTE)
 async def test_where_nobody_listens_the_reading_says_that_it_was_refused(name: str) -> None:
-    reading = await look(REGISTRY.get(name)(), f"127.0.0.1:{await free_port()}")
+    reading = await look(REGISTRY.get(name)(), f"127.0.0.1:{free_port()}")
     assert reading == Reading(False, "connection refused", Status.CONNECTION)
 
 

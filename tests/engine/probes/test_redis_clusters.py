@@ -44,7 +44,7 @@ def say(port: int, *words: str | int) -> Any:
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[int]]:
     """The ports of three primaries and a replica of the first."""
-    numbers = [port for port in ports.choose(40) if ports.free(port + 10_000)][:4]
+    numbers = ports.choose(4, offset=10_000)  # the port of the cluster bus
     folder = tmp_path_factory.mktemp("cluster")
     with contextlib.ExitStack() as stack:
         for port in numbers:

@@ -61,7 +61,7 @@ async def test_with_half_of_the_services_dead_no_living_one_is_checked_less() ->
     async with AsyncExitStack() as stack:
         living = [await stack.enter_async_context(serving(good)) for _ in range(40)]
         hanging = [await stack.enter_async_context(serving(silent)) for _ in range(20)]
-        refusing = [await free_port()] * 20
+        refusing = [free_port()] * 20
         monitor = Monitor(seen)
         monitor.watch({i: http(port) for i, port in enumerate([*living, *hanging, *refusing])})
         await until_async(lambda: all(seen.health(i) is Health.DOWN for i in range(40, 80)))
@@ -76,7 +76,7 @@ async def test_a_node_that_answers_badly_is_told_from_one_that_is_down() -> None
     seen = Seen()
     async with serving(good) as well, serving(broken) as badly:
         monitor = Monitor(seen)
-        monitor.watch({1: http(well, badly, await free_port())})
+        monitor.watch({1: http(well, badly, free_port())})
         await until_async(lambda: seen.counts[1])
         monitor.close()
     assert [(node["health"], node["leads"]) for node in seen.nodes[1]] == [
@@ -133,7 +133,7 @@ async def test_a_changed_service_is_checked_anew_and_a_removed_one_no_more() -> 
     seen = Seen()
     async with serving(good) as port:
         monitor = Monitor(seen)
-        monitor.watch({1: http(await free_port()), 2: http(port)})
+        monitor.watch({1: http(free_port()), 2: http(port)})
         await until_async(lambda: seen.health(1) is Health.DOWN and seen.counts[2])
         counts = seen.counts[2]
         monitor.watch({1: http(port)})

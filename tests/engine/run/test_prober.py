@@ -107,7 +107,7 @@ async def test_no_answer_in_time_is_a_timeout_at_the_time_out(tmp_path: Path) ->
 
 
 async def test_a_refused_connection_says_so(tmp_path: Path) -> None:
-    what = target("http", f"127.0.0.1:{await free_port()}")
+    what = target("http", f"127.0.0.1:{free_port()}")
     samples = await probe_for(0.2, tmp_path, what)
     assert set(samples["status"]) == {Status.CONNECTION}
     assert strings(tmp_path / "strings.jsonl")[samples["error"][0]] == "connection refused"

@@ -84,7 +84,7 @@ async def test_a_head_request_does_not_wait_for_a_body() -> None:
 
 
 async def test_a_refused_connection_was_certainly_not_sent() -> None:
-    pool = Http("127.0.0.1", await free_port())
+    pool = Http("127.0.0.1", free_port())
     with pytest.raises(NotConnected, match="connection refused"):
         await pool.request("GET", "/")
     await pool.close()

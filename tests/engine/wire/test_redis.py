@@ -87,7 +87,7 @@ async def test_it_connects_anew_after_a_loss_and_never_repeats_a_command() -> No
 
 
 async def test_a_refused_connection_was_certainly_not_sent() -> None:
-    client = Redis("127.0.0.1", await free_port())
+    client = Redis("127.0.0.1", free_port())
     with pytest.raises(NotConnected, match="connection refused"):
         await client.call("PING")
     await client.close()
