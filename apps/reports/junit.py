@@ -6,7 +6,7 @@ from xml.etree import ElementTree as xml
 from apps.reports import figures
 from apps.reports.templatetags.figures import Judged, judged
 from apps.runs.models import Run
-from engine.judge.result import Result
+from engine.judge.result import Result, with_reason
 from engine.text import printable
 from engine.verdict import Verdict
 
@@ -34,7 +34,7 @@ def as_xml(run: Run, result: Result) -> str:
         xml.SubElement(properties, "property", {"name": figure.key, "value": _text(value)})
     for row in rows:
         _case(suite, f"{result.target}.{result.name}", row)
-    xml.SubElement(suite, "system-out").text = _text(result.headline)
+    xml.SubElement(suite, "system-out").text = _text(with_reason(result.headline, result.ending_reason))
     xml.indent(suites, " ")
     return '<?xml version="1.0" encoding="UTF-8"?>\n' + xml.tostring(suites, "unicode") + "\n"
 

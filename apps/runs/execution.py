@@ -26,7 +26,7 @@ from engine.errors import EngineError
 from engine.events import Event, read
 from engine.experiment import Experiment
 from engine.host import locks, reserves
-from engine.judge.result import Result, not_started, remedy
+from engine.judge.result import Result, beyond_headline, not_started
 from engine.run import conclusion, runner
 from engine.target import Target
 
@@ -133,7 +133,8 @@ def conclude(run: Run, recorder: Recorder, ending: str, reason: str) -> Result:
 
 def end_without_files(run: Run, recorder: Recorder, ending: str, reason: str, headline: str) -> Result:
     n = recorder.last
-    verdict = {"verdict": "unknown", "headline": headline, "details": remedy(reason), "ending": ending}
+    details = beyond_headline(headline, reason)
+    verdict = {"verdict": "unknown", "headline": headline, "details": details, "ending": ending}
     recorder(
         [
             Event(n + 1, 0.0, "verdict", verdict),

@@ -11,9 +11,9 @@ from engine.judge.result import (
     Operations,
     Recovery,
     Result,
+    beyond_headline,
     first_sentence,
     not_started,
-    remedy,
 )
 from engine.verdict import Judgement, Verdict
 
@@ -73,10 +73,10 @@ def headline(
 def details(result: Result) -> str:
     """The line below the headline: `1 fault, 7.2 s late · 3 of 5 expectations passed · 0 of 1,779 writes lost`.
 
-    Of a run that ended before it had a fault: what to do, where the headline has the cause.
+    Of a run that ended before it had a fault: what the headline leaves out of the reason.
     """
     if result.ending != "finished" and not result.faults:
-        return remedy(result.ending_reason)
+        return beyond_headline(result.headline, result.ending_reason)
     late = max((fault.late for fault in result.faults), default=0.0)
     passed = sum(judgement.verdict is Verdict.HELD for judgement in result.expectations)
     operations = result.operations

@@ -9,6 +9,7 @@ from engine.json_object import JsonObject, markdown
 from engine.verdict import Judgement, Verdict
 
 HEADLINE_LENGTH = 90  # characters at most
+REASON_LENGTH = 600  # characters at most, below the headline
 USUAL_DELAY = 1.0  # seconds that an injection may take
 _SENTENCE_END = re.compile(r"\.(?:\s|$)")
 _NO_NAME = re.compile(r"(Aborted|Halted|Not|No|The|Another|Process)\b")  # how reasons begin
@@ -275,9 +276,20 @@ def first_sentence(reason: str) -> str:
     return text.uncapitalize(sentence) if _NO_NAME.match(sentence) else sentence
 
 
-def remedy(reason: str) -> str:
-    """What the reason says after its first sentence, without the period at the end."""
-    return "".join(_SENTENCE_END.split(reason.strip(), maxsplit=1)[1:]).removesuffix(".")
+def beyond_headline(headline: str, reason: str) -> str:
+    """What the headline leaves out of the reason why a run ended early, without a period at the end.
+
+    That is the remedy after the first sentence, or the whole reason where the headline was cut short.
+    """
+    reason = reason.strip()
+    rest = reason if headline.endswith("…") else "".join(_SENTENCE_END.split(reason, maxsplit=1)[1:])
+    return text.shorten(rest.removesuffix("."), REASON_LENGTH)
+
+
+def with_reason(headline: str, reason: str) -> str:
+    """The headline and, in a second line, what it leaves out of the reason: for terminals and build servers."""
+    rest = beyond_headline(headline, reason)
+    return f"{headline}\n{rest}." if rest else headline
 
 
 def not_started(reason: str) -> str:

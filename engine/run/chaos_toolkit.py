@@ -14,7 +14,7 @@ import psutil
 from engine import state as files
 from engine import undo
 from engine.experiment import Expect, Experiment, Recovery, load
-from engine.judge.result import Result
+from engine.judge.result import Result, with_reason
 from engine.run.runner import run
 from engine.text import shown, verdict_line
 from engine.verdict import Verdict
@@ -86,5 +86,5 @@ def _run(experiment: Experiment, state: Path, run_id: str) -> Result:
 
 
 def _told(result: Result) -> int:
-    print(verdict_line(result.verdict, result.headline))
+    print(verdict_line(result.verdict, with_reason(result.headline, result.ending_reason)))
     return result.verdict.exit_status

@@ -13,7 +13,7 @@ from engine import drivers, exchange, experiment, inspection
 from engine.errors import BadInput, EngineError, Problem
 from engine.events import Event
 from engine.experiment import Experiment, plan
-from engine.judge.result import Result
+from engine.judge.result import Result, with_reason
 from engine.target import Target
 from engine.text import expectation, shown, verdict_line
 
@@ -34,7 +34,7 @@ def run(arguments: Any) -> int:
     result, directory = perform(definition, target, arguments.state.absolute(), print_events)
     for judgement in [*result.expectations, *result.checks]:
         print(f"  {shown(judgement.verdict):<14}{expectation(judgement.name)}: {judgement.headline}")
-    print(verdict_line(result.verdict, result.headline))
+    print(verdict_line(result.verdict, with_reason(result.headline, result.ending_reason)))
     print(f"Files: {directory}")
     if arguments.json:
         arguments.json.write_text(json.dumps(result.to_dict(), indent=1, ensure_ascii=False))

@@ -224,7 +224,8 @@ class _Run:
                     answers = "; ".join(f"{n.name} at {n.address}: {n.answer}" for n in missing)
                     share = f"{len(missing)} of {count(len(service.nodes), 'node')}"
                     raise EngineError(
-                        f"{share} of {service.name} unreachable: {answers}.", "Start them and try again."
+                        f"{share} of {service.name} unreachable. {answers}.",
+                        "Check the nodes and the connection settings.",
                     )
                 time.sleep(5 * TICK_INTERVAL)
 

@@ -14,6 +14,7 @@ from apps.reports.exports import as_junit
 from apps.runs import baseline, services
 from apps.runs.models import Figures, Run
 from engine.errors import EngineError
+from engine.judge.result import with_reason
 from engine.text import shown, verdict_line
 from engine.verdict import Verdict
 
@@ -123,7 +124,8 @@ class Command(BaseCommand):
                 "name": run.name,
             }
             Path(out).write_text(json.dumps(result, indent=1, ensure_ascii=False))
-        self.stdout.write(verdict_line(run.verdict or "unknown", run.headline))
+        reason = (run.result or {}).get("ending_reason") or ""
+        self.stdout.write(verdict_line(run.verdict or "unknown", with_reason(run.headline, reason)))
         status = Verdict.of(run.verdict or "unknown").exit_status
         if worse and status == 0:
             status = Verdict.VIOLATED.exit_status

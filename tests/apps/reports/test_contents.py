@@ -16,7 +16,7 @@ from apps.runs import services, transitions
 from apps.runs.models import Injection, Run
 from engine.events import Event
 from engine.history import read as read_history
-from engine.judge.result import Recovery, Result
+from engine.judge.result import Recovery, Result, not_started
 from engine.judge.stored_history import own_checker
 from engine.judge.story import stories
 from engine.text import bound
@@ -46,6 +46,18 @@ def finished(experiment=None, stored: dict[str, Any] | None = None, events: Sequ
 def interval(n: int, t: float) -> Event:
     probes = {"memory": {"good": 9, "total": 10, "p50": 0.001, "p99": 0.004, "max": 0.004}}
     return Event(n, t, "interval", {"t": t, "width": 1.0, "probes": probes, "nodes": {}, "ops": None})
+
+
+def test_junit_says_why_a_run_did_not_start() -> None:
+    reason = "1 of 1 node of cache unreachable. n1 at 10.0.0.1:6379: it wants a password."
+    run = factories.run(
+        state="done",
+        ending="failed",
+        verdict="unknown",
+        headline=not_started(reason),
+        result={"ending_reason": reason},
+    )
+    assert "unreachable\nn1 at 10.0.0.1:6379: it wants a password.<" in exports.as_junit(run)
 
 
 def test_a_run_without_a_result_has_a_truthful_report() -> None:

@@ -137,6 +137,18 @@ def test_a_refused_run_says_that_it_did_not_start() -> None:
     assert told == "Not started: 3 of 3 nodes of sim unreachable: n1 at 127.0.0.1:1: refused"
 
 
+def test_below_a_headline_that_was_cut_short_stands_the_whole_reason() -> None:
+    def below(reason: str) -> str:
+        told = line(recorded(began=False), UNKNOWN, ending="failed", reason=reason)
+        return details(Result(headline=told, ending="failed", ending_reason=reason))
+
+    assert below("n1 is unreachable. Start it.") == "Start it"
+    long = (
+        "checkout is not in steady state: checkout-1 at 10.0.0.17:8443 answered 12 of 40 checks well. Fix it"
+    )
+    assert below(f"{long}.") == long
+
+
 def test_an_inconclusive_run_names_what_was_not_tested() -> None:
     assert line(recorded(linearizable=True), UNKNOWN) == "Linearizability not tested: needs another workload"
     unread = Judgement("set", UNKNOWN, "the set could not be read at the end")

@@ -28,12 +28,12 @@ recovery: {{timeout: 10s, stable: 1s}}
 
 
 class Pages(BaseHTTPRequestHandler):
-    """No front page; `/healthz` is well, and `/moved` leads to a page that is broken."""
+    """No front page; `/healthz` is well, `/own` wants a login, and `/moved` leads to a page that is broken."""
 
     protocol_version = "HTTP/1.1"
 
     def do_GET(self) -> None:
-        self.send_response({"/healthz": 200, "/moved": 302, "/broken": 503}.get(self.path, 404))
+        self.send_response({"/healthz": 200, "/moved": 302, "/broken": 503, "/own": 401}.get(self.path, 404))
         if self.path == "/moved":
             self.send_header("Location", "/broken")
         self.send_header("Content-Length", "2")
@@ -79,3 +79,9 @@ def test_a_redirect_to_a_broken_page_is_no_steady_state(tmp_path: Path, address:
     assert done.returncode == 2, done.stdout + done.stderr
     assert "INCONCLUSIVE (unknown): Not started: " in done.stdout
     assert "503" in done.stdout
+
+
+def test_the_terminal_has_the_advice_that_does_not_fit_in_the_headline(tmp_path: Path, address: str) -> None:
+    done = run(tmp_path, address, "/own")
+    assert done.returncode == 2, done.stdout + done.stderr
+    assert "status 401: it wants a login" in done.stdout
