@@ -10,6 +10,9 @@ Lines = dict[str, int]
 MAX_CHARACTERS = 1_000_000
 MAX_PARTS = 20_000  # values of a document, with each alias counted as all that it stands for
 MAX_DEPTH = 30  # lists and mappings within one another
+_SECRET_KEYS = ("password", "passphrase", "token", "statistics_login")
+_TEXT = "tag:yaml.org,2002:str"
+_NOT_TEXTS = tuple(f"tag:yaml.org,2002:{name}" for name in ("int", "float", "bool"))
 
 
 class _Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]  # one of two known classes
@@ -38,7 +41,12 @@ def load(text: str) -> tuple[Any, Lines]:
         if text.lstrip().startswith("{"):  # JSON may be indented by tabs
             return load_json(text), {}
         mark = error.problem_mark
-        raise _refusal(f"this is not YAML: {error.problem}", mark.line + 1 if mark else None) from None
+        problem = str(error.problem)
+        if (
+            "for the tag" in problem or "undefined alias" in problem
+        ):  # it would repeat a password such as !abc
+            problem = "unknown tag or alias; put a text that begins with ! or * in quotes"
+        raise _refusal(f"this is not YAML: {problem}", mark.line + 1 if mark else None) from None
     except (yaml.YAMLError, ValueError, TypeError, RecursionError) as error:
         raise _refusal(f"this is not YAML: {error}") from None
     _check_types(data)
@@ -127,6 +135,8 @@ def _walk(node: yaml.Node, path: str, lines: Lines) -> None:
                     [Problem(place, "is written twice; the second would win silently", lines[place])]
                 )
             seen.add(place)
+            if key.value in _SECRET_KEYS and value.tag in _NOT_TEXTS:
+                value.tag = _TEXT  # as a number, the password 012345 would become 5349
             _walk(value, place, lines)
     elif isinstance(node, yaml.SequenceNode):
         for i, item in enumerate(node.value):

@@ -34,7 +34,7 @@ class Problem:
     line: int | None = None
 
     def __str__(self) -> str:
-        place = f"line {self.line}, {self.where}" if self.line else self.where
+        place = f"line {self.line}, {self.where}".removesuffix(", ") if self.line else self.where
         return f"{place}: {self.message}" if place else self.message
 
 
@@ -58,6 +58,19 @@ def suggest(name: object, known: Iterable[str]) -> str:
     near = difflib.get_close_matches(str(name).replace("_", "-").lower(), names, 1, 0.7)
     near = near or difflib.get_close_matches(str(name), names, 1, 0.7)
     return f"there are: {', '.join(names) or 'none'}" + (f"; did you mean {near[0]!r}?" if near else "")
+
+
+def shape(value: object) -> str:
+    """For the error about a value of the wrong shape: `a list`, never the value, which may hold a password."""
+    if isinstance(value, Mapping):
+        return "a mapping"
+    if isinstance(value, list | tuple):
+        return "a list"
+    if isinstance(value, bool):
+        return "yes or no"
+    if isinstance(value, int | float):
+        return "a number"
+    return "empty" if value is None else "a text"
 
 
 _SENT: dict[str, type[EngineError]] = {"Refused": Refused, "Unreachable": Unreachable}

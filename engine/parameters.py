@@ -7,6 +7,7 @@ class Http(Probe):
 """
 
 import dataclasses
+import re
 import types
 import typing
 from collections.abc import Mapping
@@ -14,7 +15,7 @@ from dataclasses import MISSING, dataclass, field
 from typing import Any, TypeVar
 
 from engine import credentials, units
-from engine.errors import BadInput, Problem, suggest
+from engine.errors import BadInput, Problem, shape, suggest
 from engine.json_object import Json
 
 T = TypeVar("T")
@@ -101,7 +102,7 @@ class Parameter:
         if self.kind == "mapping":
             return self._mapping(value)
         if isinstance(value, list | dict):
-            raise ValueError(f"must be a text, not {value!r}")
+            raise ValueError(f"must be a text, not {shape(value)}")
         return credentials.seal(str(value)) if self.secret else str(value)
 
     def _yes_no(self, value: object) -> bool:
@@ -135,7 +136,7 @@ class Parameter:
             except ValueError as error:
                 raise ValueError(f"{value!r} cannot be split into words: {error}") from None
         if not isinstance(value, list | tuple):
-            raise ValueError(f"must be a list, not {value!r}")
+            raise ValueError(f"must be a list, not {shape(value)}")
         return [str(item) for item in value]
 
     def _names(self, value: object) -> list[str]:
@@ -154,9 +155,9 @@ class Parameter:
             try:
                 value, _ = document.load(value)
             except BadInput:
-                raise ValueError(f"{value!r} is not a mapping; write it like {{key: value}}") from None
+                raise ValueError("is not a mapping; write it like {key: value}") from None
         if not isinstance(value, Mapping):
-            raise ValueError(f"must be a mapping, not {value!r}; write it like {{key: value}}")
+            raise ValueError(f"must be a mapping, not {shape(value)}; write it like {{key: value}}")
         return {str(key): item for key, item in value.items()}
 
     def show(self, value: Any) -> Any:
@@ -230,12 +231,17 @@ def privileges(instance: Any, where: str = "") -> list[Privilege]:
     return taken
 
 
+def with_parameters(plug_in: Any) -> Any:
+    """`{name: {}}` for a plug-in that is written by its name alone; anything else as it is."""
+    return {plug_in: {}} if isinstance(plug_in, str) and re.fullmatch(r"[\w -]+", plug_in) else plug_in
+
+
 def build(cls: type[T], values: object, where: str = "") -> T:
     """An instance of `cls` from a mapping of texts or values; raises BadInput naming every problem."""
     if values is None:
         values = {}
     if not isinstance(values, Mapping):
-        raise BadInput([Problem(where, f"must be a mapping of parameters, not {values!r}")])
+        raise BadInput([Problem(where, f"must be a mapping of parameters, not {shape(values)}")])
     known = {p.name: p for p in parameters(cls)}
     problems, read = [], {}
     for key in values:

@@ -10,11 +10,11 @@ from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_http_methods, require_safe
 
 from apps import hours
-from apps.targets.guard_rails import share
 from apps.targets.models import Environment
 from engine import units
 from engine.errors import BadInput
 from engine.faults import REGISTRY as FAULTS
+from engine.target import share_of_nodes
 
 
 class EnvironmentForm(forms.ModelForm):
@@ -52,7 +52,7 @@ class EnvironmentForm(forms.ModelForm):
 
     def clean_max_down(self) -> float:
         try:
-            return share(self.cleaned_data["max_down"])
+            return share_of_nodes(self.cleaned_data["max_down"])
         except BadInput as error:
             raise forms.ValidationError(error.problems[0].message) from None
 

@@ -10,7 +10,7 @@ from apps import hours
 from apps.rights import By
 from apps.targets.models import Environment, Target
 from engine import units
-from engine.errors import BadInput, Problem
+from engine.errors import Problem
 from engine.experiment import Experiment
 from engine.target import Target as EngineTarget
 
@@ -86,15 +86,3 @@ def _same_system(described: EngineTarget, instance: Target | None) -> list[Targe
     known = Target._base_manager.select_related("environment")
     same = Q(nodes__address__in=addresses) | Q(pk=instance.pk if instance else None)
     return list(known.filter(same).distinct())
-
-
-def share(value: object) -> float:
-    """A share of nodes, given as `50%` or as a number up to 1. Raises BadInput."""
-    try:
-        parsed = units.parse(value, "share") if "%" in str(value) else float(str(value))
-    except ValueError:
-        parsed = -1.0
-    if not 0 < parsed <= 1:
-        message = f"{value!r} is not a percentage of nodes. Enter more than 0% and at most 100%."
-        raise BadInput([Problem("max_down", message)])
-    return parsed

@@ -293,7 +293,7 @@ def _read(data: object, instance: Target | None) -> tuple[EngineTarget, _OwnFiel
         rest["connection"] = instance.connection
     described = None
     try:
-        described = EngineTarget.from_dict({**rest, "max_down": guard_rails.share(rest.get("max_down", 1.0))})
+        described = EngineTarget.from_dict(rest)
     except BadInput as error:
         problems += [Problem(p.where.removeprefix("target.").strip("."), p.message) for p in error.problems]
     if described is not None and described.kind not in PROBES:

@@ -22,7 +22,7 @@ from engine.faults import REGISTRY as FAULTS
 from engine.faults import Fault
 from engine.history.transactions import LEVELS
 from engine.json_object import Json
-from engine.parameters import build, dump
+from engine.parameters import build, dump, with_parameters
 from engine.probes import REGISTRY as PROBES
 from engine.probes import Probe
 from engine.target import Target, TargetDocument
@@ -377,9 +377,7 @@ class _Reader(Reader):
 
     def steady_state(self, raw: object, where: str) -> SteadyState | None:
         data = self.mapping(raw, where, ("name", "service", "probe", "every", "timeout", "tolerance"))
-        spec = data.get("probe")
-        if isinstance(spec, str):
-            spec = {spec: {}}
+        spec = with_parameters(data.get("probe"))
         every = self.seconds(data, "every", where, 0.1, least=0.001)
         timeout = self.seconds(data, "timeout", where, 1.0, least=0.001)
         tolerance = self.tolerance(data.get("tolerance", {"availability": ">= 99%"}), f"{where}.tolerance")
@@ -406,9 +404,7 @@ class _Reader(Reader):
     def workload(self, raw: object) -> tuple[str, Workload] | None:
         if raw is None:
             return None
-        if isinstance(raw, str):
-            raw = {raw: {}}
-        data = self.mapping(raw, "workload", ())
+        data = self.mapping(with_parameters(raw), "workload", ())
         kind = self.one_of(data, (), "workload", "workload")
         if kind is None:
             return None

@@ -5,7 +5,7 @@ from typing import Any, TypeVar
 
 from engine import document, units
 from engine.document import Lines
-from engine.errors import BadInput, Problem, suggest
+from engine.errors import BadInput, Problem, shape, suggest
 from engine.json_object import Json
 from engine.text import join
 
@@ -40,7 +40,7 @@ class Reader:
 
     def mapping(self, data: object, where: str, keys: tuple[str, ...], extra: str = "") -> Json:
         if not isinstance(data, Mapping):
-            self.bad(where, f"must be a mapping, not {data!r}")
+            self.bad(where, f"must be a mapping, not {shape(data)}")
             return {}
         for key in data:
             if keys and key not in keys:

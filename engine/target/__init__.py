@@ -5,9 +5,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, TypedDict
 
+from engine import units
 from engine.errors import BadInput, Problem, suggest
 from engine.json_object import Json
-from engine.parameters import build, dump
+from engine.parameters import build, dump, with_parameters
 from engine.target.connection import Connection, from_url
 from engine.wire.reach import NOWHERE
 
@@ -192,10 +193,14 @@ class Target:
         if not isinstance(needed, list | tuple) or not all(isinstance(n, str) and n.strip() for n in needed):
             problems.append(Problem(f"{where}.depends_on", "must be a list of names of services"))
             needed = []
+        try:
+            max_down = share_of_nodes(data.get("max_down", 1.0))
+        except BadInput as error:
+            problems += [replace(p, where=f"{where}.max_down") for p in error.problems]
         if not data.get("name"):
             problems.append(Problem(f"{where}.name", "Enter a service name."))
         selector = data.get("selector") or {}
-        if not isinstance(selector, Mapping) or len(selector) > 1:
+        if not _names_one_driver(selector):
             example = "{docker: {project: shop, service: cache, port: 6379}}"
             problems.append(Problem(f"{where}.selector", f"must name one driver, as in {example}"))
         if not isinstance(nodes, list | tuple) or not nodes:
@@ -222,7 +227,7 @@ class Target:
             nodes=tuple(read),
             kind=str(data.get("kind") or kind or "tcp"),
             environment=str(data.get("environment", "default")),
-            max_down=float(data.get("max_down", 1.0)),
+            max_down=max_down,
             depends_on=tuple(dict.fromkeys(name.strip() for name in needed)),
             connection=connection,
             selector={str(driver): dict(values or {}) for driver, values in selector.items()},
@@ -266,10 +271,8 @@ def _node(data: object, default_driver: object, where: str) -> Node:
                 split_address(str(data.get(key) or "").removeprefix(UDP if key == "upstream" else ""))
             except ValueError as error:
                 problems.append(Problem(f"{where}.{key}", str(error)))
-    driver = data.get("driver", default_driver) or {}
-    if isinstance(driver, str):
-        driver = {driver: {}}
-    if not isinstance(driver, Mapping) or len(driver) > 1:
+    driver = with_parameters(data.get("driver", default_driver) or {})
+    if not _names_one_driver(driver):
         problems.append(Problem(f"{where}.driver", "must name one driver, as in {process: {pid: 4711}}"))
         driver = {}
     tags = data.get("tags") or []
@@ -293,6 +296,25 @@ def _node(data: object, default_driver: object, where: str) -> Node:
     )
 
 
+def share_of_nodes(value: object) -> float:
+    """A share of nodes, given as `50%` or as a number up to 1. Raises BadInput."""
+    try:
+        parsed = units.parse(value, "share") if "%" in str(value) else float(str(value))
+    except ValueError:
+        parsed = -1.0
+    if not 0 < parsed <= 1:
+        message = f"{value!r} is not a percentage of nodes. Enter more than 0% and at most 100%."
+        raise BadInput([Problem("max_down", message)])
+    return parsed
+
+
+def _names_one_driver(value: Any) -> bool:
+    """Whether it is at most one name with a mapping of parameters."""
+    if not isinstance(value, Mapping) or len(value) > 1:
+        return False
+    return all(isinstance(params or {}, Mapping) for params in value.values())
+
+
 def _is_tag(tag: object) -> bool:
     return isinstance(tag, str) and bool(tag) and not any(c.isspace() or c == "," for c in tag)
 
@@ -309,12 +331,14 @@ def identity(address: str) -> str:
 
 def split_address(address: str) -> tuple[str, int]:
     """Host and port of "host:port" or "[v6]:port"; raises ValueError saying what would be right."""
+    if "@" in address:  # not repeated: it may have a password
+        raise ValueError("an address has no @; write host:port, and enter the login under connection")
     host, colon, port = address.strip().rpartition(":")
     if ":" in host and not (host.startswith("[") and host.endswith("]")):
         raise ValueError(f"{address!r} is an IPv6 address without brackets; write [{host}]:{port}")
     host = host.strip("[]")
     if not colon or not host or not port.isdecimal() or not 0 < int(port) < 65536:
         raise ValueError(f"{address!r} is not an address; write host:port, as in 127.0.0.1:8080")
-    if any(c.isspace() or c in "/@" for c in host):
+    if any(c.isspace() or c == "/" for c in host):
         raise ValueError(f"{host!r} is not a host name; write host:port, as in 127.0.0.1:8080")
     return host, int(port)

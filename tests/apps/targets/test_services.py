@@ -10,6 +10,7 @@ from engine.errors import BadInput, Refused
 from engine.experiment import Experiment
 from tests.support import factories
 from tests.support.addresses import Victim
+from tests.support.shapes import misshapen
 from tests.support.web_server import WebServer, server
 
 __all__ = ["server"]
@@ -48,6 +49,23 @@ def test_a_process_that_may_be_hurt_is_stored(victim: Victim):
 @pytest.mark.parametrize("data", [None, [], "orders", 7])
 def test_what_is_no_mapping_is_refused(data):
     assert refusal(data) == {"": "must be a mapping with name, kind and nodes"}
+
+
+@pytest.mark.parametrize("parts", [{"driver": {"process": 4711}}, {"selector": {"docker": "shop"}}])
+def test_a_driver_with_a_value_in_place_of_its_parameters_is_refused(answering, parts):
+    (message,) = refusal(service({"address": answering}, **parts)).values()
+    assert message.startswith("must name one driver, as in ")
+
+
+def test_no_refusal_of_a_wrong_shape_repeats_a_secret(answering):
+    node = {
+        "address": f"tcp://app:hunter2@{answering}",
+        "driver": {"ssh": {"host": "", "password": "hunter2"}},
+    }
+    refusals = []
+    for data in misshapen(service(node, connection={"token": "hunter2", "headers": {"Cookie": "hunter2"}})):
+        refusals += refusal(data).values()
+    assert [message for message in refusals if "hunter2" in message] == []
 
 
 def test_an_empty_form_names_everything_that_is_missing():
