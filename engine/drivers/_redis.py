@@ -9,7 +9,7 @@ from engine.drivers._connected import Connected
 from engine.errors import EngineError, Unreachable
 from engine.target import Node, split_address
 from engine.target.capabilities import Captured, ReadBack
-from engine.wire import WANTS_PASSWORD, WRONG_PASSWORD, reason
+from engine.wire import WANTS_PASSWORD, WRONG_PASSWORD, reason, without_arguments
 
 TIMEOUT = 2.0  # seconds for a server to answer
 HELLO_CHANNEL = "__sentinel__:hello"  # every two seconds, each Sentinel announces its address here
@@ -65,7 +65,7 @@ class Servers(Connected):
             advice = WRONG_PASSWORD if self.connection.password else WANTS_PASSWORD
             raise LoginRefused(f"{address} can't be asked: {advice}.") from error
         except redis.ResponseError as error:
-            raise EngineError(f"{address} says: {error}.") from None
+            raise EngineError(f"{address} says: {without_arguments(error)}.") from None
         except (redis.RedisError, OSError) as error:
             why = reason(error.__cause__ or error)
             raise Unreachable(f"{address} is not responding: {why}.", "Start it and try again.") from None

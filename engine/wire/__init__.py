@@ -96,3 +96,8 @@ def _tls_reason(error: ssl.SSLError) -> str:
     if any(alert in code for alert in ("CERTIFICATE_REQUIRED", "BAD_CERTIFICATE", "HANDSHAKE_FAILURE")):
         return WANTS_CERTIFICATE
     return f"no TLS connection: {code.replace('_', ' ').lower()}"
+
+
+def without_arguments(error: Exception) -> str:
+    """An error of Redis without the arguments that it repeats of an unknown command: one may be a password."""
+    return str(error).partition(", with args beginning with")[0]

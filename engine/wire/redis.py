@@ -10,7 +10,7 @@ from typing import Any, cast
 import hiredis
 
 from engine.clock import NS, now_ns
-from engine.wire import WANTS_TLS, Lost, NotConnected, Overload, WireError, reason
+from engine.wire import WANTS_TLS, Lost, NotConnected, Overload, WireError, reason, without_arguments
 from engine.wire.dial import dial
 
 STALE_NS = 2 * NS  # after which the connection of an unanswered canceled command is closed
@@ -173,7 +173,10 @@ class Redis:
 
     async def _log_in(self, connection: _Connection) -> None:
         user, password = self.login
-        await connection.call("AUTH", *((user, password) if user else (password,)))
+        try:
+            await connection.call("AUTH", *((user, password) if user else (password,)))
+        except ServerError as error:
+            raise ServerError(without_arguments(error)) from None
 
     async def _find_primary(self) -> tuple[str, int]:
         """Most Sentinels want no login, also where the servers want one, and refuse it then."""

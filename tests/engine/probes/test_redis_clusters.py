@@ -8,7 +8,9 @@ from typing import Any
 import pytest
 import redis
 
-from engine import undo
+from engine import inspection, undo
+from engine.drivers._redis import Servers
+from engine.errors import EngineError
 from engine.faults.transfer_leader import TransferLeader
 from engine.host import ports
 from engine.probes import Reading
@@ -135,3 +137,15 @@ async def test_a_service_is_found_through_its_sentinels(watched: tuple[int, int]
     assert undo.inject(state, record).text == f"leader: 127.0.0.1:{replica}"
     until(lambda: (healed := undo.heal(state, record.id)) is None or healed.state == "clean")
     assert_whole("register", await recorded(state, "register", what))
+
+
+def test_a_server_that_knows_no_login_does_not_get_the_password_shown(tmp_path: Path) -> None:
+    (port,) = ports.choose(1)
+    unknown = ("--rename-command", "AUTH", "", "--rename-command", "HELLO", "")
+    with server(tmp_path, port, *unknown):
+        target = Target.from_dict(service("redis", port, password=PASSWORD))
+        (node,) = inspection.check(target).nodes
+        with pytest.raises(EngineError, match="unknown command") as refusal:
+            Servers(target.connection).ask(node.address, "PING")
+    assert "unknown command" in node.answer
+    assert PASSWORD not in f"{node.answer} {refusal.value}"
