@@ -1,10 +1,12 @@
 import asyncio
 import contextlib
+import re
 import ssl
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from engine.errors import Refused
 from engine.parameters import param
 from engine.probes import GOOD, Probe, Reading, Session, nodes_param, unanswered
 from engine.target import Node
@@ -46,6 +48,9 @@ class _Session(Session):
         self.metadata = tuple(
             (name.lower(), value) for name, value in self.node.connection.request_headers().items()
         )
+        for name, value in self.metadata:
+            if not (re.fullmatch(r"[a-z0-9_.-]+", name) and value.isascii() and value.isprintable()):
+                raise Refused(f"The header {name} has characters that gRPC can't send.", "Use plain ASCII.")
 
     async def look(self) -> Reading:
         import grpc

@@ -123,7 +123,7 @@ class Connection:
         """HTTP headers that log in, and those that were given; in plain text, as `login`."""
         headers = revealed(self.headers)
         if self.token:
-            headers["Authorization"] = f"Bearer {credentials.reveal(self.token)}"
+            headers["Authorization"] = f"Bearer {_header_value('The token', self.token)}"
         elif self.user or self.password:
             import base64
 
@@ -145,7 +145,16 @@ def sealed(headers: Mapping[str, Any]) -> dict[str, str]:
 
 
 def revealed(headers: Mapping[str, str]) -> dict[str, str]:
-    return {name: credentials.reveal(value) for name, value in headers.items()}
+    """Headers in plain text. Raises Refused for a secret that is missing or can't be sent."""
+    return {name: _header_value(f"The header {name}", value) for name, value in headers.items()}
+
+
+def _header_value(what: str, stored: str) -> str:
+    """Without the line break that secrets from variables often end with; one within would begin another header."""
+    value = credentials.reveal(stored).strip()
+    if re.search(r"[\r\n\0]", value):
+        raise Refused(f"{what} has several lines, which can't be sent.", "Enter it as one line.")
+    return value
 
 
 class _Context(ssl.SSLContext):

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from engine import credentials
+from engine import credentials, inspection
 from engine.errors import BadInput, Refused
 from engine.parameters import build, dump
 from engine.probes.http import Http
@@ -66,6 +66,21 @@ def test_a_password_may_be_kept_elsewhere(monkeypatch: pytest.MonkeyPatch, tmp_p
     monkeypatch.delenv("API_TOKEN")
     with pytest.raises(Refused, match="API_TOKEN"):
         connection.request_headers()
+
+
+def test_a_token_is_sent_as_one_line(monkeypatch: pytest.MonkeyPatch) -> None:
+    connection = Connection(token="env:TOKEN", headers={"X-Api-Key": "env:TOKEN"})
+    monkeypatch.setenv("TOKEN", "abc\n")
+    assert connection.request_headers() == {"X-Api-Key": "abc", "Authorization": "Bearer abc"}
+    monkeypatch.setenv("TOKEN", "abc\r\nX-Admin: yes")
+    with pytest.raises(Refused, match="X-Api-Key has several lines"):
+        connection.request_headers()
+
+
+@pytest.mark.parametrize("given", [{"token": "sécret"}, {"headers": {"X+Y": "a"}}])
+def test_a_header_that_grpc_cannot_send_is_named(given: dict[str, Any]) -> None:
+    (node,) = inspection.check(service("127.0.0.1:1", kind="grpc", connection=given)).nodes
+    assert "has characters that gRPC can't send" in node.answer
 
 
 def test_a_password_of_another_key_is_asked_for_again(monkeypatch: pytest.MonkeyPatch) -> None:
