@@ -12,6 +12,7 @@ import psutil
 import pytest
 
 from engine import ROOT
+from engine.host.marked import alive
 from engine.lab import labs, namespaces, segment
 from engine.lab.records import Record
 from engine.lab.spaces import space
@@ -189,7 +190,7 @@ def traces(record: Record) -> list[str]:
     ]
     for process in psutil.process_iter(["environ"]):
         environ = process.info["environ"] or {}
-        if str(folder) in environ.values() and process.status() != psutil.STATUS_ZOMBIE:
+        if str(folder) in environ.values() and alive(process):
             traces_left.append(f"pid {process.pid} carries its mark")
     traces_left += [f"device {name}" for name in psutil.net_if_addrs() if name == segment.device_of(folder)]
     return traces_left + [f"route to {record.network}" for line in _routes() if _hex(record.network) in line]

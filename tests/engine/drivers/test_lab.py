@@ -15,6 +15,7 @@ from engine.drivers import REGISTRY, control, driver_for
 from engine.errors import BadInput, Refused, Unreachable
 from engine.faults.kill import Kill
 from engine.faults.partition import Partition
+from engine.host.marked import alive
 from engine.lab import labs
 from engine.lab.programs import ETCD
 from engine.lab.records import Record
@@ -96,10 +97,10 @@ def test_a_node_that_was_killed_is_started_again_where_it_was(
     record: Record, nodes: tuple[Node, ...]
 ) -> None:
     node, state = nodes[1], Path(os.environ["CHAOSBOARD_STATE"])
-    home, killed = network_of(node), _driver(node).find(node)
+    home, killed = network_of(node), psutil.Process(_driver(node).find(node))
     assert home == f"net:[{record.networks['n2']}]"
     injected = undo.inject(state, undo.prepare(state, "r", "f0", "kill", Kill(signal="KILL"), node, 60))
-    until(lambda: not psutil.pid_exists(killed) or psutil.Process(killed).status() == psutil.STATUS_ZOMBIE)
+    until(lambda: not alive(killed))
     healed = undo.heal(state, injected.id)
     assert healed
     assert healed.state == "clean", healed.text
@@ -137,7 +138,7 @@ def test_a_single_port_is_cut_by_the_kernel_inside_the_lab(nodes: tuple[Node, ..
     )
     until(lambda: not reads(nodes[0]))
     assert reached(nodes[0])
-    assert reads(nodes[1])
+    until(lambda: reads(nodes[1]))  # after an election, if n1 was the leader
     healed = undo.heal(state, injected.id)
     assert healed
     assert healed.text == "the kernel has no rule of it any more"

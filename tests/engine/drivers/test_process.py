@@ -5,6 +5,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import psutil
@@ -53,7 +54,7 @@ def napper(request: pytest.FixtureRequest) -> Iterator[Napper]:
     started = Napper(getattr(request, "param", NAP))
     yield started
     for pid in {started.pid, *processes.listeners(started.port)}:
-        if psutil.pid_exists(pid):
+        with suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
     started.child.wait()
 

@@ -8,6 +8,7 @@ import sys
 import time
 import urllib.request
 from collections.abc import Iterator
+from contextlib import suppress
 from email.utils import parsedate_to_datetime
 from pathlib import Path
 from typing import Any
@@ -84,7 +85,7 @@ class Served:
 
     def stop(self) -> None:
         for pid in {self.child.pid, self.pid, *processes.listeners(self.port)}:
-            if psutil.pid_exists(pid):
+            with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGTERM)
         self.child.wait()
 
