@@ -30,7 +30,7 @@ from engine.run.reporter import Reporter
 from engine.run.versions import in_words, versions
 from engine.target import Node, Target
 from engine.target.clients import refuse_forbidden
-from engine.text import capitalize, count, limit, seconds
+from engine.text import capitalize, count, join, limit, seconds
 from engine.undo import warden
 
 TICK_INTERVAL = 0.02  # seconds between two checks of what is due
@@ -223,8 +223,11 @@ class _Run:
                 if time.monotonic() > end:
                     answers = "; ".join(f"{n.name} at {n.address}: {n.answer}" for n in missing)
                     share = f"{len(missing)} of {count(len(service.nodes), 'node')}"
+                    which = (
+                        f": {join([n.name for n in missing])}" if len(missing) < len(service.nodes) else ""
+                    )
                     raise EngineError(
-                        f"{share} of {service.name} unreachable. {answers}.",
+                        f"{share} of {service.name} unreachable{which}. {answers}.",
                         "Check the nodes and the connection settings.",
                     )
                 time.sleep(5 * TICK_INTERVAL)
