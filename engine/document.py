@@ -44,7 +44,7 @@ def load(text: str) -> tuple[Any, Lines]:
         problem = str(error.problem)
         if "for the tag" in problem or "undefined alias" in problem:
             # The parser's words would repeat a password such as !abc.
-            problem = "unknown tag or alias; put a text that begins with ! or * in quotes"
+            problem = "unknown tag or alias. Put a text that begins with ! or * in quotes."
         raise _refusal(f"this is not YAML: {problem}", mark.line + 1 if mark else None) from None
     except (yaml.YAMLError, ValueError, TypeError, RecursionError) as error:
         raise _refusal(f"this is not YAML: {error}") from None

@@ -155,7 +155,7 @@ class Parameter:
             try:
                 value, _ = document.load(value)
             except BadInput:
-                raise ValueError("is not a mapping; write it like {key: value}") from None
+                raise ValueError("is not a mapping. Write it like {key: value}.") from None
         if not isinstance(value, Mapping):
             raise ValueError(f"must be a mapping, not {shape(value)}; write it like {{key: value}}")
         return {str(key): item for key, item in value.items()}

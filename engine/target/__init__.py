@@ -332,7 +332,7 @@ def identity(address: str) -> str:
 def split_address(address: str) -> tuple[str, int]:
     """Host and port of "host:port" or "[v6]:port"; raises ValueError saying what would be right."""
     if "@" in address:  # not repeated: it may have a password
-        raise ValueError("an address has no @; write host:port, and enter the login under connection")
+        raise ValueError("The address contains @. Write host:port, and enter the login under connection.")
     host, colon, port = address.strip().rpartition(":")
     if ":" in host and not (host.startswith("[") and host.endswith("]")):
         raise ValueError(f"{address!r} is an IPv6 address without brackets; write [{host}]:{port}")

@@ -216,7 +216,9 @@ def from_url(url: str) -> tuple[str, str, Json]:
     try:
         parts = urlsplit(url)
     except ValueError:  # its text would repeat the password
-        raise ValueError("is not a URL; percent-encode special characters in user and password") from None
+        raise ValueError(
+            "The address is not a valid URL. Check it, and percent-encode special characters in user and password."
+        ) from None
     if parts.scheme not in SCHEMES:
         raise ValueError(f"{parts.scheme}:// is not known; use one of {', '.join(SCHEMES)}")
     kind, usual, tls = SCHEMES[parts.scheme]
