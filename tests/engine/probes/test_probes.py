@@ -7,11 +7,12 @@ import pytest
 
 from engine import inspection
 from engine.errors import BadInput
+from engine.host.ports import choose
 from engine.parameters import build
 from engine.probes import REGISTRY, Leads, Probe, Reading, View
 from engine.samples import Status
 from engine.target import Node, Target
-from tests.support.tcp_server import answer, free_port, request, serving
+from tests.support.tcp_server import answer, request, serving
 
 Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
 REMOTE = [name for name in REGISTRY.names() if name != "memory"]
@@ -38,7 +39,7 @@ async def view(probe: Probe, address: str) -> View:
 
 @pytest.mark.parametrize("name", REMOTE)
 async def test_where_nobody_listens_the_reading_says_that_it_was_refused(name: str) -> None:
-    reading = await look(REGISTRY.get(name)(), f"127.0.0.1:{free_port()}")
+    reading = await look(REGISTRY.get(name)(), f"127.0.0.1:{choose(1)[0]}")
     assert reading == Reading(False, "connection refused", Status.CONNECTION)
 
 

@@ -7,13 +7,14 @@ from contextlib import AsyncExitStack
 
 import pytest
 
+from engine.host.ports import choose
 from engine.inspection import Check, Health, NodeCheck
 from engine.run import monitor as monitor_module
 from engine.run.monitor import Monitor
 from engine.target import Target
 from tests.support.deadline import until_async
 from tests.support.run_processes import target
-from tests.support.tcp_server import Handler, answer, free_port, request, serving
+from tests.support.tcp_server import Handler, answer, request, serving
 
 pytestmark = pytest.mark.systems
 
@@ -61,7 +62,7 @@ async def test_with_half_of_the_services_dead_no_living_one_is_checked_less() ->
     async with AsyncExitStack() as stack:
         living = [await stack.enter_async_context(serving(good)) for _ in range(40)]
         hanging = [await stack.enter_async_context(serving(silent)) for _ in range(20)]
-        refusing = [free_port()] * 20
+        refusing = [choose(1)[0]] * 20
         monitor = Monitor(seen)
         monitor.watch({i: http(port) for i, port in enumerate([*living, *hanging, *refusing])})
         await until_async(lambda: all(seen.health(i) is Health.DOWN for i in range(40, 80)))
@@ -76,7 +77,7 @@ async def test_a_node_that_answers_badly_is_told_from_one_that_is_down() -> None
     seen = Seen()
     async with serving(good) as well, serving(broken) as badly:
         monitor = Monitor(seen)
-        monitor.watch({1: http(well, badly, free_port())})
+        monitor.watch({1: http(well, badly, choose(1)[0])})
         await until_async(lambda: seen.counts[1])
         monitor.close()
     assert [(node["health"], node["leads"]) for node in seen.nodes[1]] == [
@@ -133,7 +134,7 @@ async def test_a_changed_service_is_checked_anew_and_a_removed_one_no_more() -> 
     seen = Seen()
     async with serving(good) as port:
         monitor = Monitor(seen)
-        monitor.watch({1: http(free_port()), 2: http(port)})
+        monitor.watch({1: http(choose(1)[0]), 2: http(port)})
         await until_async(lambda: seen.health(1) is Health.DOWN and seen.counts[2])
         counts = seen.counts[2]
         monitor.watch({1: http(port)})

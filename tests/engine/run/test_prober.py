@@ -14,12 +14,13 @@ import numpy as np
 import pytest
 
 from engine.clock import NS, now_ns
+from engine.host.ports import choose
 from engine.run import prober as prober_module
 from engine.run.prober import JITTER, Prober
 from engine.samples import Status, load, strings
 from tests.support.deadline import until
 from tests.support.run_processes import Child, child, target
-from tests.support.tcp_server import answer, free_port, request, serving
+from tests.support.tcp_server import answer, request, serving
 
 Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
 
@@ -107,7 +108,7 @@ async def test_no_answer_in_time_is_a_timeout_at_the_time_out(tmp_path: Path) ->
 
 
 async def test_a_refused_connection_says_so(tmp_path: Path) -> None:
-    what = target("http", f"127.0.0.1:{free_port()}")
+    what = target("http", f"127.0.0.1:{choose(1)[0]}")
     samples = await probe_for(0.2, tmp_path, what)
     assert set(samples["status"]) == {Status.CONNECTION}
     assert strings(tmp_path / "strings.jsonl")[samples["error"][0]] == "connection refused"

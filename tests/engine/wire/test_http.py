@@ -4,10 +4,11 @@ import asyncio
 
 import pytest
 
+from engine.host.ports import choose
 from engine.wire import Lost, NotConnected, Overload
 from engine.wire.http import STALE_NS, Http
 from tests.support.deadline import DEADLINE, until_async
-from tests.support.tcp_server import answer, free_port, request, serving
+from tests.support.tcp_server import answer, request, serving
 
 Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
 
@@ -84,7 +85,7 @@ async def test_a_head_request_does_not_wait_for_a_body() -> None:
 
 
 async def test_a_refused_connection_was_certainly_not_sent() -> None:
-    pool = Http("127.0.0.1", free_port())
+    pool = Http("127.0.0.1", choose(1)[0])
     with pytest.raises(NotConnected, match="connection refused"):
         await pool.request("GET", "/")
     await pool.close()

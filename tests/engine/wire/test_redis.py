@@ -5,9 +5,10 @@ from typing import Any
 
 import pytest
 
+from engine.host.ports import choose
 from engine.wire import Lost, NotConnected
 from engine.wire.redis import Redis, ServerError
-from tests.support.tcp_server import free_port, serving
+from tests.support.tcp_server import serving
 
 Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
 
@@ -87,7 +88,7 @@ async def test_it_connects_anew_after_a_loss_and_never_repeats_a_command() -> No
 
 
 async def test_a_refused_connection_was_certainly_not_sent() -> None:
-    client = Redis("127.0.0.1", free_port())
+    client = Redis("127.0.0.1", choose(1)[0])
     with pytest.raises(NotConnected, match="connection refused"):
         await client.call("PING")
     await client.close()
