@@ -63,9 +63,9 @@ def _of_object(old: Any, new: Any) -> Iterator[tuple[str, str]]:
 
 def _of_class(old: Any, new: type) -> Iterator[tuple[str, str]]:
     if "__init__" in old.members:  # griffe adds that of a dataclass
-        fields = [
-            p for p in old["__init__"].parameters if str(p.annotation) != "ClassVar" and p.name[0] != "_"
-        ]
+        fields = [p for p in old["__init__"].parameters if str(p.annotation) != "ClassVar"]
+        while fields and fields[-1].name.startswith("_"):  # an earlier one fixes the positions after it
+            fields.pop()
         yield from _of_call(old.path, fields, new.__init__)
     elif issubclass(new, tuple):
         fields = [

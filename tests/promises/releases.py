@@ -11,7 +11,7 @@ import pytest
 
 from engine import ROOT
 
-RELEASES = ("16430e86", "5ae5940a")  # oldest first; they wrote format 1 and format 2
+RELEASES = ("16430e86", "5ae5940a", "ee4297cc")  # oldest first; they wrote the formats 1, 2 and 3
 RELEASED = ("engine", "apps", "chaosboard", "templates", "static", "examples", "manage.py", "Makefile")
 
 
@@ -36,11 +36,11 @@ def environment(code: Path, state: Path, **more: str) -> dict[str, str]:
     return {**kept, **own, "DJANGO_SETTINGS_MODULE": "chaosboard.settings", **more}
 
 
-def python(code: Path, environ: dict[str, str], *arguments: str | Path) -> str:
-    """What Python prints when it runs with that code."""
+def python(code: Path, environ: dict[str, str], *arguments: str | Path, status: int = 0) -> str:
+    """What Python prints when it runs with that code. It must exit with `status`."""
     command = [sys.executable, "-P", *map(str, arguments)]
     done = subprocess.run(
         command, cwd=code, env=environ, capture_output=True, text=True, timeout=300, check=False
     )
-    assert done.returncode == 0, f"{command} in {code}:\n{done.stdout[-3000:]}{done.stderr[-3000:]}"
+    assert done.returncode == status, f"{command} in {code}:\n{done.stdout[-3000:]}{done.stderr[-3000:]}"
     return done.stdout
