@@ -71,8 +71,16 @@ def test_a_bandwidth_limit_counts_when_it_is_reached(net: Network, three: Target
 def test_rules_whose_time_is_over_do_not_hold(three: Target, state: Path) -> None:
     fault: Fault = Partition(nodes=["n1"])
     (piece,) = fault.aim(three, None, random.Random(0)).pieces
-    record = undo.inject(state, undo.prepare(state, "r", "f0", "partition", fault, piece.node, 1.0))
+
+    def seen_holding() -> undo.UndoRecord | None:
+        """None where a stall has outlasted the rules."""
+        undo.heal_all(state)
+        record = undo.inject(state, undo.prepare(state, "r", "f0", "partition", fault, piece.node, 1.0))
+        return record if undo.effect(record).holds else None
+
+    record = until(seen_holding)
     until(lambda: undo.effect(record).holds is False)
+    assert undo.records(state) == [record]  # the kernel has ended the rules, and no rollback
 
 
 @pytest.fixture(scope="module")
