@@ -34,7 +34,27 @@ SYSTEMS = {
     "etcd",
     "victim",
 }
-# These files begin first, in this order: begun late, one of them would leave the cores idle at the end.
+# The tests of systems in these files and folders get the mark `timing`. They begin in this order, the longest first.
+TIMING = (
+    "tests/engine/twins/test_twins.py",
+    # While one process runs the twins, the other runs these, which mostly wait.
+    "tests/engine/run/",
+    # Each of these starts several servers or runs at once.
+    "tests/engine/refusals/",
+    "tests/engine/effects/",
+    "tests/engine/twins/",
+    "tests/engine/opensearch/test_cluster.py",
+    "tests/engine/clients/test_mysql_servers.py",
+    "tests/engine/drivers/test_patroni.py",
+    "tests/test_wheel.py",
+    "tests/engine/rabbitmq/test_cluster.py",
+    "tests/promises/test_stored_assessments.py",
+    "tests/engine/mongodb/test_replica_set.py",
+    "tests/engine/lab/test_patroni.py",
+    "tests/engine/plugins/test_example.py",
+    "tests/engine/journeys/",
+)
+# In each phase, these files begin first, in this order: begun late, one of them would leave the cores idle at the end.
 LONGEST = (
     "tests/whole/test_main_job.py",
     "tests/engine/run/test_effects.py",
@@ -43,17 +63,9 @@ LONGEST = (
     "tests/whole/test_every_page.py",
     "tests/whole/test_resume.py",
     "tests/whole/test_without_root.py",
-    # They mostly wait, while `.ci/run` runs the lint and `make test`. Twins and refusals each start many runs at once,
-    # so other files come between them.
-    "tests/engine/twins/test_twins.py",
-    "tests/test_wheel.py",
-    "tests/engine/run/test_runner.py",
-    "tests/engine/run/test_evidence.py",
+    *TIMING,
+    "tests/promises/test_stored_data.py",
     "tests/engine/drivers/",
-    "tests/engine/twins/",
-    "tests/engine/effects/",
-    "tests/engine/refusals/",
-    # They compute more.
     "tests/engine/lab/",
     "tests/engine/probes/test_logins.py",
     "tests/chaosboard/",
@@ -109,6 +121,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> Generator[None, N
         starts_system = fixtures & SYSTEMS and not item.get_closest_marker("main_job")
         if starts_system or needs_root.mark in item.iter_markers():
             item.add_marker(pytest.mark.systems)
+        if item.get_closest_marker("systems") and item.nodeid.startswith(TIMING):
+            item.add_marker(pytest.mark.timing)
     yield  # pytest-django moves the tests with a database to the front
     items.sort(key=_rank)
     gc.freeze()  # all modules and tests are loaded, and stay

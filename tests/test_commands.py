@@ -16,6 +16,9 @@ def test_plain(): ...
 @pytest.mark.browser
 def test_browser(): ...
 @pytest.mark.systems
+@pytest.mark.timing
+def test_timing(): ...
+@pytest.mark.systems
 def test_systems(): ...
 @pytest.mark.browser
 @pytest.mark.systems
@@ -24,9 +27,16 @@ def test_both(): ...
 CONFTEST = """
 pytest_plugins = ["costs"]
 def pytest_runtest_call(item):
+    name, failing = f"{item.path.parent.name}/{item.name}", item.config.rootpath / "failing"
     with open("ran", "a") as ran:
-        print(item.path.parent.name, item.name, sep="/", file=ran)
+        print(name, file=ran)
+    assert not failing.exists() or failing.read_text() != name
 """
+PHASES = [
+    ["engine/test_systems", "engine/test_both"],
+    ["engine/test_timing"],
+    ["whole/test_timing", "whole/test_systems", "whole/test_both"],
+]
 
 
 @pytest.fixture
@@ -37,6 +47,7 @@ def project(tmp_path: Path) -> Path:
         shutil.copy(ROOT / file, tmp_path)
     for installer in ("package", "npm"):
         (tmp_path / ".ci" / installer).write_text('#!/bin/sh\necho "$1" >> installed\n')
+    (tmp_path / "pytest.ini").touch()
     (tmp_path / "conftest.py").write_text(CONFTEST)
     for folder in ("whole", "engine"):
         (tmp_path / "tests" / folder).mkdir(parents=True)
@@ -44,8 +55,8 @@ def project(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def make(project: Path, *words: str) -> list[str]:
-    """The tests that ran."""
+def make(project: Path, *words: str, status: int = 0) -> list[str]:
+    """The tests that ran, in their order."""
     environ = {
         "PATH": os.environ["PATH"],
         "WORKERS": "0",
@@ -54,10 +65,10 @@ def make(project: Path, *words: str) -> list[str]:
     }
     command = ["make", "TOOLS=", f"BIN={Path(sys.executable).parent}", *words]
     done = subprocess.run(command, cwd=project, env=environ, capture_output=True, text=True)
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.returncode == status, done.stdout + done.stderr
     ran = (project / "ran").read_text().split()
     (project / "ran").unlink()
-    return sorted(ran)
+    return ran
 
 
 def everywhere(*names: str) -> list[str]:
@@ -65,14 +76,14 @@ def everywhere(*names: str) -> list[str]:
 
 
 def test_each_test_belongs_to_one_command(project: Path) -> None:
-    assert make(project, "test") == everywhere("plain", "browser")
+    assert sorted(make(project, "test")) == everywhere("plain", "browser")
     installed = set((project / "installed").read_text().split())
     assert installed - {"libatomic1"} == {"redis-server", "chromium"}  # the library only on Debian
-    assert make(project, "test-systems") == everywhere("systems", "both")
+    assert sorted(make(project, "test-systems")) == everywhere("systems", "timing", "both")
 
 
 def test_fast_needs_no_browser(project: Path) -> None:
-    assert make(project, "test", "FAST=1") == everywhere("plain")
+    assert sorted(make(project, "test", "FAST=1")) == everywhere("plain")
     assert (project / "installed").read_text().split() == ["redis-server"]
 
 
@@ -81,10 +92,29 @@ def test_given_tests_run_whatever_their_marks(project: Path) -> None:
     assert make(project, "test", given) == ["whole/test_both"]
 
 
-@pytest.mark.parametrize("failing", ["nothing", "lint", "test", "test-systems"])
-def test_ci_runs_all_commands_and_fails_with_each(project: Path, failing: str) -> None:
-    rule = f"lint test test-systems:\n\t@echo $@$(TESTS) >> made; [ $@$(TESTS) != {failing} ]\n"
-    (project / "Makefile").write_text(rule)
+def test_timing_and_whole_boards_come_after_the_other_systems(project: Path) -> None:
+    assert make(project, "test-systems") == [test for phase in PHASES for test in phase]
+
+
+@pytest.mark.parametrize("failing", range(len(PHASES)))
+def test_a_failed_phase_ends_the_tests_of_systems(project: Path, failing: int) -> None:
+    (project / "failing").write_text(PHASES[failing][0])
+    assert make(project, "test-systems", status=2) == [
+        test for phase in PHASES[: failing + 1] for test in phase
+    ]
+
+
+@pytest.mark.parametrize(
+    ("failing", "made"),
+    [
+        ("nothing", "lint test test-systems"),
+        ("lint", "lint"),
+        ("test", "lint test"),
+        ("test-systems", "lint test test-systems"),
+    ],
+)
+def test_ci_runs_the_commands_in_turn_until_one_fails(project: Path, failing: str, made: str) -> None:
+    (project / "Makefile").write_text(f"lint test test-systems:\n\t@echo $@ >> made; [ $@ != {failing} ]\n")
     done = subprocess.run([project / ".ci" / "run"], env={"PATH": os.environ["PATH"]}, capture_output=True)
-    assert {"lint", "test", "test-systems"} <= set((project / "made").read_text().split())
+    assert (project / "made").read_text().split() == made.split()
     assert done.returncode == (0 if failing == "nothing" else 1)
