@@ -1,6 +1,7 @@
 """Violated histories of every kind, on a whole board and in a real browser, judged by its real workers."""
 
 import json
+import os
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -47,7 +48,8 @@ def looked_at(page: Page, axe: str) -> Iterator[Page]:
 @pytest.fixture
 def axe() -> str:
     if not AXE.exists():
-        pytest.skip(f"axe-core is missing: .ci/npm {AXE.parents[2].relative_to(ROOT)}")
+        why = f"axe-core is missing: .ci/npm {AXE.parents[2].relative_to(ROOT)}"
+        (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)(why)
     return AXE.read_text()
 
 
