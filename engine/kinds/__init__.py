@@ -61,6 +61,19 @@ class Remedy(NamedTuple):
     setting: str = ""
 
 
+class Failover(NamedTuple):
+    seconds: float  # that may pass between a kill of the leader and the first write to its successor
+    setting: str  # a phrase that names the setting which shortens it; "" if there is none
+
+    @classmethod
+    def by(cls, seconds: float, setting: str, value: float | None) -> "Failover":
+        """Adds the value of the setting to its name, if it was read."""
+        return cls(seconds, setting if value is None else f"{setting} ({value:.10g})")
+
+
+NO_FAILOVER = Failover(0.0, "")
+
+
 @dataclass(frozen=True)
 class Kind:
     """A service that chaosboard knows nothing special about. A subclass sets the facts that differ."""
@@ -107,6 +120,7 @@ class Kind:
     stays_leader: ClassVar[bool] = False  # nothing demotes a former leader that is started again
     coordinated: ClassVar[bool] = False  # a store beside the nodes, such as etcd, may hold the leader's lock
     promoting_faults: ClassVar[tuple[str, ...]] = ()  # these make a replica call itself a leader, harmlessly
+    failover: ClassVar[Failover] = NO_FAILOVER  # with stock settings; `Session.failover` reads the real ones
 
     # Experiments and reports
     templates: ClassVar[tuple[str, ...]] = ()  # those that fit, among the templates that need a listed kind

@@ -3,7 +3,7 @@
 from typing import TYPE_CHECKING
 
 from engine.json_object import Json
-from engine.kinds import Kind, Url
+from engine.kinds import Failover, Kind, Url
 
 if TYPE_CHECKING:
     import asyncio
@@ -18,6 +18,12 @@ SSL_MODES: dict[str, Json] = {  # a connection has no equal of PREFERRED and VER
 SEMI_SYNCHRONOUS = "Use semi-synchronous replication, with a timeout that outlasts an outage of the replicas."
 SYNC = "Write each commit to disk before it is acknowledged."
 DURABLE = "innodb_flush_log_at_trx_commit=1, sync_binlog=1"
+
+
+def group_failover(expel_timeout: int | None = None) -> Failover:
+    """A group suspects a silent member after 5 s. It looks for expired suspicions every 15 s, and then elects."""
+    waited = 5 if expel_timeout is None else expel_timeout
+    return Failover.by(waited + 25.0, "group_replication_member_expel_timeout", expel_timeout)
 
 
 class MysqlFamily(Kind):

@@ -1,4 +1,4 @@
-from engine.kinds import Kind
+from engine.kinds import Failover, Kind
 
 
 class CephMon(Kind):
@@ -10,3 +10,5 @@ class CephMon(Kind):
     ports = (3300,)
     programs = ("ceph-mon",)
     greeting = rb"ceph v2"
+
+    failover = Failover(25.0, "mon_lease")  # two leases of 5 s, then up to three election timeouts

@@ -1,4 +1,4 @@
-from engine.kinds import Kind, Remedy
+from engine.kinds import Failover, Kind, Remedy
 
 
 class Etcd(Kind):
@@ -10,6 +10,8 @@ class Etcd(Kind):
     programs = ("etcd",)
     tools = ("etcdctl",)
     auxiliary_ports = {"": (2380, 2381)}
+
+    failover = Failover(5.0, "etcd's --election-timeout")  # two elections, each after up to 2 s
 
     templates = ("database-crashes",)
     durable = True

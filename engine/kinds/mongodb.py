@@ -1,7 +1,7 @@
 from urllib.parse import parse_qsl, unquote
 
 from engine.json_object import Json
-from engine.kinds import Kind, Knock, Remedy, Scheme, Url
+from engine.kinds import Failover, Kind, Knock, Remedy, Scheme, Url
 
 # OP_MSG with {isMaster: 1, $db: "admin"}
 IS_MASTER = (
@@ -14,6 +14,11 @@ SWITCHES = {  # by the key of a query: the connection's field, and its value for
     "tlsinsecure": ("verify", False),
     "tlsallowinvalidcertificates": ("verify", False),
 }
+
+
+def election(timeout: int | None = None) -> Failover:
+    """A secondary adds up to 15% to the timeout, which is in milliseconds. The winner then catches up."""
+    return Failover.by(1.15 * (timeout or 10_000) / 1000 + 5, "settings.electionTimeoutMillis", timeout)
 
 
 class Mongodb(Kind):
@@ -57,6 +62,8 @@ class Mongodb(Kind):
         ),
         "database": ("MONGO_INITDB_DATABASE", "MONGODB_INITDB_DATABASE", "MONGODB_DATABASE"),
     }
+
+    failover = election()
 
     templates = ("database-crashes", "slow-database")
     advice = {

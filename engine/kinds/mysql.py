@@ -1,5 +1,5 @@
 from engine.kinds import Extra, Remedy, Scheme
-from engine.kinds._mysql import DURABLE, HANDSHAKE, SEMI_SYNCHRONOUS, SYNC, MysqlFamily
+from engine.kinds._mysql import DURABLE, HANDSHAKE, SEMI_SYNCHRONOUS, SYNC, MysqlFamily, group_failover
 
 
 class Mysql(MysqlFamily):
@@ -15,6 +15,8 @@ class Mysql(MysqlFamily):
     greeting = HANDSHAKE + rb"(?![^\0]*MariaDB)"
     auxiliary_ports = dict.fromkeys(("mysql", "community-server", "percona"), (33060, 33061, 33062))
     logins = {"user": ("MYSQL_USER",), "database": ("MYSQL_DATABASE",)}
+
+    failover = group_failover()
 
     advice = {
         "failover": Remedy(

@@ -1,6 +1,6 @@
 from typing import TYPE_CHECKING
 
-from engine.kinds import Kind, Scheme
+from engine.kinds import Failover, Kind, Scheme
 
 if TYPE_CHECKING:
     import asyncio
@@ -19,6 +19,8 @@ class Nats(Kind):
     greeting = rb"INFO \{"
     admin_page = rb"href=\S*varz\b"
     auxiliary_ports = {"nats": (6222, 7422, 7777, 8222)}
+
+    failover = Failover(20.0, "")  # two elections, each after up to 9 s
 
     async def start_tls(self, reader: "asyncio.StreamReader", writer: "asyncio.StreamWriter") -> None:
         await reader.readline()

@@ -1,5 +1,5 @@
 from engine.json_object import Json
-from engine.kinds import USUAL_QUERY, Kind, Remedy, Scheme, Url
+from engine.kinds import USUAL_QUERY, Failover, Kind, Remedy, Scheme, Url
 
 TRANSPORT = tuple(range(9300, 9310))  # further nodes on one host take the next free port
 SAFE = "index.translog.durability: request, index.number_of_replicas: 1"
@@ -32,6 +32,7 @@ class Opensearch(Kind):
 
     data_lock = "node.lock"
     launched = ("org.elasticsearch.server/org.elasticsearch.bootstrap.Elasticsearch",)  # from version 8 on
+    failover = Failover(35.0, "cluster.fault_detection.leader_check.timeout")  # 3 unanswered checks
 
     templates = ("database-crashes", "slow-database")
     durable = True

@@ -2,12 +2,21 @@ import signal
 from typing import TYPE_CHECKING
 
 from engine.json_object import Json
-from engine.kinds import Kind, Knock, Remedy, Scheme, Url
+from engine.kinds import Failover, Kind, Knock, Remedy, Scheme, Url
 
 if TYPE_CHECKING:
     import asyncio
 
 SSL_REQUEST = bytes.fromhex("0000000804d2162f")
+
+
+def patroni_failover(settings: Json, *, survives: bool = False) -> Failover:
+    """The leader's lock expires after `ttl`. A Patroni that `survives` its server keeps it while it tries a restart."""
+    ttl, loop_wait = float(settings.get("ttl", 30)), float(settings.get("loop_wait", 10))
+    start = float(settings.get("primary_start_timeout", settings.get("master_start_timeout", 300)))
+    name, wait = ("primary_start_timeout", start) if survives else ("ttl", ttl)
+    named = f"{name} ({wait:g}) and loop_wait ({loop_wait:g})" if settings else f"{name} and loop_wait"
+    return Failover(wait + 2 * loop_wait + 5, f"Patroni's {named}")
 
 
 class Postgres(Kind):
@@ -52,6 +61,7 @@ class Postgres(Kind):
     roles = "engine.drivers._roles.postgres:PostgresRoles"
     stays_leader = True
     coordinated = True
+    failover = patroni_failover({})
 
     templates = ("database-crashes", "replica-lag", "slow-database")
     durable = True

@@ -1,5 +1,5 @@
 from engine.json_object import Json
-from engine.kinds import USUAL_QUERY, Kind, Knock, Remedy, Scheme, Url
+from engine.kinds import USUAL_QUERY, Failover, Kind, Knock, Remedy, Scheme, Url
 
 PAUSE_MINORITY = "cluster_partition_handling = pause_minority"
 
@@ -34,6 +34,8 @@ class Rabbitmq(Kind):
         "database": ("RABBITMQ_DEFAULT_VHOST", "RABBITMQ_VHOST"),
     }
     default_user = "guest"
+
+    failover = Failover(75.0, "net_ticktime")  # if the connections of the leader stay open
 
     templates = ("database-crashes",)
     workload = "queue"

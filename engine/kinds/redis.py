@@ -1,4 +1,14 @@
-from engine.kinds import Kind, Knock, Remedy, Scheme
+from engine.kinds import Failover, Kind, Knock, Remedy, Scheme
+
+
+def sentinel_failover(down_after: int | None = None) -> Failover:
+    """After `down_after` milliseconds, the Sentinels agree, elect one of them, and promote a replica."""
+    return Failover.by((down_after or 30_000) / 1000 + 5, "Sentinel's down-after-milliseconds", down_after)
+
+
+def cluster_failover(node_timeout: int | None = None) -> Failover:
+    """The timeout counts from a ping, and gossip may take half of it again to spread the failure."""
+    return Failover.by(1.5 * (node_timeout or 15_000) / 1000 + 5, "cluster-node-timeout", node_timeout)
 
 
 class Redis(Kind):
@@ -23,12 +33,14 @@ class Redis(Kind):
     works_in_data = "idle"
     roles = "engine.drivers._roles.redis:RedisRoles"
     promoting_faults = ("detach-replica", "transfer-leader")
+    failover = sentinel_failover()
 
     templates = ("cache-gone", "database-crashes", "replica-lag")
     advice = {
         "failover": Remedy(
-            "Acknowledge writes only after a replica has them: set min-replicas-to-write, or use WAIT.",
-            "min-replicas-to-write 1",
+            "Send WAIT or WAITAOF after a write, and check how many replicas have it. "
+            "min-replicas-to-write only limits the loss, to about min-replicas-max-lag seconds.",
+            "WAIT 1 1000",
         )
     }
     stores = {"redis": "engine.journeys.stores.redis:read"}

@@ -1,4 +1,4 @@
-from engine.kinds import Kind
+from engine.kinds import Failover, Kind
 
 
 class Zookeeper(Kind):
@@ -10,3 +10,5 @@ class Zookeeper(Kind):
     programs = ("QuorumPeerMain", "ZooKeeperServerMain")
     images = ("zookeeper",)
     auxiliary_ports = {"zookeeper": (2888, 3888, 7000, 8080)}
+
+    failover = Failover(15.0, "ZooKeeper's tickTime and syncLimit")  # 5 ticks of 2 s, and the election

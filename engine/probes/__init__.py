@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Any, ClassVar, NamedTuple
 
 from engine.kinds import REGISTRY as KINDS
+from engine.kinds import Failover
 from engine.parameters import param
 from engine.registry import Registry
 from engine.samples import Status
@@ -80,6 +81,10 @@ class Session(ABC):
     async def cluster(self) -> str:
         """A text that all members of the node's cluster share; "" if the node does not tell. Raises WireError."""
         return ""
+
+    async def failover(self) -> Failover | None:
+        """How long a failover may take by the node's settings; None if it does not tell. Raises WireError."""
+        return None
 
     @abstractmethod
     async def close(self) -> None: ...

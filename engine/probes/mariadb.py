@@ -4,6 +4,8 @@ from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
 from engine import extras
+from engine.kinds import NO_FAILOVER, Failover
+from engine.kinds._mysql import group_failover
 from engine.parameters import param
 from engine.probes import (
     GOOD,
@@ -116,6 +118,10 @@ class _Session(Session, Leads):
                 return member.product
         except Lost:
             return ""
+
+    async def failover(self) -> Failover | None:
+        async with self._member() as member:
+            return NO_FAILOVER if member.expel_timeout is None else group_failover(member.expel_timeout)
 
     async def close(self) -> None:
         for member in self.idle:

@@ -1,6 +1,8 @@
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from engine.kinds import NO_FAILOVER, Failover
+from engine.kinds.mongodb import election
 from engine.parameters import param
 from engine.probes import GOOD, MARK, Leads, Probe, Reading, Session, View, identity, nodes_param, unanswered
 from engine.samples import Status
@@ -86,6 +88,12 @@ class _Session(Session, Leads):
         if len(hello.members) > 1:
             return " ".join([hello.replica_set, *hello.members])
         return "" if hello.role in ("mongos", "unready") else self.address
+
+    async def failover(self) -> Failover | None:
+        if (await self.client.hello()).role == "standalone":
+            return NO_FAILOVER
+        config = (await self.client.ask({"replSetGetConfig": 1}))["config"]
+        return election(config["settings"]["electionTimeoutMillis"])
 
     async def close(self) -> None:
         self.client.close()

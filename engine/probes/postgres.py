@@ -1,6 +1,8 @@
+import asyncio
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from engine.kinds import NO_FAILOVER, Failover
 from engine.parameters import param
 from engine.probes import GOOD, MARK, Leads, Probe, Reading, Session, View, identity, nodes_param, unanswered
 from engine.samples import Status
@@ -62,7 +64,7 @@ class Postgres(Probe):
     def session(self, node: Node) -> Session:
         login = self.user, self.password, self.database
         options = postgres_options(node.connection, node.host, node.port, *login)
-        return _Session(self.check, Client(options, self.connections), identity(node.own_address))
+        return _Session(self.check, Client(options, self.connections), identity(node.own_address), node)
 
 
 @dataclass(frozen=True)
@@ -70,6 +72,7 @@ class _Session(Session, Leads):
     check: str
     client: Client
     me: str
+    node: Node
 
     async def look(self) -> Reading:
         primary = self.check == "primary"
@@ -103,6 +106,13 @@ class _Session(Session, Leads):
         except ServerError:
             return ""
         return f"PostgreSQL {version.split()[0]}{' under Patroni' if managed else ''}" if version else ""
+
+    async def failover(self) -> Failover | None:
+        from engine.drivers._postgres import patroni  # not above: a prober needs no drivers
+
+        if not self.node.connection.manager and "Patroni" not in await self.version():
+            return NO_FAILOVER
+        return await asyncio.to_thread(patroni.failover, self.node)
 
     async def close(self) -> None:
         await self.client.close()

@@ -1,8 +1,21 @@
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from engine.kinds import Failover
 from engine.parameters import param
-from engine.probes import GOOD, MARK, Leads, Probe, Reading, Session, View, identity, nodes_param, unanswered
+from engine.probes import (
+    GOOD,
+    MARK,
+    Leads,
+    Probe,
+    Reading,
+    Session,
+    View,
+    _redis_failover,
+    identity,
+    nodes_param,
+    unanswered,
+)
 from engine.samples import Status
 from engine.target import Node
 from engine.target.clients import redis_client
@@ -10,7 +23,7 @@ from engine.target.connection import Connection
 from engine.wire import WANTS_PASSWORD, WRONG_PASSWORD, Lost, WireError
 from engine.wire.redis import CLUSTER_SLOTS, ServerError, encode, slot_of
 from engine.wire.redis import Redis as Client
-from engine.wire.redis_role import role
+from engine.wire.redis_role import info, role
 
 ROLE = encode("ROLE")
 STANDBY_ERRORS = ("READONLY", "NOREPLICAS")  # of a replica, and of a primary that lost its replicas
@@ -109,13 +122,18 @@ class _Session(Session, Leads):
 
     async def version(self) -> str:
         try:
-            reply = await self.client.exchange(encode("INFO", "server"))
+            server = await info(self.client, "server")
         except ServerError:
             return ""
-        info = dict(line.split(":", 1) for line in reply.decode().splitlines() if ":" in line)
-        if "valkey_version" in info:
-            return f"Valkey {info['valkey_version']}"
-        return f"Redis {info['redis_version']}" if "redis_version" in info else ""
+        if "valkey_version" in server:
+            return f"Valkey {server['valkey_version']}"
+        return f"Redis {server['redis_version']}" if "redis_version" in server else ""
+
+    async def failover(self) -> Failover | None:
+        try:
+            return await _redis_failover.read(self.client)
+        except ServerError:
+            return None
 
     async def close(self) -> None:
         await self.client.close()

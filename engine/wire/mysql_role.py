@@ -9,7 +9,7 @@ from engine.wire.mysql import Mysql, ServerError
 VARIABLES = (
     "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('version', 'hostname', 'port', 'server_id', 'datadir',"
     " 'innodb_read_only', 'log_bin_basename', 'wsrep_on', 'wsrep_provider', 'group_replication_group_name',"
-    " 'group_replication_single_primary_mode')"
+    " 'group_replication_single_primary_mode', 'group_replication_member_expel_timeout')"
 )
 STATUS = (
     "SHOW GLOBAL STATUS WHERE Variable_name IN ('Slaves_running', 'Slaves_connected',"
@@ -92,6 +92,11 @@ class Member:
         """Whether it belongs to a cluster without a leader: Galera, or Group Replication with several primaries."""
         single = is_on(self._variables.get("group_replication_single_primary_mode", "ON"))
         return self._is_galera or bool(self._group and not single)
+
+    @property
+    def expel_timeout(self) -> int | None:
+        """Seconds for which its group waits for a suspected member; None outside Group Replication."""
+        return int(self._variables.get("group_replication_member_expel_timeout", 0)) if self._group else None
 
     async def role(self) -> Role:
         if self._is_galera:

@@ -31,6 +31,12 @@ async def role(client: Redis) -> Role:
     return Role("unknown")
 
 
+async def info(client: Redis, section: str) -> dict[str, str]:
+    """The fields of a section of INFO. Raises WireError or ServerError."""
+    lines = (await client.call("INFO", section)).decode(errors="replace").splitlines()
+    return dict(line.split(":", 1) for line in lines if ":" in line)
+
+
 async def _greeted(client: Redis, refusal: Exception) -> Role:
     """ROLE and INFO are in the ACL category @dangerous. Every user may call HELLO, which names the role too."""
     try:

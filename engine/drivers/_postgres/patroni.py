@@ -15,6 +15,8 @@ from engine.errors import EngineError, Refused, Unreachable
 from engine.host import listening
 from engine.host.managers import patroni
 from engine.json_object import Json
+from engine.kinds import Failover
+from engine.kinds.postgres import patroni_failover
 from engine.target import Node
 from engine.target.capabilities import Captured, ReadBack
 from engine.target.connection import Connection
@@ -86,6 +88,18 @@ def manages(servers: Servers, address: str) -> bool:
     return bool(servers.connection.manager or servers.ask(address, f"SELECT {UNDER_PATRONI}")[0][0])
 
 
+def failover(node: Node) -> Failover:
+    """By the cluster's settings, or by Patroni's defaults where its API is not found."""
+    settings: Json = {}
+    survives = False
+    with suppress(EngineError):
+        pids = pids_of(node)
+        survives = any(pid not in pids for pid in patroni.processes_of(pids))
+    with suppress(EngineError):
+        settings = _api_of(Servers(node.connection), node, ()).get("/config")
+    return patroni_failover(settings, survives=survives)
+
+
 def capture(node: Node, peers: Sequence[Node], to: str, back: bool) -> Captured:
     """`node` is the primary. Raises Refused where Patroni would not switch over, or is not found."""
     servers = Servers(node.connection)
@@ -150,7 +164,17 @@ def _leader(members: dict[str, Json]) -> str:
 
 
 def _may_lead(member: Json) -> bool:
-    return member["state"] in RUNNING and not member.get("tags", {}).get("nofailover")
+    return member["state"] in RUNNING and not _is_barred(member.get("tags", {}))
+
+
+def _is_barred(tags: Json) -> bool:
+    """`nofailover` decides where it is set. Otherwise a `failover_priority` below 1 means the same."""
+    if tags.get("nofailover") is not None:
+        return bool(tags["nofailover"])
+    try:
+        return int(tags.get("failover_priority", 1)) <= 0
+    except (TypeError, ValueError):
+        return False
 
 
 @dataclass(frozen=True)

@@ -234,6 +234,7 @@ def words(
 def test_lost_writes_lead_to_what_makes_that_store_keep_them() -> None:
     lost = report(verdict="violated", operations={"acknowledged": 9, "lost": 3})
     assert "min-replicas-to-write" in words(lost)
+    assert "check how many replicas have it" in words(lost)
     assert "synchronous_commit" in words(lost, "postgres")
 
 

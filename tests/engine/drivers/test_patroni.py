@@ -20,6 +20,7 @@ from engine.target import Target
 from engine.undo import store
 from tests.support import effect_sweep, patroni_runs
 from tests.support.deadline import until
+from tests.support.failovers import failover
 from tests.support.injections import Injection, injected, prepared
 from tests.support.injections import state as state
 from tests.support.patience import bear_stalls
@@ -61,6 +62,10 @@ def test_discovery_proposes_one_service_behind_haproxy(
     assert {node.name: node.port for node in orders.nodes} == {m.name: m.port for m in cluster.members}
     assert (orders.kind, orders.entry) == ("postgres", f"127.0.0.1:{cluster.balancer}")
     assert set(orders.connection.manager) == {f"https://127.0.0.1:{m.api}" for m in cluster.members}
+
+
+def test_the_time_for_a_failover_is_read_from_the_api(cluster: Cluster) -> None:
+    assert failover(cluster.document()) == (309, "Patroni's primary_start_timeout (300) and loop_wait (2)")
 
 
 @pytest.mark.parametrize("synchronous", [False, True], ids=["asynchronous", "synchronous_mode"])

@@ -30,6 +30,7 @@ from tests.engine.twins.sweep import started
 from tests.engine.workloads.test_workloads import judged, recorded
 from tests.support import effect_sweep, operations
 from tests.support.deadline import DEADLINE, until
+from tests.support.failovers import failover
 from tests.support.mongodb import direct
 from tests.support.patience import bear_stalls
 from tests.support.proxies import end_proxies
@@ -220,3 +221,7 @@ def test_discovery_makes_one_service_of_the_members(
         return [sorted(node.address for node in service.nodes) for service in services]
 
     until(lambda: found() == [own])
+
+
+def test_the_time_for_a_failover_is_read_from_the_configuration(cluster: Cluster) -> None:
+    assert failover(cluster.document()) == (16.5, "settings.electionTimeoutMillis (10000)")

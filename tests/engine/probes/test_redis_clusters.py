@@ -19,6 +19,7 @@ from engine.samples import Status
 from engine.target import Target
 from tests.engine.workloads.test_workloads import assert_whole, recorded
 from tests.support.deadline import until
+from tests.support.failovers import failover
 from tests.support.logins import ask, service, started
 
 pytestmark = pytest.mark.systems
@@ -149,3 +150,7 @@ def test_a_server_that_knows_no_login_does_not_get_the_password_shown(tmp_path: 
             Servers(target.connection).ask(node.address, "PING")
     assert "unknown command" in node.answer
     assert PASSWORD not in f"{node.answer} {refusal.value}"
+
+
+def test_the_failover_of_a_cluster_follows_its_node_timeout(cluster: list[int]) -> None:
+    assert failover(service("redis", *cluster, password=PASSWORD)) == (20, "cluster-node-timeout (10000)")

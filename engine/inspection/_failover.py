@@ -1,0 +1,38 @@
+"""How long a service may take to replace its killed leader."""
+
+import asyncio
+
+from engine import kinds
+from engine.inspection.checks import probe_for
+from engine.inspection.protocols import answered
+from engine.kinds import Failover as Failover
+from engine.target import Node, Target
+from engine.wire import reach
+
+TIMEOUT = 0.5  # seconds for the nodes to tell their settings
+
+
+def failover_of(service: Target, *, live: bool = True) -> Failover:
+    """The longest failover by the settings of the nodes, or else by the defaults of the kind. Never raises.
+
+    Without `live`, no node is asked.
+    """
+    default = kinds.of(service.kind).failover
+    if not (live and default.seconds and service.nodes):
+        return default
+    return max(answered(_read_all(service)), default=default)
+
+
+async def _read_all(service: Target) -> list[Failover]:
+    results = await asyncio.gather(*map(_read, service.nodes), return_exceptions=True)
+    return [result for result in results if isinstance(result, Failover)]
+
+
+async def _read(node: Node) -> Failover | None:
+    session = probe_for(node.kind).session(node)
+    try:
+        async with asyncio.timeout(TIMEOUT):
+            await reach.resolve(node.host, node.port)
+            return await session.failover()
+    finally:
+        await session.close()

@@ -1,0 +1,72 @@
+"""Reads the failover settings of a Redis Cluster, or of the Sentinels that watch a primary."""
+
+import asyncio
+import ipaddress
+import re
+from contextlib import suppress
+from dataclasses import replace
+
+import psutil
+
+from engine.host import listening
+from engine.kinds import NO_FAILOVER, Failover
+from engine.kinds.redis import Redis as Facts
+from engine.kinds.redis import cluster_failover, sentinel_failover
+from engine.target import split_address
+from engine.wire import WireError
+from engine.wire.redis import Redis, ServerError
+from engine.wire.redis_role import info
+
+SENTINEL_PORT = 26379
+SENTINEL_CLIENT = re.compile(r" addr=(\S+) .* name=sentinel-\w+-pubsub ")
+
+
+async def read(client: Redis) -> Failover | None:
+    """None where the server does not know the settings. Raises WireError or ServerError."""
+    if client.sentinel:
+        return await _of_sentinel(client, client.address, b"name", client.sentinel)
+    server = await info(client, "default")
+    if server.get("cluster_enabled") == "1":
+        with suppress(ServerError):  # hosted services disable CONFIG
+            return cluster_failover(int((await client.call("CONFIG", "GET", "cluster-node-timeout"))[1]))
+        return cluster_failover()
+    if server.get("role") != "master":
+        return None
+    sockets = SENTINEL_CLIENT.findall((await client.call("CLIENT", "LIST", "TYPE", "pubsub")).decode())
+    if not sockets:
+        return NO_FAILOVER
+    addresses = await asyncio.to_thread(_sentinel_addresses, sockets)
+    found = await asyncio.gather(*(_of_sentinel(client, at, b"runid", server["run_id"]) for at in addresses))
+    return max(filter(None, found), default=None)
+
+
+def _sentinel_addresses(sockets: list[str]) -> list[str]:
+    """Where the Sentinels that opened these sockets listen. Their own announcements come only every 2 s."""
+    owners = {listening.reached(*c.laddr): c.pid for c in psutil.net_connections("tcp") if c.laddr}
+    addresses = []
+    for socket in sockets:
+        host = split_address(socket)[0]
+        if (pid := owners.get(socket)) and psutil.Process(pid).name() in Facts.programs:
+            addresses += listening.addresses([pid])
+        elif not ipaddress.ip_address(host).is_loopback:
+            addresses.append(listening.reached(host, SENTINEL_PORT))
+    return addresses
+
+
+async def _of_sentinel(client: Redis, address: str, key: bytes, value: str) -> Failover | None:
+    """The settings for the primary whose `key` has `value`. The login is sent only if the Sentinel wants one."""
+    host, port = split_address(address)
+    for login in (("", ""), client.login):
+        sentinel = replace(client, host=host, port=port, login=login, database="", sentinel="")
+        try:
+            for row in await sentinel.call("SENTINEL", "MASTERS"):
+                primary = dict(zip(row[::2], row[1::2], strict=True))
+                if primary[key].decode() == value:
+                    return sentinel_failover(int(primary[b"down-after-milliseconds"]))
+        except (ServerError, WireError) as error:
+            if str(error).startswith("NOAUTH"):
+                continue
+        finally:
+            await sentinel.close()
+        break
+    return None

@@ -1,0 +1,69 @@
+"""The time that a failover may take. The tests of each cluster read its real settings."""
+
+import socket
+from pathlib import Path
+
+import pytest
+
+from engine import kinds
+from engine.drivers._postgres.patroni import _may_lead
+from engine.host import ports
+from engine.inspection._failover import failover_of
+from engine.json_object import Json
+from engine.kinds.postgres import patroni_failover
+from engine.target import Target
+from tests.engine.probes.test_redis_clusters import PASSWORD, server
+from tests.support.deadline import until
+from tests.support.failovers import failover
+from tests.support.logins import service, started
+
+
+@pytest.mark.systems
+@pytest.mark.parametrize("login", ["", f"requirepass {PASSWORD}"])
+def test_the_sentinels_of_a_primary_are_found_and_asked(login: str, tmp_path: Path) -> None:
+    primary, other, sentinel = ports.choose(3)
+    conf = tmp_path / "sentinel.conf"
+    conf.write_text(f"""
+port {sentinel}
+bind 127.0.0.1
+{login}
+sentinel monitor blog 127.0.0.1 {other} 1
+sentinel monitor shop 127.0.0.1 {primary} 1
+sentinel auth-pass shop {PASSWORD}
+sentinel down-after-milliseconds shop 60000
+""")
+    document = service("redis", primary, password=PASSWORD)
+    expected = (65, "Sentinel's down-after-milliseconds (60000)")
+    with server(tmp_path, primary):
+        assert failover(document) == kinds.NO_FAILOVER
+        with started(["redis-server", str(conf), "--sentinel"], sentinel):
+            until(lambda: failover(document) == expected)
+            assert failover(service("redis", sentinel, sentinel="shop", password=PASSWORD)) == expected
+            assert failover_of(Target.from_dict(document), live=False).seconds == 35
+
+
+@pytest.mark.parametrize("kind", ["redis", "postgres", "mysql", "mongodb", "etcd", "http"])
+def test_a_silent_service_has_the_defaults_of_its_kind(kind: str) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        found = failover_of(Target.from_dict(service(kind, silent.getsockname()[1])))
+    assert found == kinds.of(kind).failover
+    assert bool(found.seconds) == (kind != "http")
+
+
+def test_a_patroni_that_dies_with_its_server_loses_the_lock_after_its_ttl() -> None:
+    assert patroni_failover({"ttl": 60}) == (85, "Patroni's ttl (60) and loop_wait (10)")
+
+
+@pytest.mark.parametrize(
+    ("tags", "may"),
+    [
+        ({}, True),
+        ({"nofailover": True, "failover_priority": 1}, False),
+        ({"failover_priority": 0}, False),
+        ({"failover_priority": "-1"}, False),
+        ({"failover_priority": None}, True),
+        ({"nofailover": False, "failover_priority": 0}, True),
+    ],
+)
+def test_both_tags_of_patroni_bar_a_candidate(tags: Json, may: bool) -> None:
+    assert _may_lead({"state": "streaming", "tags": tags}) == may
