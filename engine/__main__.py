@@ -123,7 +123,7 @@ def _parser(prog: str = ENGINE, others: Mapping[str, str] | None = None) -> argp
     sub.add_argument("--reason", required=True, help="reason, shown to everyone")
     sub.add_argument("--by", default=getpass.getuser(), help="your name; default: the system user")
     command("resume", resume, "allow new runs after a halt")
-    sub = command("list", list_, "list faults, probes, drivers, workloads and checkers")
+    sub = command("list", list_, "list faults, probes, drivers, workloads, checkers and collectors")
     sub.add_argument("family", nargs="?", choices=[*sorted(catalogue.FAMILIES), "plugins"])
     sub.add_argument("--markdown", action="store_true", help="print docs/faults.md")
     sub = command(

@@ -19,7 +19,7 @@ FLOORS = (  # the rooms of engine/, lowest first; a room imports lower floors on
     {"clients", "proxy"},
     {"lab"},
     {"drivers"},
-    {"faults", "probes", "journeys"},
+    {"faults", "probes", "journeys", "collectors"},
     {"inspection", "experiment", "undo"},
     {"judge", "exchange"},
     {"assessment"},
@@ -27,7 +27,7 @@ FLOORS = (  # the rooms of engine/, lowest first; a room imports lower floors on
     {"__main__"},
 )
 FLOOR = {room: number for number, rooms in enumerate(FLOORS) for room in rooms}
-SHELVES = {"drivers", "faults", "probes", "workloads", "clients", "specs", "checkers", "kinds"}
+SHELVES = {"drivers", "faults", "probes", "workloads", "clients", "specs", "checkers", "kinds", "collectors"}
 # rooms that run on remote hosts, which have only psutil
 BARE = {"kinds", "target", "host", "drivers", "faults", "undo"}
 APPS = {  # what each app may import of the other apps

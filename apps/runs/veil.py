@@ -102,12 +102,33 @@ class Veil:
     def result(self, stored: Json) -> Json:
         if not self:
             return stored
-        result: Json = self._walk(stored) | {key: stored[key] for key in ("name",) if key in stored}
+        result: Json = self._walk({key: value for key, value in stored.items() if key != "measurements"})
+        result |= {key: stored[key] for key in ("name",) if key in stored}
+        if "measurements" in stored:
+            result["measurements"] = {
+                name: [self._measurement(row) for row in rows if isinstance(row, dict) and "service" in row]
+                for name, rows in stored["measurements"].items()
+                if isinstance(rows, list)
+            }
         if stored.get("ending") == "failed":
             result["ending_reason"] = self.error(stored.get("ending_reason") or "")
             for row in result.get("evidence") or ():
                 row |= {key: self._cut(row[key]) for key in ("headline", "measured") if row.get(key)}
         return result
+
+    def _measurement(self, row: Json) -> Json:
+        """A collector may record any text, so the row of a hidden service keeps only its numbers."""
+        if hidden := self.names.get(row["service"]):
+            numbers = {key: value for key, value in row.items() if isinstance(value, int | float | None)}
+            return {**numbers, "service": hidden, "node": ""}
+        return {key: self._all_texts(value) for key, value in row.items()}
+
+    def _all_texts(self, value: Any) -> Any:
+        if isinstance(value, dict):
+            return {self.text(key): self._all_texts(item) for key, item in value.items()}
+        if isinstance(value, list):
+            return [self._all_texts(item) for item in value]
+        return self.text(value) if isinstance(value, str) else value
 
     def events(self, events: Iterable[Any]) -> list[StoredEvent]:
         if not self:

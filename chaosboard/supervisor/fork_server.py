@@ -41,7 +41,8 @@ SHARED = (
     "uvloop",
 )
 FAMILIES = tuple(
-    f"engine.{name}" for name in ("checkers", "clients", "drivers", "faults", "kinds", "probes", "workloads")
+    f"engine.{name}"
+    for name in ("checkers", "clients", "collectors", "drivers", "faults", "kinds", "probes", "workloads")
 )
 
 

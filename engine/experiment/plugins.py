@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from engine import checkers, clients, faults, kinds, probes, workloads
+from engine import checkers, clients, collectors, faults, kinds, probes, workloads
 from engine.errors import suggest
 from engine.experiment import templates
 from engine.plugins import EntryPoint, Family, Skipped, declared
@@ -11,6 +11,7 @@ FAMILIES: dict[str, Family[Any]] = {
     family.name: family
     for family in (
         *(package.REGISTRY.foreign for package in (kinds, faults, probes, clients, workloads, checkers)),
+        collectors.REGISTRY.foreign,
         templates.FOREIGN,
     )
 }

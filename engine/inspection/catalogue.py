@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, get_args
 
-from engine import drivers, faults, probes, specs, workloads
+from engine import collectors, drivers, faults, probes, specs, workloads
 from engine.checkers import REGISTRY as CHECKERS
 from engine.faults import Fault, Part
 from engine.parameters import Parameter, parameters
@@ -19,6 +19,7 @@ FAMILIES: dict[str, Registry[Any]] = {
     "workloads": workloads.REGISTRY,
     "specs": specs.REGISTRY,
     "checkers": CHECKERS,
+    "collectors": collectors.REGISTRY,
 }
 REMOTE_HOSTS = "On other hosts, `ssh` and `agent` support the faults of their `local` driver."
 NODES_PARAMETER = parameters(Fault)[0]  # all faults have it, so it is described only once

@@ -8,6 +8,7 @@ from engine import text
 from engine.experiment import Experiment
 from engine.history import in_run
 from engine.judge import journeys, load_command, outgoing_calls, probe_recovery, result, untested
+from engine.judge._measurements import measurements
 from engine.judge.causes import causes
 from engine.judge.consistency import checked
 from engine.judge.convergence import convergence, looks_of
@@ -113,6 +114,7 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
         calls=tuple(of_calls),
         health_only=tuple(journeys.health_only(run)),
         load_output=load_command.output(run),
+        measurements=measurements(run),
     )
 
 

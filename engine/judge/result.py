@@ -1,7 +1,7 @@
 """The result of a run."""
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Annotated, Any
 
 from engine import text
@@ -323,6 +323,9 @@ class Result(JsonObject):
     ] = ()
     load_output: Annotated[str, "the end of what the load command printed"] = ""
     calls: Annotated[tuple[CallsUnderFault, ...], "of each fault with `to`"] = ()
+    measurements: Annotated[
+        dict[str, Any], "by collector, rows with `service` and `node`. A missing collector measured nothing"
+    ] = field(default_factory=dict, hash=False)
 
 
 def lateness(due: float | None, injected: float) -> float:

@@ -64,6 +64,10 @@ class Injector:
         """The names of all nodes that had a fault so far."""
         return {node for window in self.windows if window.state != "planned" for node in window.nodes}
 
+    def active(self) -> list[str]:
+        """The ids of the faults that are active now."""
+        return [window.id for window in self.windows if window.state == "active"]
+
     def tick(self, began: int) -> None:
         """Starts and ends the windows that are due; `began` is when the fault phase began, in monotonic ns."""
         self._began = began

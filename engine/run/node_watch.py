@@ -1,46 +1,46 @@
 """Finds the nodes of a run again and again, where a selector finds them, so that its probes and clients follow them.
 
-Also tells when a node ends and starts, and how it ended.
+Also runs the collectors on these nodes.
 """
 
 import threading
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from pathlib import Path
 from queue import Empty, SimpleQueue
-from typing import NamedTuple, TypeVar
+from typing import TypeVar
 
-from engine import drivers
-from engine.clock import now_ns
+from engine import collectors, drivers
 from engine.errors import EngineError
+from engine.run._collecting import MAX_INTERVAL as MAX_INTERVAL
+from engine.run._collecting import MAX_LOAD as MAX_LOAD
+from engine.run._collecting import CollectorThread
 from engine.target import Node, Target
 
 INTERVAL = 0.5  # seconds between two looks
 ABSENT_INTERVAL = 0.05  # the same while a node has no address: until it is found, its checks fail
-MAX_INTERVAL = 3.0  # seconds between two looks at the lives of nodes
-MAX_LOAD = 0.05  # the share of the time in which a driver is asked for lives: of this processor, an engine or a cluster
-MAX_TURNS = 100  # ends and starts of a node that are told
+FINISH_TIMEOUT = 3.0  # seconds for the last poll of the collectors
+MAX_TURNS = collectors.MAX_NOTES
+Turn = collectors.Note
 T = TypeVar("T")
 
 
-class Turn(NamedTuple):
-    """A node ended or started, at a moment in monotonic ns."""
-
-    at: int
-    node: str
-    text: str
-    running: bool
-    service: str = ""
-
-
 class NodeWatch:
-    """Looks in a thread of its own, since what is asked may be slow to answer."""
+    """Looks in a thread of its own, since what is asked may be slow to answer.
 
-    def __init__(self, services: Iterable[Target]) -> None:
+    The collectors record into `directory`. `faults` returns the ids of the active faults.
+    """
+
+    def __init__(
+        self,
+        services: Iterable[Target],
+        directory: Path | None = None,
+        faults: Callable[[], Sequence[str]] = tuple,
+    ) -> None:
         self._services = list(services)
-        self.lives: dict[tuple[str, str], str] = {}  # the last known one by service and node
-        self._unknown: set[tuple[str, str]] = set()  # nodes whose driver knows no lives
-        self._told: dict[str, int] = {}
+        self._directory, self._faults = directory, faults
+        self._collectors: dict[str, CollectorThread] = {}
         self._moved: SimpleQueue[tuple[Target, list[str]]] = SimpleQueue()
         self._turns: SimpleQueue[Turn] = SimpleQueue()
         self.unwanted: dict[str, set[str]] = {}  # by service, the nodes that were scaled away
@@ -49,15 +49,31 @@ class NodeWatch:
         self._thread = threading.Thread(target=self._watch, name="nodes", daemon=True)
 
     def start(self) -> None:
-        if any(service.selector or any(node.control for node in service.nodes) for service in self._services):
+        if any(service.selector for service in self._services):
             self._thread.start()
+        for name in collectors.REGISTRY.names():
+            self._collectors[name] = CollectorThread(
+                name,
+                self._services,
+                self._directory,
+                tell=self._turns.put,
+                faults=self._faults,
+                ended=self._ended,
+            )
+            self._collectors[name].start()
+
+    @property
+    def lives(self) -> dict[tuple[str, str], str]:
+        """The last known life by service and node."""
+        nodes = self._collectors["exits"].watched if self._collectors else {}
+        return {key: watched.memory["life"] for key, watched in nodes.items() if "life" in watched.memory}
 
     def moved(self) -> list[tuple[Target, list[str]]]:
         """The services whose nodes have moved since the last call, each with what happened in words."""
         return _taken(self._moved)
 
     def turns(self) -> list[Turn]:
-        """The nodes that have ended or started since the last call."""
+        """The collectors' notes since the last call, such as that a node has ended."""
         return _taken(self._turns)
 
     def scaled(self) -> list[tuple[str, str, bool]]:
@@ -67,8 +83,12 @@ class NodeWatch:
     def close(self) -> None:
         self._ended.set()
 
+    def problems(self) -> list[str]:
+        """After `close`: waits briefly for the collectors, and names those that failed or did not finish."""
+        deadline = time.monotonic() + FINISH_TIMEOUT
+        return [problem for thread in self._collectors.values() if (problem := thread.problem(deadline))]
+
     def _watch(self) -> None:
-        due = 0.0  # when the lives of the nodes are looked at again, in monotonic seconds
         pause = INTERVAL
         while not self._ended.wait(pause):
             looked = time.monotonic()
@@ -84,10 +104,6 @@ class NodeWatch:
             pause = (
                 min(max(ABSENT_INTERVAL, 2 * (time.monotonic() - looked)), INTERVAL) if absent else INTERVAL
             )
-            if (began := time.monotonic()) >= due:
-                self._look_at_all()
-                spent = time.monotonic() - began
-                due = began + min(spent / MAX_LOAD, MAX_INTERVAL)
 
     def _look_at_size(self, service: Target) -> None:
         selector = drivers.selector_of(service)
@@ -95,27 +111,6 @@ class NodeWatch:
         for name in sorted(now ^ self.unwanted.get(service.name, set())):
             self._scaled.put((service.name, name, name not in now))
         self.unwanted[service.name] = now
-
-    def _look_at_all(self) -> None:
-        for service in self._services:
-            for node in service.nodes:
-                if node.control and (service.name, node.name) not in self._unknown:
-                    with suppress(EngineError):
-                        self._look(service.name, node)
-
-    def _look(self, service: str, node: Node) -> None:
-        key, driver = (service, node.name), drivers.control(node)
-        before = self.lives.get(key)
-        now = driver.life(node, before or "") if driver else None
-        if now is None:
-            self._unknown.add(key)
-            return
-        self.lives[key] = now.id
-        if before is not None and before != now.id and self._told.get(node.name, 0) < MAX_TURNS:
-            self._told[node.name] = self._told.get(node.name, 0) + 1
-            what = "ended" if not now.id else "restarted" if before else "started again"
-            text = f"{node.name} {what}" + (f": {now.ended}" if now.ended else "")
-            self._turns.put(Turn(now_ns() - int(now.age * 1e9), node.name, text, bool(now.id), service))
 
 
 def _taken(queue: "SimpleQueue[T]") -> list[T]:

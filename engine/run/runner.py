@@ -99,6 +99,7 @@ def run(
     try:
         return this.perform()
     finally:
+        this.nodes.close()
         this.load.end()
         this.redirects.close()
         this.release_target()  # also after an error that nothing expects: the next run must not find it held
@@ -182,8 +183,8 @@ class _Run:
         self.observers = Observers(experiment, target, self.watched, directory)
         self.journeys = JourneyProcess(experiment, (target, *named), directory)
         self.load = LoadProcess(experiment, target, directory)
-        self.nodes = NodeWatch((target, *self.watched))
         self.injector = Injector(experiment, target, state, run_id, self.report.fault)
+        self.nodes = NodeWatch(self.services, directory, self.injector.active)
         self.interventions = InterventionHandler(
             interventions, self.injector, self.report, experiment.recovery.timeout
         )
@@ -485,8 +486,9 @@ class _Run:
             self.report.emit("note", level="info", text=text, node=node, service=name, wanted=wanted)
         for turn in self.nodes.turns():
             level = "info" if turn.node in hit else "warn"
-            which = {"node": turn.node, "service": turn.service, "running": turn.running}
-            self.report.emit("note", turn.at, level=level, text=turn.text, **which)
+            which = {"node": turn.node, "service": turn.service}
+            life = {} if turn.running is None else {"running": turn.running}
+            self.report.emit("note", turn.at, level=level, text=turn.text, **which, **life)
 
     def end_observers(self, *, finished: bool = True) -> None:
         """Ends the prober, the load generator and the journeys, and reports all that they measured."""
@@ -498,6 +500,8 @@ class _Run:
         problems += self.journeys.end(lambda: not finished or bool(self.stop() or files.halted(self.state)))
         for problem in problems:
             self.report.emit("note", level="error", text=problem)
+        for problem in self.nodes.problems():
+            self.report.emit("note", level="warn", text=problem)
         if self.report.started is not None:
             self.metrics.end(measured_until)
             self.report.measurements(self.metrics, final=True)

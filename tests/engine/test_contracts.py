@@ -7,7 +7,19 @@ from typing import Any
 
 import pytest
 
-from engine import checkers, clients, drivers, faults, kinds, parameters, probes, specs, undo, workloads
+from engine import (
+    checkers,
+    clients,
+    collectors,
+    drivers,
+    faults,
+    kinds,
+    parameters,
+    probes,
+    specs,
+    undo,
+    workloads,
+)
 from engine.drivers.memory import Memory
 from engine.errors import BadInput
 from engine.history import History
@@ -16,7 +28,18 @@ from engine.parameters import build, dump
 from engine.target import Node
 from engine.verdict import Verdict
 
-FAMILIES: list[Any] = [kinds, drivers, faults, probes, workloads, clients, specs, checkers, systems]
+FAMILIES: list[Any] = [
+    kinds,
+    drivers,
+    faults,
+    probes,
+    workloads,
+    clients,
+    specs,
+    checkers,
+    collectors,
+    systems,
+]
 MEMBERS = [(family.REGISTRY, name, cls) for family in FAMILIES for name, cls in family.REGISTRY]
 IDS = [f"{registry.noun} {name}" for registry, name, _ in MEMBERS]
 # of required parameters that are no plain text or number

@@ -72,6 +72,25 @@ def as_blue(scene: Scene) -> Client:
     return client
 
 
+def test_measurements_of_a_hidden_service_keep_only_their_numbers(scene: Scene) -> None:
+    own = {"service": scene.orders.name, "node": "n1"}
+    measurements = {
+        "exits": [{"service": "shop", "node": "web", "at": 2.5, "back_at": None}],
+        "logs": [
+            {"service": "shop", "node": "web", "lines": ["card 4711"], "nodes": 3},
+            {**own, "target": "shop", "calls": {"shop": 2}},
+        ],
+        "other": {"shop": "card 4711"},
+    }
+    assert scene.read(scene.run(result={"measurements": measurements}), "result")["measurements"] == {
+        "exits": [{"service": scene.neutral, "node": "", "at": 2.5, "back_at": None}],
+        "logs": [
+            {"service": scene.neutral, "node": "", "nodes": 3},
+            {**own, "target": scene.neutral, "calls": {scene.neutral: 2}},
+        ],
+    }
+
+
 @pytest.mark.parametrize(
     ("name", "stored", "shown"),
     [

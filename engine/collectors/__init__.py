@@ -1,0 +1,94 @@
+"""Collectors: each records something of every watched node during a run, and summarizes it for the result."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from typing import Any, ClassVar, NamedTuple
+
+from engine.clock import now_ns
+from engine.json_object import Json
+from engine.registry import Registry
+from engine.target import Node
+
+MAX_NOTES = 100  # of one collector about one node
+
+
+class Note(NamedTuple):
+    """A line for the event log. `at` is in monotonic ns; `running` is set if the node ended or started."""
+
+    at: int
+    node: str
+    text: str
+    running: bool | None
+    service: str = ""
+
+
+@dataclass
+class WatchedNode:
+    """One node, as one collector sees it during one run."""
+
+    service: str
+    node: Node  # with its current address
+    _write: Callable[[Json], None]
+    _tell: Callable[[Note], None]
+    faults: Sequence[str] = ()  # the ids of the run's active faults, on any node
+    memory: dict[str, Any] = field(default_factory=dict)  # what the collector keeps between its calls
+    _notes: int = 0
+
+    def record(self, data: Json, *, at: int | None = None) -> None:
+        """Adds an entry to the recording. `at` is in monotonic ns, by default now."""
+        self._write({"time": at or now_ns(), "service": self.service, "node": self.node.name, "data": data})
+
+    def note(self, text: str, *, at: int | None = None, running: bool | None = None) -> None:
+        """Shows a line in the event log while the run goes on."""
+        self._notes += 1
+        if self._notes <= MAX_NOTES:
+            self._tell(Note(at or now_ns(), self.node.name, str(text), running, self.service))
+
+
+class Entry(NamedTuple):
+    """One call of `record`. `at` is in seconds since the baseline began, and negative before it."""
+
+    at: float
+    data: Json
+
+
+@dataclass(frozen=True)
+class NodeRecording:
+    """What one collector recorded of one node, in order. `faults` are those of the result."""
+
+    entries: Sequence[Entry]
+    faults: Sequence[Json] = ()
+
+
+@dataclass(frozen=True)
+class Collector(ABC):
+    """The base of all collectors. Each runs in its own thread, and must change nothing on a node.
+
+    `poll` and `finish` raise EngineError if the node can't be asked now. Any other error stops the collector.
+    """
+
+    interval: ClassVar[float] = 0.5  # seconds between two polls; longer if polls are slow
+
+    @abstractmethod
+    def poll(self, watched: WatchedNode) -> None:
+        """Records what is new. The first call comes before the baseline."""
+
+    def finish(self, watched: WatchedNode) -> None:
+        """Called once, after the last rollback. By default it polls a last time."""
+        self.poll(watched)
+
+    @abstractmethod
+    def summarize(self, recording: NodeRecording) -> list[Json]:
+        """The node's rows of `Result.measurements[NAME]`, to which chaosboard adds `service` and `node`.
+
+        It reads only the recording, because a run can be analyzed again later and on another host.
+        """
+
+
+REGISTRY: Registry[Collector] = Registry("engine.collectors", Collector, "collector", family="collectors")
+
+
+def file_name(collector: str) -> str:
+    """The collector's recording in the directory of a run."""
+    return f"collected-{collector}.jsonl"

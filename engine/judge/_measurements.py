@@ -1,0 +1,57 @@
+"""The collectors' summaries of their recordings."""
+
+import json
+import logging
+import threading
+import time
+from contextlib import suppress
+
+from engine import collectors, state
+from engine.collectors import Entry, NodeRecording
+from engine.json_object import Json
+from engine.judge.recording import Recording
+from engine.samples import LineTail
+
+TIMEOUT = 10.0  # seconds for all summaries
+
+log = logging.getLogger(__name__)
+
+
+def measurements(run: Recording) -> Json:
+    """By collector. One that is broken, too slow or not installed keeps what an earlier analysis stored."""
+    summaries: Json = {}
+    with suppress(OSError, ValueError):
+        summaries |= (state.read(run.directory / "result.json") or {}).get("measurements", {})
+
+    def summarize(name: str) -> None:
+        try:
+            summaries[name] = json.loads(json.dumps(_rows(run, name), allow_nan=False))
+        except (Exception, SystemExit) as error:
+            log.warning("The collector %s failed to summarize its recording: %r", name, error)
+
+    threads = [
+        threading.Thread(target=summarize, args=[name], name=name, daemon=True)
+        for name in collectors.REGISTRY.names()
+        if run.zero is not None and (run.directory / collectors.file_name(name)).exists()
+    ]
+    for thread in threads:
+        thread.start()
+    deadline = time.monotonic() + TIMEOUT
+    for thread in threads:
+        thread.join(max(0.0, deadline - time.monotonic()))
+        if thread.is_alive():
+            log.warning("The collector %s did not summarize its recording in %g s.", thread.name, TIMEOUT)
+    return dict(sorted(summaries.items()))
+
+
+def _rows(run: Recording, name: str) -> list[Json]:
+    collector, faults = collectors.REGISTRY.get(name)(), [fault.to_dict() for fault in run.faults]
+    by_node: dict[tuple[str, str], list[Entry]] = {}
+    for line in LineTail(run.directory / collectors.file_name(name)).read():
+        entry = Entry(run.at(line["time"]), line["data"])
+        by_node.setdefault((line["service"], line["node"]), []).append(entry)
+    return [
+        {**row, "service": service, "node": node}
+        for (service, node), entries in by_node.items()
+        for row in collector.summarize(NodeRecording(entries, faults))
+    ]

@@ -1,0 +1,102 @@
+"""Runs one collector in its own thread, so that a slow or broken one holds up neither the run nor other collectors."""
+
+import json
+import threading
+import time
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from engine import collectors
+from engine.collectors import Note, WatchedNode
+from engine.errors import EngineError
+from engine.json_object import Json
+from engine.target import Target
+from engine.text import shorten
+
+MAX_INTERVAL = 3.0  # seconds between two polls, unless the collector asks for more
+MAX_LOAD = 0.05  # the share of the time in which a collector polls
+MAX_RECORDING = 16 * 2**20  # bytes that one collector may record in one run
+MAX_ERROR = 200  # characters
+
+
+class CollectorThread(threading.Thread):
+    """`services` is read again for each poll. Without a `directory`, only the notes are kept."""
+
+    def __init__(
+        self,
+        name: str,
+        services: Sequence[Target],
+        directory: Path | None,
+        *,
+        tell: Callable[[Note], None],
+        faults: Callable[[], Sequence[str]],
+        ended: threading.Event,
+    ) -> None:
+        super().__init__(name=name, daemon=True)
+        self.watched = {
+            (service.name, node.name): WatchedNode(service.name, node, self._record, tell)
+            for service in services
+            for node in service.nodes
+        }
+        self._services, self._faults, self._ended = services, faults, ended
+        self._file = directory / collectors.file_name(name) if directory else None
+        self._size = 0
+        self._service = ""  # whose node is being polled
+        self._error = ""
+
+    def run(self) -> None:
+        try:
+            collector = collectors.REGISTRY.get(self.name)()
+            pause = 0.0
+            while not self._ended.wait(pause):
+                spent = self._call(collector.poll)
+                self._append("")  # an empty recording says that all nodes were polled
+                pause = max(collector.interval, min(spent / MAX_LOAD, MAX_INTERVAL) - spent)
+            self._call(collector.finish)
+        except (Exception, SystemExit) as error:
+            self._error = shorten(f"{type(error).__name__}: {error}", MAX_ERROR)
+            self._discard()
+
+    def problem(self, deadline: float) -> str:
+        """Waits for the last poll until `deadline`, in monotonic seconds. Returns what went wrong, or ""."""
+        self.join(max(0.0, deadline - time.monotonic()))
+        self._file = None  # the analysis reads it now
+        where = f" on {self._service}" if self._service else ""
+        if self._error:
+            return f"The collector {self.name} failed{where}: {self._error}"
+        return f"The collector {self.name} did not finish{where}" if self.is_alive() else ""
+
+    def _call(self, method: Callable[[WatchedNode], None]) -> float:
+        """Calls the method for each node; returns the seconds that this took."""
+        began = time.monotonic()
+        for service in self._services:
+            self._service = service.name
+            for node in service.nodes:
+                watched = self.watched[service.name, node.name]
+                watched.node, watched.faults = node, self._faults()
+                with suppress(EngineError):
+                    method(watched)
+        return time.monotonic() - began
+
+    def _record(self, entry: Json) -> None:
+        line = json.dumps(entry, allow_nan=False) + "\n"
+        self._size += len(line)
+        if self._size > MAX_RECORDING:
+            raise ValueError(f"it recorded more than {MAX_RECORDING // 2**20} MiB")
+        self._append(line)
+
+    def _append(self, text: str) -> None:
+        if file := self._file:
+            try:
+                with file.open("a", encoding="utf-8") as recording:
+                    recording.write(text)
+            except OSError:  # the notes go on, and the run notices a full disk by itself
+                self._discard()
+
+    def _discard(self) -> None:
+        """Half a recording would read as if nothing had happened in the other half."""
+        file, self._file = self._file, None
+        if file:
+            with suppress(OSError):
+                file.unlink()
