@@ -130,16 +130,18 @@ class Player:
         await asyncio.shield(user.login)
 
     async def _perform_setup(self, user: User) -> None:
-        mark = self._setup_marks.next()
+        """Starts without cookies: many login pages redirect a visitor who still has a session."""
+        mark, visitor = self._setup_marks.next(), User(user.number)
         values = {"mark": mark, "mark_number": as_integer(mark), "uuid": str(uuid.uuid4())}
         try:
             for i, sender in enumerate(self._setup):
                 try:
-                    sender.check(await sender.send(user, values), user, values)
+                    sender.check(await sender.send(visitor, values), visitor, values)
                 except Failure as failure:
                     raise LoginFailure(failure, i) from None
         finally:
-            user.login = None
+            user.login, user.cookie = None, visitor.cookie
+        user.cookies = visitor.cookies
         user.values = {name: values[name] for name in self.kept_by_setup}
         user.logins += 1
         user.logged_in = True

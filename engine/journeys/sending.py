@@ -189,7 +189,9 @@ class Sender:
                     if len(answers) > MAX_REDIRECTS:
                         raise Failure(f"more than {MAX_REDIRECTS} redirects")
                     before, (site, path) = site, self._resolve(site, path, answer.location)
-                    if answer.status < 307 and method != "HEAD":
+                    if (answer.status == 303 and method != "HEAD") or (
+                        answer.status < 303 and method == "POST"
+                    ):
                         method, body = "GET", b""
                     elif body and site is not before:
                         raise Failure(f"status {answer.status}: the body is not sent on to {site.name}")
@@ -240,7 +242,7 @@ class Sender:
             rest += b"Cookie: %b\r\n" % b"; ".join(filter(None, both))
         if body or method in ("POST", "PUT", "PATCH"):
             rest += b"Content-Length: %d\r\n" % len(body)
-        endpoints, tried = site.endpoints, 0
+        endpoints, tried, logins = site.endpoints, 0, user.logins
         while True:
             endpoint = endpoints[(user.number + tried) % len(endpoints)]
             host = b"Host: %b\r\n" % self._host.render(values) if own and self._host else endpoint.host_line
@@ -257,7 +259,7 @@ class Sender:
             finally:
                 if self._context.listener:
                     self._context.listener(Sent(self.request, endpoint, data, answer, values))
-            if answer.cookies:
+            if answer.cookies and user.logins == logins:  # a late answer must not bring the old session back
                 user.cookies = user.cookies or Cookies()
                 user.cookies.keep(site.name, path.partition(b"?")[0].decode(), answer.cookies)
             return answer

@@ -69,3 +69,15 @@ async def test_a_redirect_to_the_login_page_is_not_the_redirect_that_a_step_expe
     app.routes["POST /orders"] = lambda asked: redirect("/" if b"first" in asked.body else "/login")
     outcome = await after_expiry(app, ORDER | {"status": 302})
     assert (outcome.acknowledged, outcome.error) == (False, "POST /orders: redirected to the login page")
+
+
+async def test_a_new_login_starts_without_cookies(app: Application) -> None:
+    def login(asked: Asked) -> Answer:
+        if "Cookie" in asked.headers:
+            return redirect("/")
+        return app.shop(asked)._replace(headers=(("Set-Cookie", "sid=1"),))
+
+    app.routes["POST /login"] = login
+
+    assert (await after_expiry(app, ORDER)).ok
+    assert app.asked[-1].headers["Cookie"] == "sid=1"

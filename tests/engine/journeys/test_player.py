@@ -259,3 +259,20 @@ async def test_a_secret_number_is_sealed_and_sent_as_a_number(app: Application) 
     assert (await play(app, *stored)).error == "POST /: status 400: bad …"
     await play(app, {"post": "/", "form": {"pin": 987654}})
     assert (json.loads(app.asked[0].body), app.asked[1].body) == (body, b"pin=987654")
+
+
+@pytest.mark.parametrize(
+    ("method", "status", "then"),
+    [
+        ("put", 301, ("PUT", b"a")),
+        ("put", 302, ("PUT", b"a")),
+        ("put", 303, ("GET", b"")),
+        ("post", 301, ("GET", b"")),
+    ],
+)
+async def test_a_redirect_changes_the_method_as_in_browsers(
+    app: Application, method: str, status: int, then: tuple[str, bytes]
+) -> None:
+    app.routes[f"{method.upper()} /old"] = lambda asked: Answer(status, b"", (("Location", "/"),))
+    await play(app, {method: "/old", "body": "a"})
+    assert (app.asked[-1].method, app.asked[-1].body) == then
