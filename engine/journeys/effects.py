@@ -12,7 +12,7 @@ from typing import Any
 import orjson
 
 from engine.errors import EngineError
-from engine.journeys import PLACEHOLDERS, Effect, Request, keeping, stores, templates
+from engine.journeys import PLACEHOLDERS, Effect, Request, _paging, keeping, stores, templates
 from engine.journeys.marks import Marks
 from engine.journeys.player import LoginFailure, Player
 from engine.journeys.sending import Failure, Sender
@@ -22,9 +22,9 @@ from engine.wire.http_body import Response
 READ_TIMEOUT = 60.0  # seconds for one reading, with all its pages
 MIN_REQUEST_TIMEOUT = 20.0  # seconds; a list of all entries takes longer than a step
 MAX_PAGES = 10_000
+MAX_FOREIGN_PAGES = 50  # after the last page with a mark, where the link to the next page is a guess
 MAX_DEPTH = 3  # objects around the entries of an answer, without `find`
 _PROJECTION = re.compile(r"\[\s*[]*?]")  # where JMESPath begins to go through a list
-_NEXT_LINK = re.compile(r"<([^<>]*)>[^<>]*?;\s*rel=\"?next\b", re.IGNORECASE)
 
 
 class EffectReader:
@@ -32,6 +32,8 @@ class EffectReader:
 
     def __init__(self, effect: Effect, player: Player, marks: Marks) -> None:
         self.effect = effect
+        self.page = 0  # entries in the latest answer, if that was the only page
+        self.has_more = False  # whether that answer announced further entries
         self._player = player
         self._marks = marks
         self._numbers_in = partial(marks.numbers_in, integers=player.journey.sends("mark_number"))
@@ -91,12 +93,13 @@ class EffectReader:
             yield await stores.entries(effect, self._player.sites.service(self._service), prefix)
 
     async def _pages(self, sender: Sender) -> AsyncIterator[list[Any]]:
-        """Follows `next` or the header Link, or counts `{page}` or `{offset}` up until a page is empty or comes again."""
+        """Follows the link to the next page, or counts `{page}` or `{offset}` up until a page is empty or comes again."""
         user, used = self._player.users[0], templates.names(sender.request.sent)
         await self._player.log_in(user)
         values = {"prefix": self._marks.prefix, "page": 1, "offset": 0, "next": "", **user.values}
         counts, link = "page" in used or "offset" in used, ""
         seen: set[int] = set()
+        last_marked = MAX_PAGES
         for page in range(1, MAX_PAGES + 1):
             logins = user.logins
             answer = await sender.send(user, values, link)
@@ -113,6 +116,11 @@ class EffectReader:
                 seen.add(content)
             yield entries
             following = self._following(answer)
+            if not (following or counts or self._next or "next" in used):
+                last_marked = page if self._numbers_in(_as_text(entries)) else last_marked
+                following = _paging.next_in_body(answer) if page < last_marked + MAX_FOREIGN_PAGES else ""
+                self.page = len(self._rows(answer.body, entries)) if page == 1 and not following else 0
+                self.has_more = bool(self.page) and _paging.announces_more(answer, self.page)
             if not (rows if counts and not self._next else following):
                 return
             values |= {"page": page + 1, "offset": values["offset"] + len(rows), "next": following}
@@ -137,8 +145,7 @@ class EffectReader:
     def _following(self, answer: Response) -> Any:
         if self._next:
             return self._next(answer.body)
-        found = _NEXT_LINK.search(keeping.header(answer, "link") or "")
-        return found and found[1]
+        return _paging.next_in_header(answer)
 
     def _entries(self, body: bytes) -> list[Any]:
         """What `find` selects; without it, the elements of the lists in a JSON text, or else the lines."""

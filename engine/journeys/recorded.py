@@ -33,6 +33,12 @@ class EffectState(TypedDict, total=False):
     read: bool  # after the passes had ended; the marks are in `effect_file`
     in_time: bool  # that reading began when `within` was over
     error: str  # of the latest attempt
+    prompt: bool  # the very first reading listed the first passes
+    early_at: int  # monotonic ns at which the reading in `early_file` began
+    arriving: bool  # marks still arrived when the time was over
+    capped: bool  # a new entry pushes an old one out of the list
+    page: int  # entries in the answer, if it was the only page
+    has_more: bool  # that answer announced further entries
 
 
 class JourneyState(TypedDict):
@@ -51,6 +57,11 @@ def states(directory: Path) -> list[JourneyState]:
 def effect_file(directory: Path, journey: int, effect: int) -> Path:
     """Has the number of a pass for each entry with its mark, as sorted 64-bit integers."""
     return directory / f"effect-{journey}-{effect}.bin"
+
+
+def early_file(directory: Path, journey: int, effect: int) -> Path:
+    """As `effect_file`, for the reading just before the first fault."""
+    return directory / f"effect-{journey}-{effect}-early.bin"
 
 
 def measured(passes: Samples) -> Samples:

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator
 from datetime import datetime, timedelta
+from itertools import repeat
 from typing import NamedTuple
 
 import numpy as np
@@ -11,6 +12,7 @@ from engine import text
 from engine.journeys import Effect, recorded
 from engine.journeys.marks import Marks, as_integer
 from engine.journeys.recorded import EffectState, Numbers
+from engine.judge._effect_causes import Causes
 from engine.judge.journey_result import DUPLICATED, LOST, MAX_MARKS, EffectResult, WrongMark
 from engine.judge.recording import Recording
 from engine.verdict import Judgement, Verdict
@@ -27,6 +29,9 @@ class Counted(NamedTuple):
     result: EffectResult
     lost: Numbers = _NONE
     duplicated: Numbers = _NONE
+    faults: tuple[
+        tuple[str, int, str], ...
+    ] = ()  # for each of these: its kind, its number and the fault's id
 
 
 def counted(run: Recording, journey: int) -> list[Counted]:
@@ -51,10 +56,18 @@ def _count(
         return _unread(effect, why, len(acknowledged))
     found, times = np.unique(np.fromfile(file, "<i8"), return_counts=True)
     missing = _NONE if effect.may_be_lost else np.setdiff1d(acknowledged, found)
-    undecided = bool(len(missing)) and not state.get("in_time")  # they may still arrive
+    causes, later = Causes(run, journey, i, marks, state), acknowledged[acknowledged > found.max(initial=-1)]
+    arriving = bool(len(missing) and state.get("arriving"))
+    undecided = state.get("capped") or (
+        bool(len(missing)) and not state.get("in_time")
+    )  # they may still arrive
+    if state.get("in_time") and not arriving and (cut_off := causes.why_cut_off(found, later)):
+        undecided, why = True, cut_off
     lost, twice = _NONE if undecided else missing, _NONE if effect.may_repeat else found[times > 1]
     words = Words(name, effect.name)
     failures = [words.lost(len(lost), len(acknowledged))] if len(lost) > allowed_losses(run) else []
+    if failures and arriving:
+        failures = [words.late(len(lost), len(acknowledged), effect.patience)]
     if len(twice):
         failures.append(words.duplicated(len(twice), len(np.union1d(acknowledged, found)), int(times.max())))
     if failures:
@@ -65,8 +78,14 @@ def _count(
         verdict, headline = Verdict.HELD, words.lost(len(lost), len(acknowledged))
     else:
         verdict, headline = Verdict.HELD, words.as_expected(len(acknowledged), effect.times)
-    wrong = [(LOST, number, 0) for number in lost[:MAX_MARKS].tolist()]
-    wrong += [(DUPLICATED, n, int(times[np.searchsorted(found, n)])) for n in twice[:MAX_MARKS].tolist()]
+    losses = [*zip(repeat(LOST), lost.tolist(), causes.of_losses(lost, found, blamed(run, marks.due(lost))))]
+    repeats = [
+        *zip(repeat(DUPLICATED), twice.tolist(), causes.of_duplicates(twice, blamed(run, marks.due(twice))))
+    ]
+    wrong = [(*loss, 0) for loss in losses[:MAX_MARKS]]
+    wrong += [
+        (kind, n, fault, int(times[np.searchsorted(found, n)])) for kind, n, fault in repeats[:MAX_MARKS]
+    ]
     result = EffectResult(
         effect.name,
         effect.times,
@@ -79,8 +98,12 @@ def _count(
         marks=tuple(
             _marks(run, marks, wrong, acknowledged, as_text=run.experiment.journeys[journey].sends("mark"))
         ),
+        last_found_at=run.at(marks.due(int(found[-1]))) if len(found) else None,
+        missing_since=len(later),
+        vanished=causes.vanished(lost),
+        still_arriving=arriving,
     )
-    return Counted(result, marks.due(lost), marks.due(twice))
+    return Counted(result, marks.due(lost), marks.due(twice), (*losses, *repeats))
 
 
 def allowed_losses(run: Recording) -> int:
@@ -99,14 +122,16 @@ def _not_tested(effect: Effect, why: str) -> str:
 
 
 def _marks(
-    run: Recording, marks: Marks, wrong: list[tuple[str, int, int]], acknowledged: Numbers, *, as_text: bool
+    run: Recording,
+    marks: Marks,
+    wrong: list[tuple[str, int, str, int]],
+    acknowledged: Numbers,
+    *,
+    as_text: bool,
 ) -> Iterator[WrongMark]:
-    dues = marks.due(np.array([number for _, number, _ in wrong], np.int64))
-    is_acknowledged = np.isin([number for _, number, _ in wrong], acknowledged).tolist()
-    blames = blamed(run, dues)
-    for (kind, number, found), due, known, fault in zip(
-        wrong, dues.tolist(), is_acknowledged, blames, strict=True
-    ):
+    dues = marks.due(np.array([number for _, number, *_ in wrong], np.int64))
+    is_acknowledged = np.isin([number for _, number, *_ in wrong], acknowledged).tolist()
+    for (kind, number, fault, found), due, known in zip(wrong, dues.tolist(), is_acknowledged, strict=True):
         time = datetime.fromisoformat(run.started_at or "1970-01-01") + timedelta(seconds=run.at(due))
         yield WrongMark(
             marks.mark(number) if as_text else str(as_integer(marks.mark(number))),
@@ -156,6 +181,10 @@ class Words:
         """As `lost`, for a sentence that goes on."""
         where = f"never {self._effect}" if self._fluent else f"not in {self._effect}"
         return f"{self._some(lost, total)} {where}"
+
+    def late(self, late: int, total: int, within: float) -> str:
+        where = self._effect if self._fluent else f"in {self._effect}"
+        return f"{self._some(late, total)} not {where} within {text.limit(within, 'duration')}"
 
     def duplicated(self, twice: int, total: int, most: int) -> str:
         if self._fluent:

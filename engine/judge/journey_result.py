@@ -38,6 +38,14 @@ class EffectResult(JsonObject):
     lost: Annotated[int | None, "acknowledged, and not listed; null where that was not tested"] = None
     duplicated: Annotated[int | None, "passes listed more than once; null where that was not tested"] = None
     marks: Annotated[tuple[WrongMark, ...], "the first 200 of each kind"] = ()
+    last_found_at: Annotated[float | None, "when the latest pass that it listed began; null without one"] = (
+        None
+    )
+    missing_since: Annotated[int, "acknowledged passes after that one"] = 0
+    vanished: Annotated[
+        int | None, "lost passes that it had listed before the first fault; null without that reading"
+    ] = None
+    still_arriving: Annotated[bool, "whether missing marks still arrived when the time was over"] = False
 
 
 @dataclass(frozen=True)

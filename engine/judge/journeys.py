@@ -1,6 +1,7 @@
 """The journeys of a run. Their passes are judged as the checks of probes are, each journey by its own limits."""
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -16,7 +17,16 @@ from engine.judge.causes import of_journey
 from engine.judge.during_faults import during, limits_of_journey, period_of, steps
 from engine.judge.expectations import NOT_RECOVERED, expectations
 from engine.judge.journey_effects import Counted
-from engine.judge.journey_result import FAILED, SLOWER, UNAFFECTED, UNTESTED, JourneyResult, JourneyUnderFault
+from engine.judge.journey_result import (
+    DUPLICATED,
+    FAILED,
+    LOST,
+    SLOWER,
+    UNAFFECTED,
+    UNTESTED,
+    JourneyResult,
+    JourneyUnderFault,
+)
 from engine.judge.limits import expect_of_journey, named
 from engine.judge.probe_recovery import Recoveries
 from engine.judge.recording import Recording
@@ -73,15 +83,14 @@ def _figures(run: Recording, i: int, recoveries: Sequence[Recovery], effects: li
     state = run.journeys[i]
     passes, in_time = run.readings[state.name], run.judged[state.name]
     usual = measures(passes.where(passes.completed < run.first_injection))
-    lost, duplicated = (
-        journey_effects.blamed(run, np.unique(np.concatenate([np.zeros(0, np.int64), *times])))
-        for times in ([effect.lost for effect in effects], [effect.duplicated for effect in effects])
+    wrong = Counter(
+        (kind, fault) for kind, _, fault in {mark for effect in effects for mark in effect.faults}
     )
     faults = (
         replace(
             _under(run, state, fault, recovery, usual["p50"]),
-            lost=lost.count(fault.id),
-            duplicated=duplicated.count(fault.id),
+            lost=wrong[LOST, fault.id],
+            duplicated=wrong[DUPLICATED, fault.id],
         )
         for fault, recovery in zip(run.faults, recoveries, strict=True)
     )

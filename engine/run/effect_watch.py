@@ -20,6 +20,8 @@ MIN_PAUSE = 0.5  # seconds between two readings; after a slow one, as long as it
 MAX_FAILURES = 3  # of readings before the baseline
 LATE_READINGS = 3  # when the time is over, while they fail or differ
 MAX_DRAINING = 120.0  # seconds for which marks that keep arriving are awaited, without a `within`
+EARLY_TIMEOUT = 1.0  # seconds for the reading before the first fault
+STILL_ARRIVING = 3.0  # seconds before the end of a `within` in which a new mark shows a backlog
 
 
 class EffectWatch:
@@ -28,10 +30,14 @@ class EffectWatch:
         self._effect = reader.effect
         self._file = file
         self._kept: Numbers = np.zeros(0, np.int64)  # what the file has
+        self._took = 0.0  # seconds, of the latest reading
         self.state = EffectState()
 
     async def _read(self) -> Numbers:
-        return np.sort(np.array(await self._reader.read(), "<i8"))
+        began = now_ns()
+        found = await self._reader.read()
+        self._took = (now_ns() - began) / NS
+        return np.sort(np.array(found, "<i8"))
 
     async def prove(self, numbers: Sequence[int], journey: str) -> None:
         """Raises EngineError unless the effect lists each of these passes in time, and as often as it should."""
@@ -51,6 +57,7 @@ class EffectWatch:
                 if max(counts) > 1 and not effect.may_repeat:
                     why = f"{subject} lists a mark {max(counts)} times without a fault."
                     raise EngineError(why, "Select one entry for each pass, or set times: at-least-once.")
+                self.state.setdefault("prompt", all(counts))
                 if all(counts):
                     self.state["proven"] = True
                     return
@@ -62,16 +69,26 @@ class EffectWatch:
                     )
             await _pause_after(began)
 
+    async def read_early(self, file: Path) -> None:
+        """Saves what the effect lists before the first fault. A slow reading would disturb the baseline, and is left out."""
+        if self._took < EARLY_TIMEOUT:
+            began = now_ns()
+            with suppress(Failure, OSError):
+                (await asyncio.wait_for(self._read(), EARLY_TIMEOUT)).tofile(file)
+                self.state["early_at"] = began
+
     async def read_at_end(self, acknowledged: Numbers, rolled_back: int) -> None:
         """Reads until nothing is missing and two readings agree, or the time is over.
 
         Two must agree because pages shift while entries are added, which shows one twice. A duplicate may come as late
         as the effect itself: with a `within` of its own, it is awaited for that long after `rolled_back`.
         Without one, the time counts from the latest mark that arrived: a queue that drains has lost nothing.
+        If it still drains after MAX_DRAINING, the missing marks stay undecided.
         """
         effect, previous, late = self._effect, None, 0
         end, latest = (now_ns() + int(seconds * NS) for seconds in (effect.patience, MAX_DRAINING))
         earliest = rolled_back + int(effect.within * NS) if effect.within and not effect.may_repeat else 0
+        arriving_until = 0
         while late < LATE_READINGS:
             began = now_ns()
             late += began >= end
@@ -83,18 +100,30 @@ class EffectWatch:
                 grew = previous is not None and len(found) > len(previous)
                 if grew and effect.within is None and began < latest:
                     end, late = min(now_ns() + int(effect.patience * NS), latest), 0
+                if grew and previous is not None and not np.isin(found, previous).all():
+                    arriving_until = now_ns() + int((STILL_ARRIVING if effect.within else WITHIN) * NS)
                 agrees = previous is not None and np.array_equal(found, previous)
                 if agrees or late == LATE_READINGS:
                     self._keep(found, in_time=bool(late))
-                complete = effect.may_be_lost or np.isin(acknowledged, found).all()
+                    if late and began < arriving_until and (effect.within or began >= latest):
+                        self._note_backlog()
+                # Where marks may be lost, the latest one shows that the list is whole.
+                complete = np.isin(acknowledged[-1:] if effect.may_be_lost else acknowledged, found).all()
                 if agrees and (late or (complete and began >= earliest)):
                     return
                 previous = found
             await _pause_after(began)
 
+    def _note_backlog(self) -> None:
+        """A `within` of the effect's own is a promise, which late marks break."""
+        self.state["arriving"] = True
+        if self._effect.within is None:
+            why = f"marks still arrived after {text.limit(MAX_DRAINING, 'duration')}; lower the rate"
+            self.state |= {"in_time": False, "error": why}
+
     def may_be_capped(self, acknowledged: Numbers) -> bool:
         """Whether it lists marks, but no longer the first one."""
-        if self._effect.may_be_lost or not self.state.get("in_time") or not len(self._kept):
+        if not (self._effect.may_be_lost or self.state.get("in_time")) or not len(self._kept):
             return False
         return bool(len(acknowledged)) and acknowledged[0] not in self._kept
 
@@ -106,6 +135,7 @@ class EffectWatch:
             with suppress(Failure):
                 if not np.isin(self._kept, found := await self._read()).all():
                     self.state |= {"in_time": False, "error": "it lists only the newest entries; add paging"}
+                    self.state["capped"] = True
                     return
                 if number in found:
                     return
@@ -115,6 +145,7 @@ class EffectWatch:
 
     def _keep(self, found: Numbers, *, in_time: bool) -> None:
         self._kept = found
+        self.state |= {"page": self._reader.page, "has_more": self._reader.has_more}
         try:
             found.tofile(self._file)
         except OSError as error:

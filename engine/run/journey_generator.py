@@ -103,6 +103,7 @@ class JourneyGenerator:
         self._gaps: list[tuple[int, int]] = []  # times without passes that are not written yet
         self._rolled_back: int | None = None  # once the run is over; see `JourneyProcess.ask_to_stop`
         self._hurry = False
+        self._early: asyncio.Task[None] | None = None
 
     def follow(self, message: Json) -> None:
         """The parent tells where nodes are now, that the run is over, how long to wait, or the rates."""
@@ -110,6 +111,8 @@ class JourneyGenerator:
             self._rolled_back = message["rolled_back"]
         elif "hurry" in message:
             self._hurry = True
+        elif "read_early" in message:
+            self._early = self._loop.create_task(self._read_early())
         elif "rate_factor" in message:
             self._rate_factor = message["rate_factor"]
             self._schedule()
@@ -134,6 +137,15 @@ class JourneyGenerator:
         for ticker in self._tickers:
             ticker.stop()
         await self._end(self._rolled_back)
+
+    async def _read_early(self) -> None:
+        readings = (
+            effect.read_early(recorded.early_file(self._directory, track.number, i))
+            for track in self._tracks
+            for i, effect in enumerate(track.effects)
+        )
+        await asyncio.gather(*readings, return_exceptions=True)  # the judge can do without them
+        say("listed")
 
     def _schedule(self) -> None:
         """The journeys take turns, so that the outgoing calls of a quick pass can be told from those of the others."""

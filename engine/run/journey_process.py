@@ -47,6 +47,12 @@ class JourneyProcess:
             self._child.wait_for("ready", self._patience(FIRST_PASSES), meanwhile)
             self._ready = True
 
+    def read_early(self, meanwhile: Callable[[], None]) -> None:
+        """Reads the effects before the first fault, so that no fault is blamed for what is wrong already."""
+        if self._child and any(journey.effects for journey in self._journeys):
+            self._child.tell({"read_early": True})
+            self._child.wait_for("listed", self._patience(0), meanwhile)
+
     def _patience(self, passes: int) -> float:
         """Seconds that the passes and the readings of the effects can take."""
         within = max((e.patience for journey in self._journeys for e in journey.effects), default=0.0)

@@ -352,6 +352,7 @@ class _Run:
         self.before.refuse_failing_workload()
         self.redirects.refuse_encrypted(self.experiment)
         self.load.refuse_ended()
+        self.journeys.read_early(self.tick)
 
     def unsteady_without_stall(self, over: float) -> list[str]:
         """What was out of tolerance in the last `over` seconds. Measures on where the prober has missed some of them."""

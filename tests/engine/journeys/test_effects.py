@@ -60,6 +60,24 @@ PAGINGS: dict[str, tuple[dict[str, str], Callable[[int], Answer]]] = {
     "none": ({"get": "/list"}, lambda at: Answer(200, {"data": {"items": ROWS}, "total": 5})),
     "lines": ({"get": "/list"}, lambda at: Answer(200, "\n".join(LISTED).encode())),
     "link": ({"get": "/list"}, linked),
+    "link with several relations": (
+        {"get": "/list"},
+        lambda at: Answer(
+            200, ROWS[at : at + 3], (("Link", '</no>; rel=next-archive, <?at=3>; rel="last next"'),)
+        ),
+    ),
+    "usual field": (
+        {"get": "/list"},
+        lambda at: Answer(
+            200, {"results": ROWS[at : at + 3], "next": None if at else "http://127.0.0.1:1/list?at=3"}
+        ),
+    ),
+    "usual field of HAL": (
+        {"get": "/list"},
+        lambda at: Answer(
+            200, {"items": ROWS[at : at + 3], "_links": {} if at else {"next": {"href": "?at=3"}}}
+        ),
+    ),
     "url": (
         {"get": "/list", "find": "results[].ref", "next": "next"},
         lambda at: Answer(200, {"results": ROWS[at : at + 2], "next": f"?at={at + 2}" if at < 4 else None}),

@@ -32,9 +32,11 @@ def judged(
     journey: Json | None = None,
     effect: Json | None = None,
     state: Json | None = None,
+    early: Sequence[float] | None = None,
+    kind: str = "pause",
     **parts: Any,
 ) -> Result:
-    """`listed` are the times of the passes whose marks the effect lists."""
+    """`listed` are the times of the passes whose marks the effect lists, and `early` those before the first fault."""
     shop = {"name": "shop", "kind": "http", "nodes": [{"name": "s1", "address": "127.0.0.1:1"}]}
     order = {
         "name": "order",
@@ -53,7 +55,7 @@ def judged(
         "recovery": {"timeout": "15s", "stable": "2s"},
         **parts,
     }
-    fault = {"fault": "pause", "line": "pause", "nodes": ["s1"], "text": "", "effect": "paused"}
+    fault = {"fault": kind, "line": "pause", "nodes": ["s1"], "text": "", "effect": "paused"}
     events = [
         (0, "run", {"evidence": True, "probes": [{"name": "http", "request": "GET /"}]}),
         (0, "phase", {"phase": "baseline", "ns": S, "started_at": "2030-01-01T00:00:00+00:00"}),
@@ -66,7 +68,7 @@ def judged(
     ]
     lines = [json.dumps({"n": n, "at": at, "kind": k, "data": d}) for n, (at, k, d) in enumerate(events, 1)]
     (folder / "events.jsonl").write_text("\n".join(lines))
-    effects = [{"proven": True, "read": True, "in_time": True, **(state or {})}]
+    effects = [{"proven": True, "read": True, "in_time": True, "early_at": 6 * S, **(state or {})}]
     states = (
         [{"prefix": MARKS.prefix, "origin": MARKS.origin, "effects": effects}] if document["journeys"] else []
     )
@@ -90,6 +92,8 @@ def judged(
     checks.close()
     writer.close()
     np.array([round(at * 1e6) for at in listed], "<i8").tofile(recorded.effect_file(folder, 0, 0))
+    if early is not None:
+        np.array([round(at * 1e6) for at in early], "<i8").tofile(recorded.early_file(folder, 0, 0))
     return judge(folder)
 
 
@@ -210,3 +214,66 @@ def test_a_missing_recovery_fails_the_run_that_it_has_cut_short(tmp_path: Path) 
     recovery = {"timeout": "15s", "stable": "2s", "after_each": True}
     result = judged(tmp_path, between(20, END), recovery=recovery, faults=[{"for": "5s", "pause": {}}] * 3)
     assert [row.verdict for row in result.evidence if row.name == "recovery"] == ["violated"]
+
+
+BASELINE = EVERY[:50]
+
+
+@pytest.mark.parametrize(
+    ("at", "early", "kind", "fault"),
+    [
+        (2.0, None, "pause", ""),
+        (2.0, BASELINE, "latency", ""),
+        (4.5, BASELINE, "latency", "f0"),
+        (4.5, [*BASELINE, 4.5], "kill", ""),
+        (2.0, BASELINE, "kill", "f0"),
+        (2.0, None, "kill", "f0"),
+        (2.0, EVERY[:10], "latency", "f0"),
+    ],
+)
+def test_a_fault_duplicates_an_earlier_pass_only_by_its_job(
+    tmp_path: Path, at: float, early: list[float] | None, kind: str, fault: str
+) -> None:
+    (journey,) = judged(tmp_path, listed=[*EVERY, at], early=early, kind=kind).journeys
+    assert (journey.effects[0].marks[0].fault, journey.faults[0].duplicated) == (fault, bool(fault))
+
+
+@pytest.mark.parametrize(
+    ("absent", "fault", "vanished"),
+    [([2.0], "", 0), ([], "f0", 1), ([2.0, 3.0], "f0", 0), (EVERY[20:], "f0", 0)],
+)
+def test_a_fault_loses_an_earlier_pass_that_had_arrived_or_may_have_waited(
+    tmp_path: Path, absent: list[float], fault: str, vanished: int
+) -> None:
+    early = [at for at in BASELINE if at not in absent]
+    (effect,) = judged(tmp_path, listed=[at for at in EVERY if at != 2.0], early=early).journeys[0].effects
+    assert (effect.marks[0].fault, effect.vanished, effect.missing_since) == (fault, vanished, 0)
+
+
+@pytest.mark.parametrize(
+    ("shown", "state", "times", "verdict"),
+    [
+        (50, {"page": 50}, "once", "violated"),
+        (73, {"page": 73}, "once", "violated"),
+        (73, {"page": 100}, "once", "unknown"),
+        (50, {"page": 50, "has_more": True}, "once", "unknown"),
+        (12, {"page": 12, "prompt": True}, "once", "unknown"),
+        (73, {}, "at-most-once", "unknown"),
+    ],
+)
+def test_a_full_page_is_told_from_a_consumer_that_stopped(
+    tmp_path: Path, shown: int, state: Json, times: str, verdict: str
+) -> None:
+    (effect,) = (
+        judged(tmp_path, listed=EVERY[:shown], state=state, effect={"times": times}).journeys[0].effects
+    )
+    assert (effect.verdict, effect.last_found_at, effect.missing_since) == (
+        verdict,
+        EVERY[shown - 1],
+        400 - shown,
+    )
+
+
+def test_a_backlog_breaks_the_promise_of_within(tmp_path: Path) -> None:
+    result = judged(tmp_path, listed=EVERY[:-9], state={"arriving": True}, effect={"within": "5s"})
+    assert (result.verdict, result.headline) == ("violated", "9 of 400 orders were not charged within 5 s")

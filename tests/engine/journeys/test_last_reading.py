@@ -51,3 +51,32 @@ async def test_a_capped_list_is_told_from_lost_data(
 
     state = track.effects[0].state
     assert (state["read"], state["in_time"], "add paging" in state["error"]) == (True, decided, not decided)
+
+
+async def test_a_queue_that_still_drains_at_the_limit_is_undecided(
+    app: Application, track: _Track, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def one_more(asked: Asked) -> Answer:
+        app.orders.append(track.marks.mark(len(app.orders) + 1))
+        return app.shop(asked)
+
+    monkeypatch.setattr(effect_watch, "MAX_DRAINING", 0.0)
+    app.routes["GET /orders"] = one_more
+    await track.read_effects(PASSES, 0)
+
+    state = track.effects[0].state
+    assert (state["in_time"], state["error"].startswith("marks still arrived")) == (False, True)
+
+
+@pytest.mark.parametrize(("total", "has_more"), [(8, True), (3, False)])
+async def test_a_total_shows_that_a_list_goes_on(
+    app: Application, tmp_path: Path, total: int, has_more: bool
+) -> None:
+    effects = [{"name": "stored", "get": "/orders", "within": "1s"}]
+    track = _Track(0, journeys.read({**JOURNEY, "effects": effects}), [app.service()], tmp_path)
+    app.routes["GET /orders"] = lambda asked: Answer(200, {"data": [1, 2, 3], "meta": {"totalCount": total}})
+
+    await track.read_effects(PASSES[:0], 0)
+    await track.player.close()
+
+    assert (track.effects[0].state["page"], track.effects[0].state["has_more"]) == (3, has_more)

@@ -1,0 +1,88 @@
+"""What explains a lost or duplicated mark, if not the fault that was active: see `journey_effects.blamed`."""
+
+import numpy as np
+from numpy.typing import NDArray
+
+from engine.clock import NS
+from engine.journeys import recorded
+from engine.journeys.marks import Marks
+from engine.journeys.recorded import EffectState, Numbers
+from engine.judge.recording import Recording
+from engine.target import WORKER
+
+UNDER_WAY = NS  # before an injection, in which the fault can still harm a pass
+SETTLED = NS // 4  # after its pass, in which a prompt effect has arrived
+DELAYING = frozenset({"latency", "http-delay", "dns-delay", "bandwidth"})
+ENDING = frozenset({"kill", "kill-process", "crash-loop", "evict", "stop", "restart", "rolling-restart"})
+PAGE_SIZES = frozenset({10, 15, 20, 25, 30, 40, 50, 100, 200, 250, 500, 1000})
+
+
+class Causes:
+    """For one effect. It compares the last reading with the one before the first fault, if the run has that."""
+
+    def __init__(self, run: Recording, journey: int, effect: int, marks: Marks, state: EffectState) -> None:
+        self._run, self._marks, self._state = run, marks, state
+        self._effect = run.experiment.journeys[journey].effects[effect]
+        self._passes = run.all_passes[run.all_passes["probe"] == journey]
+        file = recorded.early_file(run.directory, journey, effect)
+        self._read_at = state.get("early_at", 0) if file.exists() else 0
+        early = np.fromfile(file, "<i8") if self._read_at else np.zeros(0, np.int64)
+        self._early, times = np.unique(early, return_counts=True)
+        self._early_twice = self._early[times > 1]
+
+    def _over_before(self, numbers: Numbers, time: int) -> NDArray[np.bool_]:
+        due = self._passes["scheduled"]
+        return np.isin(numbers, self._marks.number(due[due + self._passes["latency"] < time]))
+
+    def _overdue(self, numbers: Numbers) -> NDArray[np.bool_]:
+        """Which of these passes were over at the early reading, and not in it."""
+        return self._over_before(numbers, self._read_at - SETTLED) & ~np.isin(numbers, self._early)
+
+    def vanished(self, lost: Numbers) -> int | None:
+        return int(np.isin(lost, self._early).sum()) if self._read_at else None
+
+    def of_duplicates(self, twice: Numbers, faults: list[str]) -> list[str]:
+        """Corrects `faults` for passes that were over before the first fault. Only a redelivery can repeat these."""
+        run, blames = self._run, np.array(faults, object)
+        redelivering = (
+            fault.id
+            for fault in sorted(run.faults, key=lambda fault: fault.injected_at)
+            if fault.name in ENDING or (self._read_at and fault.name not in DELAYING)
+        )
+        over = self._over_before(twice, run.first_injection)
+        over &= self._marks.due(twice) < run.first_injection - UNDER_WAY
+        blames[over & ~self._overdue(twice)] = next(redelivering, "")
+        blames[np.isin(twice, self._early_twice)] = ""
+        return list(blames)
+
+    def of_losses(self, lost: Numbers, found: Numbers, faults: list[str]) -> list[str]:
+        """Corrects `faults` for marks that later ones had overtaken before the first fault, unless their jobs may have waited."""
+        gone = self._overdue(lost) & (lost < self._early.max(initial=0))
+        if self._run.target.kind == WORKER or self._effect.within or self._overdue(found).any():
+            gone &= self._over_before(lost, self._read_at - int(self._effect.patience * NS))
+        return ["" if is_gone else fault for is_gone, fault in zip(gone.tolist(), faults, strict=True)]
+
+    def why_cut_off(self, found: Numbers, later: Numbers) -> str:
+        """Why the absence of the `later` passes, which follow the last of `found`, proves nothing; or "".
+
+        A list without paging ends when its page is full. A consumer that a fault has stopped ends at that fault.
+        """
+        run, due = self._run, self._marks.due
+        if not len(found) or len(later) < 2 or due(int(later[-1])) < run.last_rollback:
+            return ""
+        if not np.isin(self._early, found).all():
+            return ""
+        start, end = due(int(found[-1])) - UNDER_WAY, due(int(later[0])) + SETTLED
+        harsh = (fault for fault in run.faults if fault.name not in DELAYING)
+        at_fault = any(
+            at and start <= run.ns(at) <= end for f in harsh for at in (f.injected_at, f.healed_at)
+        )
+        is_full = self._state.get("page") in PAGE_SIZES and not at_fault
+        if is_full or self._state.get("has_more"):
+            return "it lists only the oldest entries; add paging"
+        is_early = (
+            self._state.get("prompt") and end < run.first_injection - UNDER_WAY and self._state.get("page")
+        )
+        if self._effect.may_be_lost or (is_early and run.faults and not self._overdue(found).any()):
+            return f"it lists none of the last {len(later):,} passes; check its paging"
+        return ""
