@@ -33,6 +33,61 @@ engine.arrows -> engine.history.arrow_reader
     AT_ONCE -> MIN_ROWS
     MOST_RUNS -> MAX_RUNS
 
+engine.assessment.call_signs
+    FAILING = ("hanging", "errors", "down")
+    LOOP_FACTOR -> engine.assessment.rules.retry_storm:LOOP_FACTOR
+    LOOP_RATE -> engine.assessment.rules.retry_storm:LOOP_RATE
+    MAX_ATTEMPTS -> engine.assessment.rules.retry_storm:MAX_ATTEMPTS
+    MAX_HASTY_ATTEMPTS -> engine.assessment.rules.retry_storm:MAX_HASTY_ATTEMPTS
+    WORKER_LOOP_RATE -> engine.assessment.rules.retry_storm:WORKER_LOOP_RATE
+    no_timeout -> engine.assessment._released:no_timeout
+    retry_storm -> engine.assessment._released:retry_storm
+
+engine.assessment.effect_signs
+    AFTER_ROLLBACK = 1.0
+    ALMOST_ALL = 0.97
+    MAX_MARKS -> engine.assessment.rules._effects:MAX_MARKS
+    MIN_LATE = 2
+    duplicates -> engine.assessment._released:duplicates
+    has_counted -> engine.assessment._released:has_counted
+    losses -> engine.assessment._released:losses
+
+engine.assessment.kinds
+    KINDS -> engine.assessment._released:KINDS
+    Kind -> engine.assessment._released:Kind
+
+engine.assessment.matrix
+    WITHOUT = ("down", "errors", "hanging")
+
+engine.assessment.outage_signs
+    AFTER_OWN_RESTART -> engine.assessment.rules.no_reconnect:AFTER_OWN_RESTART
+    BLIND_SHARE -> engine.assessment.rules.blind_health_check:BLIND_SHARE
+    BLIND_TIME -> engine.assessment.rules.blind_health_check:BLIND_TIME
+    FAILOVER_TIME -> engine.assessment.rules.single_point:FAILOVER_TIME
+    LAST_PASSES -> engine.assessment.rules.single_point:LAST_PASSES
+    SHORTER_TIMEOUT -> engine.assessment.rules.hard_dependency:SHORTER_TIMEOUT
+    WAITS = ("hanging", "slow", "lost-response")
+    blind_health_check -> engine.assessment._released:blind_health_check
+    can_tell_failover -> engine.assessment.rules.single_point:can_tell_failover
+    failing_for_health -> engine.assessment.rules.blind_health_check:failing_for_health
+    hard_dependencies -> engine.assessment._released:hard_dependencies
+    health_pages -> engine.assessment.rules.blind_health_check:health_pages
+    no_recovery -> engine.assessment._released:no_recovery
+    single_point -> engine.assessment._released:single_point
+    why_no_failover_is_known -> engine.assessment.rules.single_point:why_no_failover_is_known
+
+engine.assessment.plan_parts
+    OF_CALLS -> engine.assessment._released:OF_CALLS
+    OF_NODES -> engine.assessment._released:OF_NODES
+    QUESTIONS -> engine.assessment._released:QUESTIONS
+
+engine.assessment.questions
+    LONGEST_LOSS -> engine.assessment.questions.lost_response:LONGEST_LOSS
+    MAX_RESTARTED -> engine.assessment.questions.restart:MAX_RESTARTED
+
+engine.assessment.tipping
+    metastable -> engine.assessment._released:metastable
+
 engine.blast -> engine.target.blast_radius
     most -> max_nodes
     within_cap -> why_not_at_once
@@ -1236,6 +1291,10 @@ apps.runs.tasks
 apps.runs.transitions
     hint -> publish_hint
     tell -> publish_events
+
+apps.assessments.scores
+    OF_DATA = ("lost-writes", "lost-effect", "duplicate-effect")
+    OF_RECOVERY = ("no-reconnect", "metastable")
 
 apps.schedules.cron
     LAST -> LISTED_SPAN

@@ -9,7 +9,7 @@ from apps.assessments.pages_matrix import fault_name
 from apps.reports import contents, journeys
 from apps.reports.charts import Chart, charts
 from apps.runs.models import Run
-from engine.assessment import kinds
+from engine.assessment import kinds, rules
 from engine.assessment.result import Finding
 from engine.events import Interval
 from engine.judge.result import Fault, Result
@@ -73,7 +73,7 @@ def _labels(finding: Finding, result: Result) -> dict[str, str]:
     labels = contents.probe_labels(result)
     names = sorted((journey.name for journey in result.journeys), key=lambda name: name != finding.journey)
     shown = {name: labels.get(name, f"Journey {name}") for name in names}
-    if finding.kind == kinds.BLIND_HEALTH_CHECK:
+    if rules.named(finding.kind).charts_health:
         checks = (
             p for p in result.probes if not p.journey and (p.service or result.target) == finding.service
         )

@@ -9,13 +9,10 @@ from apps.assessments.models import Assessment, Finding
 from apps.runs import outcomes
 from apps.runs.models import Outcome
 from apps.targets.models import Target
-from engine.assessment import Plan, Try, kinds
+from engine.assessment import Plan, Try, rules
 from engine.assessment.question_answers import answers
 from engine.judge.journey_result import JourneyResult
 from engine.verdict import Verdict
-
-OF_DATA = (kinds.LOST_WRITES, kinds.LOST_EFFECT, kinds.DUPLICATE_EFFECT)
-OF_RECOVERY = (kinds.NO_RECONNECT, kinds.METASTABLE)
 
 
 class _Injected(NamedTuple):
@@ -33,7 +30,11 @@ def store(assessment: Assessment, plan: Plan, tries: Sequence[Try]) -> None:
     for name in dict.fromkeys([journey.service for journey in plan.journeys] or [plan.entry]):
         if target := Target.objects.filter(pk=keys.get(name)).first():
             own = [row for row in unclosed if _affected(row) == target.pk]
-            data = False if any(row.shown.kind in OF_DATA for row in own) else _data(name, tries)
+            data = (
+                False
+                if any(rules.named(row.shown.kind).category == rules.DATA for row in own)
+                else _data(name, tries)
+            )
             Outcome.objects.filter(target=target, assessed__in=by_kind).delete()
             outcomes.add(
                 [_outcome(target, name, kind, faults, own, data) for kind, faults in by_kind.items()]
@@ -79,7 +80,7 @@ def _outcome(
 ) -> Outcome:
     """`name` is that of the service in the plan."""
     own, last = [row for row in findings if row.fault == kind], faults[-1].tried
-    recovers = not any(row.shown.kind in OF_RECOVERY for row in own)
+    recovers = not any(rules.named(row.shown.kind).category == rules.RECOVERY for row in own)
     times = [
         under.time_to_recover_from_injected
         for tried, fault in faults

@@ -12,7 +12,7 @@ from engine.errors import EngineError, Refused
 # Keys whose values are fixed words, or the numbers of runs
 FIXED = frozenset({
     "chart", "declared", "fault", "impact", "kind", "measured", "question", "questions", "run", "runs", "severity",
-    "verdict",
+    "verdict", "kinds", "class", "fail_on",
 })  # fmt: skip
 
 

@@ -7,7 +7,8 @@ from pathlib import Path
 from typing import Any
 
 from engine import text
-from engine.assessment import kinds, matrix
+from engine.assessment import kinds, rules
+from engine.assessment.questions import Trait
 from engine.assessment.reporting import concluded
 from engine.assessment.result import Answer, Cell, Finding, Report
 from engine.assessment.sign import circumstance, key
@@ -18,7 +19,6 @@ from engine.judge.journey_result import SLOWER, UNAFFECTED
 MAX_SIZE = 16 * 2**20  # bytes
 REMEDY = "Use a file that `assess --json` wrote."
 NEWLY_HARD = "Make {} answer without {} again, or write a new baseline if the change is intended."
-_OF_OUTAGES = (kinds.HARD_DEPENDENCY, kinds.NO_TIMEOUT)  # either explains why a journey has begun to fail
 
 
 class _Wrong(Exception):
@@ -87,8 +87,8 @@ def _text(entry: dict[str, Any], name: str, place: str) -> str:
 def _finding(entry: dict[str, Any], place: str) -> Finding:
     names = ("kind", "service", "dependency", "journey", "text")
     kind, service, dependency, journey, sentence = (_text(entry, name, place) for name in names)
-    if kind not in kinds.KINDS:
-        raise _Wrong(f"`{place}kind` is unknown ({suggest(kind, kinds.KINDS)})")
+    if kind not in rules.REGISTRY:
+        raise _Wrong(f"`{place}kind` is unknown ({suggest(kind, rules.REGISTRY.names())})")
     if not service and not dependency:
         raise _Wrong(f"`{place}service` is missing")
     covers = entry.get("covers")
@@ -127,7 +127,11 @@ def compared(report: Report, baseline: Report) -> Report:
     """
     known = {name for finding in baseline.findings for name in (finding.key, *finding.covers)}
     findings = {finding.key: replace(finding, new=finding.key not in known) for finding in report.findings}
-    explained = {(f.service, f.dependency) for f in findings.values() if f.new and f.kind in _OF_OUTAGES}
+    explained = {
+        (f.service, f.dependency)
+        for f in findings.values()
+        if f.new and rules.named(f.kind).category == rules.OUTAGE
+    }
     for cell in report.matrix:
         old = baseline.cell(cell.journey, cell.service, cell.dependency)
         if old and (answer := _newly_failing(cell, old)) and (cell.service, cell.dependency) not in explained:
@@ -144,13 +148,13 @@ def _newly_failing(cell: Cell, old: Cell) -> Answer | None:
     before = {answer.question: answer.impact for answer in old.answers}
     for answer in reversed(cell.answers):
         was = before.get(answer.question, "") if before else old.impact
-        if answer.lasting and answer.question in matrix.WITHOUT and was in (UNAFFECTED, SLOWER):
+        if answer.lasting and answer.has(Trait.UNAVAILABLE) and was in (UNAFFECTED, SLOWER):
             return answer
     return None
 
 
 def _newly_hard(report: Report, cell: Cell, answer: Answer) -> Finding:
-    kind, failed = kinds.KINDS[kinds.HARD_DEPENDENCY], 1 - (answer.availability or 0.0)
+    kind, failed = rules.named(kinds.HARD_DEPENDENCY), 1 - (answer.availability or 0.0)
     when = circumstance(answer.question, cell.dependency)
     return Finding(
         kinds.HARD_DEPENDENCY,

@@ -4,10 +4,11 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from engine import text
-from engine.assessment import reading, tipping
+from engine.assessment import reading
 from engine.assessment.course_record import Record, has_begun
-from engine.assessment.plan_parts import CHECK, TIPPING_POINT, NotTested, Plan, Step, Try
+from engine.assessment.plan_parts import CHECK, NotTested, Plan, Step, Try
 from engine.assessment.question_answers import stays_broken
+from engine.assessment.questions import is_search, next_search_step
 from engine.judge.result import Result
 
 RUN, WAIT, DONE = "run", "wait", "done"
@@ -47,7 +48,7 @@ def _stuck(record: Record) -> list[str]:
 def _upcoming(plan: Plan, record: Record) -> Action:
     """Repeats come after all other faults, since one of these often shows the same."""
     for step in plan.steps:
-        if TIPPING_POINT not in step.questions.values() and (part := record.open_part(step)):
+        if not is_search(step) and (part := record.open_part(step)):
             failure = record.of(part, next(iter(part.questions.values()))).failures[-1:]
             return Action(RUN, part, f"Again. {failure[0]}" if failure else "")
     for key in reading.doubted(plan, record.tries):
@@ -57,8 +58,8 @@ def _upcoming(plan: Plan, record: Record) -> Action:
 
 
 def _next_load(plan: Plan, record: Record) -> Step | None:
-    """Of the tipping point. A run that was stopped is made again."""
-    step = tipping.next_step(plan, [one for one in record.tries if one.result.ending in ENDINGS])
+    """Returns the next step of a search. A run that was stopped is made again."""
+    step = next_search_step(plan, [one for one in record.tries if one.result.ending in ENDINGS])
     return step if step and record.may_repeat(step) else None
 
 
@@ -115,8 +116,8 @@ def progress(plan: Plan, tries: Sequence[Try]) -> dict[str, str]:
     is_loading = _next_load(plan, record) is not None
 
     def state(step: Step) -> str:
-        is_answered = any(record.of(step, question).is_answered for question in step.questions.values())
-        if TIPPING_POINT in step.questions.values():
+        is_answered = any(record.of(step, question).is_answered for question in step.asked)
+        if is_search(step):
             return DONE if is_answered else OPEN if is_loading else SKIPPED
         return OPEN if record.open_part(step) else DONE if is_answered else SKIPPED
 
@@ -137,12 +138,12 @@ def is_complete(
         (step.whole in observed and record.is_settled(step))
         or (step.dependency in breaking and record.breaks(step))
         for step in plan.steps
-        if TIPPING_POINT not in step.questions.values()
+        if not is_search(step)
     )
 
 
 def left_out(plan: Plan, tries: Sequence[Try]) -> list[NotTested]:
-    """Each planned question that has no answer so far, except those of the tipping point."""
+    """Each planned question that has no answer so far, except those of searches."""
     record, usual = Record(plan, tries), ("The assessment did not come to it.", "Resume the assessment.")
     if (repair := _repair(plan, record)) and repair.kind == WAIT:
         remedy = f"Restart {text.join(repair.services)} and resume the assessment, or allow it to restart services."
@@ -150,6 +151,6 @@ def left_out(plan: Plan, tries: Sequence[Try]) -> list[NotTested]:
     return [
         NotTested(step.service, step.dependency, question, *(record.why_unanswered(step, question) or usual))
         for step in plan.steps
-        for question in step.questions.values()
-        if question != TIPPING_POINT and not record.of(step, question).is_answered
+        for question in step.asked
+        if not is_search(step) and not record.of(step, question).is_answered
     ]

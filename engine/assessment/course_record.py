@@ -50,7 +50,7 @@ class Record:
     def _count(self, step: Step, result: Result, *, was_broken: bool) -> None:
         """A step is not to blame for a stop, nor for an application that was broken before it."""
         given = answers(step, result)
-        for question in step.questions.values():
+        for question in step.asked:
             asked = self.of(step, question)
             if result.ending == "finished" and question not in given and given:
                 continue  # an earlier fault has ended the run
@@ -62,7 +62,7 @@ class Record:
 
     def open_part(self, step: Step) -> Step | None:
         """The part of the step to run next; None where nothing more is to be asked."""
-        questions = [question for question in step.questions.values() if self._is_open(step, question)]
+        questions = [question for question in step.asked if self._is_open(step, question)]
         if not questions or self.breaks(step):
             return None
         is_alone = any(len(self.of(step, question).failures) >= ALONE_AFTER for question in questions)
@@ -71,19 +71,19 @@ class Record:
     def _is_open(self, step: Step, question: str) -> bool:
         """A fault that hit no call gets one more run if others did: an open circuit breaker may have been the cause."""
         asked = self.of(step, question)
-        is_used = any(self.of(step, other).is_answered for other in step.questions.values())
+        is_used = any(self.of(step, other).is_answered for other in step.asked)
         missed = sum(why.startswith(NO_EFFECT) for why in asked.failures)
         return not asked.is_answered and missed <= is_used and self._has_runs_left(asked)
 
     def is_settled(self, step: Step) -> bool:
         """Whether each question has its answer, or a fault that hits nothing."""
-        asked = [self.of(step, question) for question in step.questions.values()]
+        asked = [self.of(step, question) for question in step.asked]
         return not self.open_part(step) and all(
             one.is_answered or any(why.startswith(NO_EFFECT) for why in one.failures[-1:]) for one in asked
         )
 
     def may_repeat(self, step: Step) -> bool:
-        return all(self._has_runs_left(self.of(step, question)) for question in step.questions.values())
+        return all(self._has_runs_left(self.of(step, question)) for question in step.asked)
 
     def _has_runs_left(self, asked: Asked) -> bool:
         return asked.runs < MAX_RUNS and len(asked.failures) < MAX_FAILURES

@@ -3,15 +3,15 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from engine.assessment import call_signs, paths
+from engine.assessment import _checking, call_signs, kinds, paths, questions
 from engine.assessment import plan_parts as asks
 from engine.assessment.observations import CHECKS, Observation, Seen, latest_of
 from engine.assessment.plan_parts import Plan
+from engine.assessment.questions import Trait
 from engine.assessment.result import HARD, OPTIONAL, Answer, Arrow, Cell
 from engine.judge.journey_result import FAILED, SLOWER, UNAFFECTED, UNTESTED
 
 IMPACTS = (UNTESTED, UNAFFECTED, SLOWER, FAILED)  # the worst last
-WITHOUT = (asks.DOWN, asks.ERRORS, asks.HANGING)  # the questions under which a dependency is of no use
 QUEUED = 0.5  # seconds more for the median pass, from which on it queues behind other journeys
 WHOLE = 0.1  # share by which counted calls may miss a whole number, since passes overlap the period's ends
 
@@ -66,8 +66,8 @@ def _answer(seen: Observation, journey: Seen) -> Answer:
 
 
 def _cell(name: str, call: paths.Call, own: list[tuple[Observation, Seen]]) -> Cell:
-    answers = sorted((_answer(*pair) for pair in own), key=lambda a: asks.QUESTIONS.index(a.question))
-    if not any(answer.question in WITHOUT or answer.impact == FAILED for answer in answers):
+    answers = sorted((_answer(*pair) for pair in own), key=lambda a: questions.named(a.question).order)
+    if not any(answer.has(Trait.UNAVAILABLE) or answer.impact == FAILED for answer in answers):
         return Cell(name, *call, UNTESTED, answers=tuple(answers))
     worst = max(answers, key=_severity)
     recovered = all(journey.under.recovered for _, journey in own)
@@ -98,7 +98,7 @@ def _cell(name: str, call: paths.Call, own: list[tuple[Observation, Seen]]) -> C
 def _severity(answer: Answer) -> tuple[float, ...]:
     slowness = (answer.p50 or 0.0) if answer.impact == SLOWER else 0.0
     share = round(answer.availability or 0.0, 1)
-    return IMPACTS.index(answer.impact), answer.lasting, slowness, answer.question == asks.DOWN, -share
+    return IMPACTS.index(answer.impact), answer.lasting, slowness, answer.has(Trait.REFUSES), -share
 
 
 def _calls(own: list[tuple[Observation, Seen]]) -> tuple[float | None, float | None]:
@@ -123,8 +123,10 @@ def _whole(calls: float | None) -> float | None:
 def _waits(own: list[Observation]) -> tuple[float | None, float | None]:
     """The caller's timeout, or else how long it still waited when the hang ended."""
     for seen in own:
-        if seen.question == asks.HANGING:
-            if any(call_signs.no_timeout(seen)) and (endless := call_signs.endless_wait(seen)):
+        if seen.has(Trait.SILENT):
+            if _checking.check(seen, own, kinds.NO_TIMEOUT).signs and (
+                endless := call_signs.endless_wait(seen)
+            ):
                 return None, round(endless, 3)
             if seen.calls and seen.calls.gave_up_after is not None:
                 return round(seen.calls.gave_up_after, 3), None
@@ -139,7 +141,7 @@ def arrows(plan: Plan, matrix: Sequence[Cell]) -> Iterator[Arrow]:
     """
     for call in paths.calls(plan):
         own = [cell for cell in matrix if (cell.service, cell.dependency) == call]
-        answers = [(cell.journey, a) for cell in own for a in cell.answers if a.question in WITHOUT]
+        answers = [(cell.journey, a) for cell in own for a in cell.answers if a.has(Trait.UNAVAILABLE)]
         failing = tuple(dict.fromkeys(journey for journey, answer in answers if answer.lasting))
         is_known = answers and plan.journeys and not paths.in_background(plan, call[0])
         measured = HARD if failing else OPTIONAL if is_known else ""

@@ -3,12 +3,14 @@
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import NamedTuple
 
 from engine import units
-from engine.assessment import paths
-from engine.assessment.plan_parts import CHECK, TIPPING_POINT, Plan, Step, Try
+from engine.assessment import paths, questions
+from engine.assessment.plan_parts import CHECK, Plan, Step, Try
 from engine.assessment.question_answers import answers
+from engine.assessment.questions import Trait
 from engine.json_object import Json
 from engine.judge.call_result import CallsUnderFault
 from engine.judge.journey_result import FAILED, UNAFFECTED, UNTESTED, JourneyResult, JourneyUnderFault
@@ -57,7 +59,16 @@ class Observation:
     def question(self) -> str:
         return self.step.question(self.fault.id)
 
+    def has(self, trait: Trait) -> bool:
+        """Whether its question has the trait."""
+        return trait in questions.named(self.question).traits
+
     @property
+    def circumstance(self) -> str:
+        """`while db was down`."""
+        return questions.named(self.question).circumstance.format(dependency=self.dependency)
+
+    @cached_property
     def again(self) -> str:
         """The key of the step that asks only this question."""
         return self.step.only([self.question]).key
@@ -82,7 +93,8 @@ class Observation:
 
     @property
     def _planned(self) -> Json:
-        fault: Json = self.step.only([self.question]).document["faults"][0]
+        number = list(self.step.questions).index(self.fault.id.partition(".")[0])
+        fault: Json = self.step.document["faults"][number]
         return fault
 
     @property
@@ -91,10 +103,19 @@ class Observation:
         limit = units.parse(self._planned["for"], "duration")
         return round(min(limit, self.duration), 1) if "until" in self._planned else limit
 
+    @property
+    def cut_after(self) -> float | None:
+        """The fault's limit, if that has ended it."""
+        limit = units.parse(self._planned["for"], "duration")
+        return limit if self.needed > limit - LAST_LOOK else None
+
     def is_cut_before(self, seconds: float) -> bool:
         """Whether the fault's limit is below `seconds`, as by a guard rail, and has ended it before it had its answer."""
-        limit = units.parse(self._planned["for"], "duration")
-        return limit < seconds and self.needed > limit - LAST_LOOK
+        return self.cut_after is not None and self.cut_after < seconds
+
+    @property
+    def has_recovered(self) -> bool:
+        return all(journey.under.recovered for journey in self.journeys)
 
     @property
     def last_pass(self) -> float:
@@ -212,4 +233,4 @@ def _proves_something(seen: Observation) -> bool:
 
 def latest_of(every: Sequence[Observation]) -> list[Observation]:
     """The last one for each question at the usual load."""
-    return list({seen.again: seen for seen in every if seen.question != TIPPING_POINT}.values())
+    return list({seen.again: seen for seen in every if not questions.is_search(seen.step)}.values())

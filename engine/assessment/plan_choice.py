@@ -2,7 +2,8 @@
 
 from collections.abc import Sequence
 
-from engine.assessment.plan_parts import PART, QUESTIONS, NotTested, Plan, Step
+from engine.assessment.plan_parts import PART, NotTested, Plan, Step
+from engine.assessment.questions import REGISTRY
 from engine.errors import BadInput, Problem, suggest
 
 
@@ -14,7 +15,7 @@ def chosen(
         return tuple(steps), tuple(not_tested)
     every: list[Step | NotTested] = [*steps, *not_tested]
     names = {name: None for one in every for name in (one.service, one.dependency)}
-    questions = {word for word in only if word in QUESTIONS and word not in names}
+    questions = {word for word in only if word in REGISTRY and word not in names}
     services = {word for word in only if word in names}
     parts = [_part(steps, word, list(names)) for word in only if word not in questions | services]
 
@@ -23,11 +24,15 @@ def chosen(
 
     def asked(step: Step) -> set[str]:
         wholes = [step] * is_named(step) + [part for part in parts if part.whole == step.key]
-        return {q for whole in wholes for q in whole.questions.values() if q in (questions or QUESTIONS)}
+        return {q for whole in wholes for q in whole.questions.values() if q in (questions or REGISTRY)}
 
     return (
         tuple(step.only(kept) for step in steps if (kept := asked(step))),
-        tuple(one for one in not_tested if is_named(one) and one.question in ("", *(questions or QUESTIONS))),
+        tuple(
+            one
+            for one in not_tested
+            if is_named(one) and one.question in ("", *(questions or REGISTRY.names()))
+        ),
     )
 
 
@@ -35,6 +40,6 @@ def _part(steps: Sequence[Step], key: str, services: list[str]) -> Step:
     try:
         return Plan("", tuple(steps)).step(key.removesuffix(PART))  # `web#` is a step, and `web` a service
     except KeyError:
-        known = dict.fromkeys([*services, *QUESTIONS, *(step.key for step in steps)])
+        known = dict.fromkeys([*services, *REGISTRY.names(), *(step.key for step in steps)])
         why = f"{key!r} is no service, question or step; {suggest(key, known)}"
         raise BadInput([Problem("only", why)]) from None

@@ -11,9 +11,6 @@ from engine.text import capitalize, join
 DOWN, HANGING, SLOW, ERRORS, LOST_RESPONSE = "down", "hanging", "slow", "errors", "lost-response"
 RESTART, NODE_KILLED, LEADER_KILLED = "restart", "node-killed", "leader-killed"
 TIPPING_POINT = "tipping-point"
-OF_CALLS = (SLOW, ERRORS, HANGING, DOWN, LOST_RESPONSE)  # the mildest first
-OF_NODES = (RESTART, NODE_KILLED, LEADER_KILLED)
-QUESTIONS = (*OF_CALLS, *OF_NODES, TIPPING_POINT)
 PART = "#"  # in the key of a part of a step, before its questions
 CHECK = "(check)"  # the key of the step that tells whether the application works
 ENDS_NODES = {"kill": "kills", "stop": "stops", "restart": "restarts", "rolling-restart": "restarts"}
@@ -53,10 +50,15 @@ class Step(JsonObject):
         return self.questions.get(fault.partition(".")[0], "")
 
     @property
+    def asked(self) -> tuple[str, ...]:
+        """Its questions in order. Several faults may ask the same one."""
+        return tuple(dict.fromkeys(self.questions.values()))
+
+    @property
     def whole(self) -> str:
         """The key of the planned step of which this one is a part, or else its own."""
         key, _, questions = self.key.rpartition(PART)
-        return key if key and questions == ",".join(self.questions.values()) else self.key
+        return key if key and questions == ",".join(self.asked) else self.key
 
     def only(self, questions: Collection[str]) -> "Step":
         """The part of the step that asks these questions. Its faults are numbered anew."""
@@ -66,7 +68,7 @@ class Step(JsonObject):
             return self
         return replace(
             self,
-            key=f"{self.whole}{PART}{','.join(question for question, _ in kept)}",
+            key=f"{self.whole}{PART}{','.join(name for name in self.asked if name in questions)}",
             questions={f"f{i}": question for i, (question, _) in enumerate(kept)},
             document={**self.document, "faults": [fault for _, fault in kept]},
             duration=round(self.duration * (len(kept) + 1) / (len(self.questions) + 1), 1),

@@ -4,14 +4,9 @@ import math
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
-from engine.assessment import plan_choice, tipping
+from engine.assessment import plan_choice, questions
 from engine.assessment.plan_parts import (
     CHECK,
-    LOST_RESPONSE,
-    NODE_KILLED,
-    OF_CALLS,
-    OF_NODES,
-    RESTART,
     NotTested,
     Options,
     Plan,
@@ -19,7 +14,16 @@ from engine.assessment.plan_parts import (
     Step,
 )
 from engine.assessment.plan_scope import Scope
-from engine.assessment.questions import SPEAKS_HTTP, Asking, Questions, restart_of
+from engine.assessment.questions import (
+    NO_EFFECTS,
+    SPEAKS_HTTP,
+    Asking,
+    Questions,
+    Scenario,
+    Subject,
+    Trait,
+    restart_of,
+)
 from engine.errors import BadInput, EngineError, Refused, Unreachable
 from engine.experiment import Step as ExperimentStep
 from engine.experiment.plan import problems_of
@@ -29,7 +33,6 @@ from engine.target import WORKER, Target
 
 Allow = Callable[[Json], object]
 START_AND_END = 7.0  # seconds of a run before its baseline and after its recovery
-NO_EFFECTS = "Add an effect to a journey that changes data."
 
 
 def plan(
@@ -52,8 +55,9 @@ def plan(
         planner.add_calls_to(service)
         planner.add_nodes_of(service)
     steps = sorted(planner.steps, key=lambda step: _rank(step, scope))
-    if options.tipping_point:
-        steps += tipping.steps(steps, scope.journeys)
+    steps += [
+        step for search in questions.searches() for step in search.steps(steps, scope.journeys, options)
+    ]
     chosen, not_tested = plan_choice.chosen(steps, [*_lacking(scope), *planner.not_tested], options.only)
     return Plan(
         entry.name,
@@ -92,14 +96,18 @@ def _lacking(scope: Scope) -> list[NotTested]:
 
 def _rank(step: Step, scope: Scope) -> int:
     """A caller that never reconnects to a store ends the assessment, unless it is restarted. So stores come late."""
-    dependency, of_nodes = scope.known[step.dependency], not set(OF_NODES).isdisjoint(step.questions.values())
+    dependency, of_nodes = scope.known[step.dependency], questions.named(step.asked[0]).of_nodes
     if dependency.kind in (*SPEAKS_HTTP, WORKER):
         return 1 if of_nodes else 0
     if of_nodes:
         return 2 if shape_of(dependency) == CLUSTER else 6  # only a failover shows lost writes
-    if list(step.questions.values()) == [LOST_RESPONSE]:
+    if all(map(_loses_responses, step.asked)):
         return 5
     return 3 if any(dependency.name in scope.known[caller].optional for caller in step.callers) else 4
+
+
+def _loses_responses(question: str) -> bool:
+    return Trait.LOSES_RESPONSES in questions.named(question).traits
 
 
 class _Forbidden(Refused):
@@ -119,7 +127,8 @@ class _Planner:
         self.steps: list[Step] = []
         self.not_tested: list[NotTested] = []
         self._scope, self._options, self._allow, self._rehearse = scope, options, allow, rehearse
-        self._questions = Questions(scope.rate)
+        self._of_calls = [name for name, question in questions.in_order().items() if not question.of_nodes]
+        self._of_nodes = [name for name, question in questions.in_order().items() if question.of_nodes]
         self._refusals: dict[tuple[str, str, str], EngineError | None] = {}
 
     def add_calls_to(self, dependency: Target) -> None:
@@ -129,40 +138,47 @@ class _Planner:
         refused: dict[str, dict[str, EngineError]] = {}  # by question and caller
         for caller in self._scope.callers_of(dependency):
             asked = {}
-            for question in OF_CALLS:
+            for question in self._of_calls:
                 try:
-                    asked[question] = self._of_calls(question, dependency, caller)
+                    asked[question] = self._scenario(question, dependency, caller)
                 except EngineError as error:
                     refused.setdefault(question, {})[caller.name] = error
             self._add_arrow(caller, dependency, asked)
         instead = {}
         for question, errors in refused.items():
             try:
-                instead[question] = self._of_calls(question, dependency, None)
+                instead[question] = self._scenario(question, dependency, None)
             except EngineError as error:
                 for caller_name, first in errors.items():
                     self.not_tested.append(
                         _why(caller_name, dependency.name, question, _clearest([first, error]))
                     )
-        callers = dict.fromkeys(caller for question in instead for caller in refused[question])
-        ordered = {question: instead[question] for question in OF_CALLS if question in instead}
+        callers = dict.fromkeys(caller for name in instead if instead[name] for caller in refused[name])
+        ordered = {question: instead[question] for question in self._of_calls if question in instead}
         name = dependency.name
         self._add(f"all -> {name}", f"All calls to {name}", dependency, dependency, ordered, list(callers))
 
-    def _of_calls(self, question: str, dependency: Target, caller: Target | None) -> Asking:
-        if question == LOST_RESPONSE and not self._scope.has_effects:
-            raise Refused("Only an effect shows work that was done twice.", NO_EFFECTS)
-        ways = self._questions.of_calls(question, dependency, to=caller is not None)
-        return self._first_possible(caller or dependency, ways)
+    def _scenario(self, question: str, service: Target, caller: Target | None) -> Scenario:
+        """Returns no faults where the question does not apply. Raises an EngineError where it can't be asked."""
+        scope = self._scope
+        subject = Subject(
+            service,
+            Questions(scope.rate),
+            caller is not None,
+            scope.has_effects,
+            bool(scope.callers_of(service)),
+        )
+        scenarios = questions.named(question).scenarios(subject)
+        return self._first_possible(caller or service, scenarios) if scenarios else ()
 
-    def _add_arrow(self, caller: Target, dependency: Target, asked: dict[str, Asking]) -> None:
+    def _add_arrow(self, caller: Target, dependency: Target, asked: dict[str, Scenario]) -> None:
         """Without a link, a run that loses responses resets connections before its baseline.
 
         That would hide which fault a client of a store never reconnects after, so such a run comes separately.
         """
         key, title = f"{caller.name} -> {dependency.name}", f"Calls from {caller.name} to {dependency.name}"
         is_apart = dependency.kind not in SPEAKS_HTTP and not all(node.upstream for node in dependency.nodes)
-        apart = {LOST_RESPONSE: asked.pop(LOST_RESPONSE)} if is_apart and LOST_RESPONSE in asked else {}
+        apart = {name: asked.pop(name) for name in list(asked) if is_apart and _loses_responses(name)}
         self._add(key, title, caller, dependency, asked, [caller.name])
         self._add(
             f"{key} (responses)",
@@ -175,31 +191,26 @@ class _Planner:
 
     def add_nodes_of(self, service: Target) -> None:
         callers, asked = [caller.name for caller in self._scope.callers_of(service)], {}
-        for question in OF_NODES:
-            is_asked = question != RESTART or (bool(callers) and service.kind != WORKER)
-            if is_asked and (ways := self._questions.of_nodes(question, service)):
-                try:
-                    asked[question] = self._first_possible(service, ways)
-                except EngineError as error:
-                    self.not_tested.append(_why(service.name, service.name, question, error))
-        if NODE_KILLED in asked and service.kind == WORKER and not self._scope.has_effects:
-            reason = f"Only an effect shows the jobs that {service.name} loses."
-            self.not_tested.append(NotTested(service.name, service.name, NODE_KILLED, reason, NO_EFFECTS))
-            del asked[NODE_KILLED]
+        for question in self._of_nodes:
+            try:
+                asked[question] = self._scenario(question, service, None)
+            except EngineError as error:
+                self.not_tested.append(_why(service.name, service.name, question, error))
         self._add(service.name, f"Nodes of {service.name}", service, service, asked, callers)
 
-    def _first_possible(self, target: Target, ways: Sequence[Asking]) -> Asking:
+    def _first_possible(self, target: Target, scenarios: Sequence[Scenario]) -> Scenario:
         """Raises the clearest reason where none is."""
         errors = []
-        for way in ways:
+        for scenario in scenarios:
             try:
-                self._refuse_impossible(
-                    target, self._scope.document("Assessment", target, [self._entry(way, target)])
-                )
+                for way in scenario:
+                    self._refuse_impossible(
+                        target, self._scope.document("Assessment", target, [self._entry(way, target)])
+                    )
             except EngineError as error:
                 errors.append(error)
             else:
-                return way
+                return scenario
         raise _clearest(errors)
 
     def _entry(self, way: Asking, target: Target) -> Json:
@@ -244,20 +255,21 @@ class _Planner:
         title: str,
         target: Target,
         dependency: Target,
-        asked: dict[str, Asking],
+        asked: dict[str, Scenario],
         callers: list[str],
     ) -> None:
-        if not asked:
+        ways = [(question, way) for question, scenario in asked.items() for way in scenario]
+        if not ways:
             return
-        scope, faults = self._scope, [self._entry(way, target) for way in asked.values()]
+        scope, faults = self._scope, [self._entry(way, target) for _, way in ways]
         document = scope.document(title, target, faults, [scope.known[name] for name in callers])
-        duration = START_AND_END + scope.baseline + sum(way.usual + scope.recovery for way in asked.values())
+        duration = START_AND_END + scope.baseline + sum(way.usual + scope.recovery for _, way in ways)
         self.steps.append(
             Step(
                 key,
                 target.name,
                 dependency.name,
-                {f"f{i}": question for i, question in enumerate(asked)},
+                {f"f{i}": question for i, (question, _) in enumerate(ways)},
                 document,
                 round(duration, 1),
                 title,

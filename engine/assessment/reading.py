@@ -1,26 +1,16 @@
 """From the signs of all runs to findings: one for each cause, and only where a second run agrees or none is needed."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from engine.assessment import call_signs, effect_signs, kinds, outage_signs, paths, tipping
+from engine.assessment._checking import Checked, check_all, last_runs
 from engine.assessment.observations import Observation, observations
-from engine.assessment.plan_parts import TIPPING_POINT, Plan, Try
+from engine.assessment.plan_parts import Plan, Try
 from engine.assessment.result import Finding
 from engine.assessment.sign import Sign
 
 AGREEING = 2  # runs that decide: with the sign, or without it
-_RULES = (
-    effect_signs.losses,
-    effect_signs.duplicates,
-    outage_signs.no_recovery,
-    outage_signs.hard_dependencies,
-    call_signs.no_timeout,
-    call_signs.retry_storm,
-    outage_signs.single_point,
-    outage_signs.blind_health_check,
-)
 
 
 class Reading(NamedTuple):
@@ -44,19 +34,19 @@ def doubted(plan: Plan, tries: Sequence[Try]) -> list[str]:
 def passed(finding: Finding, plan: Plan, tries: Sequence[Try]) -> bool:
     """Whether the latest run that could show the finding did not, and no other question still shows it."""
     every = observations(plan, tries)
-    last_runs = {seen.again: seen.run for seen in every}
-    latest = [seen for seen in every if seen.run == last_runs[seen.again]]  # with each pulse
-    shown = {sign.finding.key for seen in latest for sign in _signs(seen, every)}
+    latest = last_runs(check_all(every))
+    shown = {sign.finding.key for checked in latest for sign in checked.signs}
     waiting = {other.key for other in read(every).unconfirmed}
-    return finding.key not in shown | waiting and any(_could_show(s, finding, every) for s in latest)
+    return finding.key not in shown | waiting and any(_clears(checked, finding) for checked in latest)
 
 
 def read(every: Sequence[Observation]) -> Reading:
     by_key: dict[str, list[Sign]] = {}
-    for seen in every:
-        for sign in _signs(seen, every):
+    checks = check_all(every)
+    for checked in checks:
+        for sign in checked.signs:
             by_key.setdefault(sign.finding.key, []).append(sign)
-    standing = {key: own for key, own in by_key.items() if _is_confirmed(own) or not _is_refuted(own, every)}
+    standing = {key: own for key, own in by_key.items() if _is_confirmed(own) or not _is_refuted(own, checks)}
     causes, covered = _causes(standing)
     reading = Reading([], [])
     for key, own in causes.items():
@@ -65,20 +55,14 @@ def read(every: Sequence[Observation]) -> Reading:
     return Reading(_ranked(reading.findings), _ranked(reading.unconfirmed))
 
 
-def _signs(seen: Observation, every: Sequence[Observation]) -> Iterator[Sign]:
-    if seen.question == TIPPING_POINT:
-        return tipping.metastable(seen, every)
-    return (sign for rule in _RULES for sign in rule(seen))
-
-
 def _is_confirmed(own: Sequence[Sign]) -> bool:
     return any(sign.is_certain for sign in own) or len({sign.finding.run for sign in own}) >= AGREEING
 
 
-def _is_refuted(own: Sequence[Sign], every: Sequence[Observation]) -> bool:
+def _is_refuted(own: Sequence[Sign], checks: Sequence[Checked]) -> bool:
     """Of the signs of a single run."""
     found = _most_direct(own).finding
-    others = {seen.run for seen in every if seen.run != found.run and _could_show(seen, found, every)}
+    others = {checked.observation.run for checked in checks if _clears(checked, found)} - {found.run}
     return len(others) >= AGREEING
 
 
@@ -101,7 +85,7 @@ def _causes(by_key: dict[str, list[Sign]]) -> tuple[dict[str, list[Sign]], dict[
 
 
 def _most_direct(own: Sequence[Sign]) -> Sign:
-    """Of equal ones the latest."""
+    """Returns the most direct sign; the latest wins a tie."""
     return max(reversed(own), key=lambda sign: sign.directness)
 
 
@@ -120,25 +104,5 @@ def _ranked(findings: Sequence[Finding]) -> list[Finding]:
     return sorted(findings, key=lambda finding: (-finding.harm, finding.key))
 
 
-def _could_show(seen: Observation, finding: Finding, every: Sequence[Observation]) -> bool:
-    """Whether the fault asked the finding's question, and all was measured that its sign needs."""
-    journey = next((journey for journey in seen.journeys if journey.name == finding.journey), None)
-    if seen.again != finding.step or (finding.journey and not journey):
-        return False
-    if seen.is_cut_before(finding.fault_duration):
-        return False
-    if finding.chart == kinds.MARKS:
-        return journey is not None and effect_signs.has_counted(seen, journey, finding)
-    match finding.kind:
-        case kinds.NO_TIMEOUT:
-            return not call_signs.why_no_wait_is_known(seen)
-        case kinds.RETRY_STORM:
-            return seen.calls is not None and seen.calls.calls_per_pass is not None
-        case kinds.BLIND_HEALTH_CHECK:
-            return bool(journey and outage_signs.health_pages(seen, journey.service))
-        case kinds.SINGLE_POINT:
-            is_alone = paths.service(seen.plan, seen.dependency).nodes == 1
-            return is_alone or not outage_signs.why_no_failover_is_known(seen)
-        case kinds.METASTABLE if seen.question == TIPPING_POINT:
-            return tipping.carries_load(seen, every)
-    return all(journey.under.recovered for journey in seen.journeys)
+def _clears(checked: Checked, finding: Finding) -> bool:
+    return any(cleared.closes(finding) for cleared in checked.cleared)

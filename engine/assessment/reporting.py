@@ -4,7 +4,16 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from engine import text
-from engine.assessment import course, effect_signs, gaps, kinds, matrix, observations, reading, tipping
+from engine.assessment import (
+    _checking,
+    course,
+    gaps,
+    matrix,
+    observations,
+    questions,
+    reading,
+    rules,
+)
 from engine.assessment.plan_parts import Plan, Try
 from engine.assessment.result import Report
 from engine.verdict import Verdict
@@ -15,18 +24,17 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
     findings, unconfirmed = reading.read(every)
     cells = tuple(matrix.cells(plan, every))
     answered = {seen.step.whole for seen in every}
-    breaking = {
-        found.dependency for found in findings if found.kind in (kinds.NO_RECONNECT, kinds.METASTABLE)
-    }
+    breaking = {found.dependency for found in findings if rules.named(found.kind).category == rules.RECOVERY}
     left_out = course.left_out(plan, tries)
     not_tested = [
         *plan.not_tested,
         *left_out,
         *gaps.unproven(plan, every, left_out),
         *gaps.of_measurements(plan, every),
-        *tipping.not_tested(plan, tries),
+        *(gap for search in questions.searches() for gap in search.not_tested(plan, tries)),
     ]
-    is_undecided = bool(unconfirmed) or any(map(effect_signs.unread, observations.latest_of(every)))
+    latest = _checking.last_runs(_checking.check_all(every))
+    is_undecided = bool(unconfirmed) or any(gap.is_inconclusive for checked in latest for gap in checked.gaps)
     is_complete = bool(every) and not is_undecided and course.is_complete(plan, tries, answered, breaking)
     return concluded(
         Report(
@@ -35,9 +43,12 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
             cells,
             tuple(dict.fromkeys(not_tested)),
             arrows=tuple(matrix.arrows(plan, cells)),
-            complete=is_complete and tipping.next_step(plan, tries) is None and not _misses_all_calls(plan),
+            complete=is_complete
+            and not questions.next_search_step(plan, tries)
+            and not _misses_all_calls(plan),
             unconfirmed=tuple(unconfirmed),
             tested=tuple(gaps.fully_measured(every)),
+            cleared=tuple(dict.fromkeys(cleared for checked in latest for cleared in checked.cleared)),
         )
     )
 

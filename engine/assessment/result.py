@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Annotated
 
-from engine.assessment import kinds
+from engine.assessment import kinds, questions, rules
 from engine.assessment.plan_parts import NotTested
 from engine.json_object import JsonObject
 from engine.verdict import Verdict
@@ -40,7 +40,27 @@ class Finding(JsonObject):
 
     @property
     def title(self) -> str:
-        return kinds.KINDS[self.kind].title if self.kind in kinds.KINDS else self.kind
+        return getattr(rules.named(self.kind), "title", self.kind)
+
+
+@dataclass(frozen=True)
+class Cleared(JsonObject):
+    """The weaknesses that one fault would have shown, and did not."""
+
+    step: Annotated[str, "the key of the step with its one question"]
+    kinds: tuple[str, ...]
+    journeys: tuple[str, ...]
+    effects: Annotated[tuple[str, ...], "of these journeys, which were counted"] = ()
+    cut_after: Annotated[float | None, "the fault's limit, if that ended it"] = None
+
+    def closes(self, finding: Finding) -> bool:
+        return (
+            self.step == finding.step
+            and finding.kind in self.kinds
+            and finding.journey in ("", *self.journeys)
+            and finding.effect in ("", *self.effects)
+            and (self.cut_after is None or self.cut_after >= finding.fault_duration)
+        )
 
 
 @dataclass(frozen=True)
@@ -56,6 +76,9 @@ class Answer(JsonObject):
     fault: Annotated[str, "its id in that run"] = ""
     lasting: Annotated[bool, "whether it failed until the rollback, and not only for a moment"] = False
     step: Annotated[str, "the key of the step that asks it again"] = ""
+
+    def has(self, trait: questions.Trait) -> bool:
+        return trait in questions.named(self.question).traits
 
 
 @dataclass(frozen=True)
@@ -111,6 +134,7 @@ class Report(JsonObject):
     tested: Annotated[
         tuple[str, ...], "the keys of the steps, each with one question, that were fully measured"
     ] = ()
+    cleared: Annotated[tuple[Cleared, ...], "by the last run of each question. Only these fix a finding"] = ()
 
     @property
     def journeys(self) -> tuple[str, ...]:

@@ -4,23 +4,12 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from engine import text
-from engine.assessment import kinds
-from engine.assessment import plan_parts as asks
+from engine.assessment import kinds, questions, rules
 from engine.assessment.observations import CHECKS, Observation, Seen
 from engine.assessment.result import Finding
 
 MAX_NAMED = 3  # journeys in one sentence
 MAX_EXTRA_HARM = 9
-_WHILE = {
-    asks.DOWN: "while {} was down",
-    asks.HANGING: "while {} hung",
-    asks.SLOW: "while {} was slow",
-    asks.ERRORS: "while {} answered with errors",
-    asks.LOST_RESPONSE: "while responses of {} were lost",
-    asks.RESTART: "when {} restarted",
-    asks.NODE_KILLED: "when a node of {} was killed",
-    asks.LEADER_KILLED: "when the leader of {} was killed",
-}
 
 
 class Sign(NamedTuple):
@@ -33,11 +22,9 @@ class Sign(NamedTuple):
 
 def key(kind: str, service: str, dependency: str) -> str:
     """Names only what stays the same whichever fault shows the weakness."""
-    if kind in (kinds.LOST_EFFECT, kinds.BLIND_HEALTH_CHECK, kinds.METASTABLE):
-        return f"{kind}:{service}"
-    if kind in (kinds.LOST_WRITES, kinds.SINGLE_POINT):
-        return f"{kind}:{dependency or service}"
-    return f"{kind}:{service}:{dependency}"
+    parts = {"service": service, "dependency": dependency}
+    identity = ":".join(parts[name] for name in rules.named(kind).identity)
+    return f"{kind}:{identity or service}"
 
 
 def finding(
@@ -51,7 +38,7 @@ def finding(
     share: float | None = None,
 ) -> Finding:
     """`journeys` begin with the one that suffered most. `share` of all passes were hit: by default the failed ones."""
-    dependency, known = dependency or seen.dependency, kinds.KINDS[kind]
+    dependency, known = dependency or seen.dependency, rules.REGISTRY.get(kind)
     if share is None:
         share = sum(j.failed for j in journeys) / max(1, sum(j.under.passes for j in seen.journeys))
     harm = known.harm + round(MAX_EXTRA_HARM * min(share, 1.0))
@@ -83,7 +70,7 @@ def worst_first(journeys: Sequence[Seen]) -> list[Seen]:
 
 def circumstance(question: str, dependency: str) -> str:
     """`while db was down`."""
-    return _WHILE.get(question, "while {} failed").format(dependency)
+    return questions.named(question).circumstance.format(dependency=dependency)
 
 
 def named(journeys: Sequence[Seen]) -> str:

@@ -9,10 +9,10 @@ from dataclasses import replace
 from itertools import groupby
 
 from engine import text, units
-from engine.assessment import kinds
 from engine.assessment.observations import Observation, Seen, latest_of, observations
 from engine.assessment.plan_parts import HANGING, TIPPING_POINT, Journey, NotTested, Plan, Step, Try
-from engine.assessment.sign import Sign, finding, worst_first
+from engine.assessment.rules import Found
+from engine.assessment.sign import worst_first
 from engine.judge.journey_result import UNAFFECTED
 
 DOUBLINGS = (2, 4, 8, 16)
@@ -146,10 +146,10 @@ def _stuck(seen: Observation) -> list[Seen]:
     return worst_first([j for j in seen.journeys if failing(j) >= MIN_FAILING * (drop - since)])
 
 
-def metastable(seen: Observation, every: Sequence[Observation]) -> Iterator[Sign]:
+def tipped_over(seen: Observation, every: Sequence[Observation]) -> Found | None:
     """The sign at the lowest load is the most direct one."""
-    if not (journeys := _stuck(seen)) or not carries_load(seen, every):
-        return
+    if not (journeys := _stuck(seen)):
+        return None
     rate, factor = sum(journey.rate for journey in seen.plan.journeys), _factor(seen.step)
     (ladder,) = (ladder for ladder in _ladders(seen.plan) if seen.step in ladder)
     recovered = [_factor(step) for step in ladder if _factor(step) < factor and _outcome(step, every)]
@@ -160,8 +160,9 @@ def metastable(seen: Observation, every: Sequence[Observation]) -> Iterator[Sign
     stall = f"a stall of {seen.dependency} for {text.seconds(seen.duration)}"
     sentence = f"At {_rate(factor * rate)}, journeys did not recover from {stall} {dropped}"
     sentence += f" (they did at {_rate(max(recovered) * rate)})" if recovered else ""
-    found = finding(kinds.METASTABLE, seen, seen.caller(journeys[0]), journeys, sentence, share=1 / factor)
-    yield Sign(found, directness=-round(100 * factor))
+    return Found(
+        seen.caller(journeys[0]), sentence, journeys, share=1 / factor, directness=-round(100 * factor)
+    )
 
 
 def not_tested(plan: Plan, tries: Sequence[Try]) -> Iterator[NotTested]:

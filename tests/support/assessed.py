@@ -6,6 +6,7 @@ from itertools import count
 
 from engine.assessment import plan_parts as asks
 from engine.assessment.plan_parts import Journey, NotTested, Plan, Service, Step, Try
+from engine.assessment.questions import named
 from engine.assessment.reporting import report
 from engine.assessment.result import Report
 from engine.judge.call_result import CallsOfJourney, CallsUnderFault
@@ -102,7 +103,7 @@ def sound(planned: Step, question: str) -> Taken:
     name = planned.dependency
     timeout = (0.251 if name in OPTIONAL else 2.02) if question == asks.HANGING else None
     users = USERS.get(name, ()) if planned.service != "worker" else ()
-    if question in asks.OF_NODES:
+    if named(question).of_nodes:
         return {"db": Taken(9.0, BOTH), "queue": Taken(20.0, users, until=3.0)}.get(name, Taken())
     if question == asks.LOST_RESPONSE and name not in ("payments", "recommendations"):
         return Taken(10.0, () if name in OPTIONAL else users)

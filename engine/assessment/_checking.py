@@ -1,0 +1,84 @@
+"""Applies all rules to a fault, and turns their outcomes into the parts of a report."""
+
+from dataclasses import replace
+from typing import NamedTuple
+
+from engine import text
+from engine.assessment import sign
+from engine.assessment.observations import Observation
+from engine.assessment.questions import Trait
+from engine.assessment.result import Cleared
+from engine.assessment.rules import REGISTRY, Clear, Found, History, NotMeasured, Outcome
+from engine.assessment.sign import Sign
+
+
+class Checked(NamedTuple):
+    """What the rules say about one fault."""
+
+    observation: Observation
+    signs: list[Sign]
+    cleared: list[Cleared]
+    gaps: list[NotMeasured]
+
+
+def check_all(history: History) -> list[Checked]:
+    kinds = REGISTRY.names()
+    return [check(observation, history, *kinds) for observation in history]
+
+
+def last_runs(checks: list[Checked]) -> list[Checked]:
+    """Keeps the last run of each question, with all of its faults and pulses."""
+    runs = {checked.observation.again: checked.observation.run for checked in checks}
+    return [checked for checked in checks if checked.observation.run == runs[checked.observation.again]]
+
+
+def check(observation: Observation, history: History, *kinds: str) -> Checked:
+    signs, gaps = [], []
+    clear: dict[tuple[tuple[str, ...], tuple[str, ...]], list[str]] = {}  # kinds, by journeys and effects
+    for kind in kinds:
+        try:
+            for outcome in _outcomes(kind, observation, history):
+                if isinstance(outcome, Found):
+                    signs.append(_sign(kind, observation, outcome))
+                elif isinstance(outcome, Clear):
+                    journeys = observation.journeys if outcome.journeys is None else outcome.journeys
+                    clear.setdefault((tuple(j.name for j in journeys), outcome.effects), []).append(kind)
+                else:
+                    gaps.append(outcome)
+        except Exception as error:  # another package's rule must not cost the findings of all others
+            if not (entry := REGISTRY.entry_point(kind)):
+                raise
+            reason = text.shorten(f"Rule {kind} of {entry.package} failed: {error!r}", 200)
+            gaps.append(NotMeasured(reason, "Update or uninstall that package.", is_inconclusive=True))
+    cleared = [
+        Cleared(observation.again, tuple(own), *scope, observation.cut_after) for scope, own in clear.items()
+    ]
+    return Checked(observation, signs, cleared, gaps)
+
+
+def _outcomes(kind: str, observation: Observation, history: History) -> list[Outcome]:
+    rule = REGISTRY.get(kind)()
+    if observation.has(Trait.RAISES_LOAD) and not rule.at_raised_load:
+        return []
+    returned = rule.check(observation, history)
+    outcomes = [returned] if isinstance(returned, Outcome) else list(returned or ())
+    if not all(isinstance(outcome, Outcome) for outcome in outcomes):
+        raise TypeError("check must return Found, Clear, NotMeasured or None")
+    return outcomes
+
+
+def _sign(kind: str, observation: Observation, found: Found) -> Sign:
+    dependency = observation.dependency if found.dependency is None else found.dependency
+    finding = sign.finding(
+        kind, observation, found.service, found.journeys, found.text, dependency=dependency, share=found.share
+    )
+    finding = replace(
+        finding,
+        dependency=dependency,
+        key=sign.key(kind, found.service, dependency),
+        fix=found.fix or finding.fix,
+        chart=found.chart or finding.chart,
+        effect=found.effect,
+        marks=found.marks,
+    )
+    return Sign(finding, found.is_certain, found.symptom_of, found.effects, found.directness)

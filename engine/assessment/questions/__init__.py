@@ -1,0 +1,177 @@
+"""The questions of an assessment. Each file holds one: its wording, its order and the faults that ask it.
+
+A fault's `for` is only reached by an application that does not answer, such as one without a timeout.
+"""
+
+import math
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from enum import Flag, auto
+from typing import ClassVar, NamedTuple
+
+from engine.assessment.plan_parts import Journey, NotTested, Options, Plan, Step, Try
+from engine.experiment.reader import shown
+from engine.experiment.until import Until
+from engine.json_object import Json
+from engine.registry import Registry
+from engine.target import Target
+
+LONGEST_WAIT = 33.0  # seconds of `hanging`: the first calls have then waited more than 30 s
+FAILOVER = 30.0  # seconds that a service gets to do without a node
+LEAST = 2.0  # seconds that each fault lasts
+MIN_PASSES = 3
+SPEAKS_HTTP = ("http", "grpc")
+NO_EFFECTS = "Add an effect to a journey that changes data."
+
+
+class Trait(Flag):
+    """What the faults of a question do. Rules read traits, so they also judge the questions of other packages."""
+
+    NONE = 0
+    WAITS = auto()  # a journey may fail only because it waits
+    UNAVAILABLE = auto()  # the dependency is of no use
+    SILENT = auto()  # calls get no answer at all
+    REFUSES = auto()  # connections fail at once
+    LOSES_RESPONSES = auto()  # requests arrive, and chance picks the responses that don't
+    ENDS_NODE = auto()  # a node of the dependency ends, gracefully or not
+    KILLS = auto()
+    HITS_LEADER = auto()
+    RAISES_LOAD = auto()
+
+
+class Loss(NamedTuple):
+    """In that many passes, chance spares a given response less than once in a million times."""
+
+    share: str
+    passes: int
+
+
+def lost_responses(kind: str) -> Loss:
+    """The login to a store takes several responses, and a retry must get through all of them."""
+    return Loss("50%", 20) if kind in SPEAKS_HTTP else Loss("25%", 50)
+
+
+class Asking(NamedTuple):
+    """One way to ask a question. `usual` and `longest` are the seconds for which the fault is active."""
+
+    kind: str
+    parameters: Json
+    usual: float
+    longest: float
+    until: Until | None = None
+    pulse: str = ""
+
+    def entry(self, limit: float = math.inf) -> Json:
+        """As in the `faults` of an experiment, for at most `limit` seconds."""
+        timing = {"until": self.until and self.until.text(), "pulse": self.pulse}
+        given = {key: text for key, text in timing.items() if text}
+        return {"for": shown(min(self.longest, limit)), **given, self.kind: self.parameters}
+
+
+Scenario = Sequence[Asking]  # faults that ask one question in turn
+
+
+class Questions:
+    """Makes faults that last long enough for the slowest journey. `rate` is infinite without a journey."""
+
+    def __init__(self, rate: float) -> None:
+        self.rate = rate
+
+    def sampled(self, kind: str, parameters: Json, passes: int, *, detected: bool = False) -> Asking:
+        """A fault that lasts for that many passes at the usual rate, and for fewer of a slow journey."""
+        passes = min(passes, math.ceil(min(self.rate, passes) * passes / 2))
+        return self.lasting(kind, parameters, passes, detected=detected)
+
+    def lasting(self, kind: str, parameters: Json, passes: int, *, detected: bool = False) -> Asking:
+        passes = max(MIN_PASSES, passes)
+        usual = max(LEAST, passes / self.rate)
+        return Asking(kind, parameters, usual, math.ceil(usual) + 8, Until(LEAST, passes, detected=detected))
+
+    def until_timeout(self, kind: str, parameters: Json) -> Asking:
+        """A fault that lasts until the caller has given up some calls, or has shown that it never does."""
+        first = math.ceil(1 / self.rate) - 1 if self.rate < 1 else 0
+        return Asking(kind, parameters, 5 + first, LONGEST_WAIT + first, Until(LEAST, MIN_PASSES, timeouts=3))
+
+    def of_calls(self, question: str, dependency: Target, *, to: bool) -> list[Asking]:
+        """Returns the first fault of each scenario. Raises Refused."""
+        return [scenario[0] for scenario in named(question).scenarios(Subject(dependency, self, to))]
+
+    def of_nodes(self, question: str, service: Target) -> list[Asking]:
+        return self.of_calls(question, service, to=False)
+
+
+class Subject(NamedTuple):
+    """The service that a question makes fail."""
+
+    service: Target
+    timing: Questions
+    at_caller: bool = False  # the faults go to the nodes of one caller, and not to the service's own
+    has_effects: bool = True  # some journey has an effect
+    has_callers: bool = True
+
+    @property
+    def calls(self) -> Json:
+        """The parameters of a fault that hits all calls to the service."""
+        return {"nodes": "all", "to": self.service.name} if self.at_caller else {"nodes": "all"}
+
+
+@dataclass(frozen=True)
+class Question:
+    """Something that can happen to a service. The docstring of a subclass is its entry in the manual."""
+
+    circumstance: ClassVar[str] = "while {dependency} failed"
+    order: ClassVar[int] = 1000  # within a step, the mildest first
+    of_nodes: ClassVar[bool] = False  # asked once for each service, and not for each of its callers
+    traits: ClassVar[Trait] = Trait.NONE
+
+    def scenarios(self, subject: Subject) -> Sequence[Scenario]:
+        """Returns the ways to ask, the best first, or none where the question does not apply.
+
+        Raises Refused to list the question under *Not tested*.
+        """
+        return []
+
+
+@dataclass(frozen=True)
+class Search(Question):
+    """A question with steps of its own, of which the runs so far choose the next. It comes after all others."""
+
+    def steps(self, planned: Sequence[Step], journeys: Sequence[Journey], options: Options) -> Sequence[Step]:
+        """Returns every step that the search may need, so that an approval covers them."""
+        return []
+
+    def next_step(self, plan: Plan, tries: Sequence[Try]) -> Step | None:
+        return None
+
+    def not_tested(self, plan: Plan, tries: Sequence[Try]) -> Iterable[NotTested]:
+        return []
+
+
+REGISTRY: Registry[Question] = Registry(__name__, Question, "question", family="questions")
+
+
+def named(name: str) -> Question:
+    """A stored question that this version lacks gets neutral wording and no traits."""
+    return REGISTRY.get(name)() if name in REGISTRY else Question()
+
+
+def in_order() -> dict[str, Question]:
+    return {name: cls() for name, cls in sorted(REGISTRY, key=lambda member: member[1].order)}
+
+
+def searches() -> list[Search]:
+    return [question for question in in_order().values() if isinstance(question, Search)]
+
+
+def is_search(step: Step) -> bool:
+    return any(isinstance(named(name), Search) for name in step.asked)
+
+
+def next_search_step(plan: Plan, tries: Sequence[Try]) -> Step | None:
+    return next(filter(None, (search.next_step(plan, tries) for search in searches())), None)
+
+
+def restart_of(service: Target) -> Asking:
+    """Of all its nodes, to repair it."""
+    nodes = len(service.nodes)
+    return Asking("rolling-restart", {"nodes": "all"}, 2 * nodes, 45 * nodes, Until(0.5))

@@ -1,0 +1,27 @@
+from engine.assessment.questions import (
+    SPEAKS_HTTP,
+    Question,
+    Scenario,
+    Subject,
+    Trait,
+)
+from engine.errors import Refused
+
+
+class Errors(Question):
+    """HTTP and gRPC calls get an error."""
+
+    circumstance = "while {dependency} answered with errors"
+    order = 20
+    traits = Trait.UNAVAILABLE
+
+    def scenarios(self, subject: Subject) -> list[Scenario]:
+        service = subject.service
+        if service.kind not in SPEAKS_HTTP:
+            remedy = "If it speaks HTTP or gRPC, give it that type." if service.kind == "tcp" else ""
+            raise Refused(f"Errors can be injected only into HTTP and gRPC, not into {service.kind}.", remedy)
+        if service.connection.tls:
+            raise Refused(
+                f"TLS hides the requests to {service.name}.", "Test against an address without TLS."
+            )
+        return [[subject.timing.sampled(f"{service.kind}-abort", subject.calls, 10, detected=True)]]

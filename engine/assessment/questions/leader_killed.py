@@ -1,0 +1,23 @@
+from engine.assessment.questions import (
+    Question,
+    Scenario,
+    Subject,
+    Trait,
+)
+from engine.assessment.questions._kills import kills
+from engine.experiment.templates.promises import CLUSTER, shape_of
+from engine.experiment.until import Until
+
+
+class LeaderKilled(Question):
+    """The leader gets SIGKILL."""
+
+    circumstance = "when the leader of {dependency} was killed"
+    order = 80
+    of_nodes = True
+    traits = Trait.ENDS_NODE | Trait.KILLS | Trait.HITS_LEADER
+
+    def scenarios(self, subject: Subject) -> list[Scenario]:
+        if shape_of(subject.service) != CLUSTER:
+            return []
+        return kills("leader", 10, Until(steady=True, new_leader=True))

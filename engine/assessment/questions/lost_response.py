@@ -1,0 +1,27 @@
+from engine.assessment.questions import (
+    NO_EFFECTS,
+    Question,
+    Scenario,
+    Subject,
+    Trait,
+    lost_responses,
+)
+from engine.errors import Refused
+
+LONGEST_LOSS = 60.0  # seconds, for slow journeys
+
+
+class LostResponse(Question):
+    """Requests arrive, and a reset replaces some of their responses."""
+
+    circumstance = "while responses of {dependency} were lost"
+    order = 50
+    traits = Trait.WAITS | Trait.LOSES_RESPONSES
+
+    def scenarios(self, subject: Subject) -> list[Scenario]:
+        if not subject.has_effects:
+            raise Refused("Only an effect shows work that was done twice.", NO_EFFECTS)
+        share, passes = lost_responses(subject.service.kind)
+        passes = int(min(passes, LONGEST_LOSS * subject.timing.rate))
+        parameters = {**subject.calls, "share": share, "reset": True}
+        return [[subject.timing.lasting("lose-response", parameters, passes)]]

@@ -1,0 +1,34 @@
+from engine.assessment.questions import (
+    LEAST,
+    NO_EFFECTS,
+    Asking,
+    Question,
+    Scenario,
+    Subject,
+    Trait,
+)
+from engine.assessment.questions._kills import kills
+from engine.errors import Refused
+from engine.experiment.templates.promises import CLUSTER, SINGLE, shape_of
+from engine.experiment.until import Until
+from engine.target import WORKER
+
+
+class NodeKilled(Question):
+    """One node gets SIGKILL. In a cluster it is a follower, and a worker is killed three times."""
+
+    circumstance = "when a node of {dependency} was killed"
+    order = 70
+    of_nodes = True
+    traits = Trait.ENDS_NODE | Trait.KILLS
+
+    def scenarios(self, subject: Subject) -> list[Scenario]:
+        service, shape = subject.service, shape_of(subject.service)
+        if service.kind == WORKER:
+            if not subject.has_effects:
+                raise Refused(f"Only an effect shows the jobs that {service.name} loses.", NO_EFFECTS)
+            # A crash must hit a job in progress. Jobs pile up while the worker is down, so it is busy after each start.
+            return [[Asking("kill", {"nodes": "one"}, 10, 10, pulse="2s on, 2s off")]]
+        if shape == SINGLE:
+            return [[subject.timing.sampled("kill", {"nodes": "one"}, 10, detected=True)]]
+        return kills("one-follower" if shape == CLUSTER else "one", 3, Until(LEAST, steady=True))

@@ -1,0 +1,17 @@
+from engine.assessment.questions import (
+    Question,
+    Scenario,
+    Subject,
+    Trait,
+)
+
+
+class Slow(Question):
+    """Calls take 500 ms longer."""
+
+    circumstance = "while {dependency} was slow"
+    order = 10
+    traits = Trait.WAITS
+
+    def scenarios(self, subject: Subject) -> list[Scenario]:
+        return [[subject.timing.sampled("latency", {**subject.calls, "delay": "250ms"}, 5)]]

@@ -1,0 +1,24 @@
+from collections.abc import Iterable, Sequence
+
+from engine.assessment import tipping
+from engine.assessment.plan_parts import Journey, NotTested, Options, Plan, Step, Try
+from engine.assessment.questions import (
+    Search,
+    Trait,
+)
+
+
+class TippingPoint(Search):
+    """A dependency hangs for 5 s under rising load. Asked only with `--tipping-point`."""
+
+    order = 90
+    traits = Trait.RAISES_LOAD
+
+    def steps(self, planned: Sequence[Step], journeys: Sequence[Journey], options: Options) -> Sequence[Step]:
+        return tipping.steps(planned, journeys) if options.tipping_point else ()
+
+    def next_step(self, plan: Plan, tries: Sequence[Try]) -> Step | None:
+        return tipping.next_step(plan, tries)
+
+    def not_tested(self, plan: Plan, tries: Sequence[Try]) -> Iterable[NotTested]:
+        return tipping.not_tested(plan, tries)

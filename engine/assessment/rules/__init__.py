@@ -1,0 +1,80 @@
+"""The rules of an assessment. Each file holds one, and its name is the `kind` of its findings."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import ClassVar
+
+from engine.assessment.observations import Observation, Seen
+from engine.registry import Registry
+
+__all__ = ["REGISTRY", "Clear", "Found", "History", "NotMeasured", "Observation", "Outcome", "Rule"]
+
+DATA, RECOVERY, OUTAGE = "data", "recovery", "outage"  # what a weakness harms
+History = Sequence[Observation]  # all observations of the assessment so far, in order
+
+
+@dataclass(frozen=True)
+class Found:
+    """The fault showed the weakness."""
+
+    service: str  # whose code or setup must change
+    text: str  # one sentence with the measurement, without a period
+    journeys: Sequence[Seen] = ()  # that suffered, the worst first
+    dependency: str | None = None  # by default, the service that got the fault
+    share: float | None = None  # of all passes that were hit; by default, the failed ones
+    fix: str = ""  # in place of the rule's
+    chart: str = ""  # in place of the rule's
+    effect: str = ""  # of the first journey, which was lost or duplicated
+    marks: tuple[str, ...] = ()
+    is_certain: bool = False  # no busy machine can cause it, so it needs no second run
+    symptom_of: tuple[str, ...] = ()  # keys of the findings that would explain it
+    effects: frozenset[tuple[str, str]] = frozenset()
+    directness: int = 0  # where several faults show one weakness, the finding quotes the highest
+
+
+@dataclass(frozen=True)
+class Clear:
+    """The fault would have shown the weakness, and did not. Nothing else closes a finding."""
+
+    journeys: Sequence[Seen] | None = None  # for which that holds; by default, all that met the fault
+    effects: tuple[str, ...] = ()  # of these journeys, which were counted
+
+
+@dataclass(frozen=True)
+class NotMeasured:
+    """The run can't tell. The report lists the reason under *Not tested*."""
+
+    reason: str
+    remedy: str = ""
+    place: tuple[str, str, str] | None = None  # service, dependency and question, if not those of the fault
+    is_inconclusive: bool = False  # the assessment can't pass without this answer
+
+
+Outcome = Found | Clear | NotMeasured
+
+
+@dataclass(frozen=True)
+class Rule(ABC):
+    """One kind of weakness. The docstring of a subclass is its entry in the manual."""
+
+    title: ClassVar[str]
+    harm: ClassVar[int]  # from 0 to 90. A finding adds up to 9 for the share of passes that it hit
+    fix: ClassVar[str]  # may have {service} and {dependency}
+    identity: ClassVar[tuple[str, ...]] = ("service", "dependency")  # what tells two findings apart
+    chart: ClassVar[str] = "availability"  # or latency, calls, wait or marks
+    category: ClassVar[str] = ""  # DATA, RECOVERY or OUTAGE
+    charts_health: ClassVar[bool] = False  # its chart also shows the health checks
+    at_raised_load: ClassVar[bool] = False  # it also checks the runs that overload the application on purpose
+
+    @abstractmethod
+    def check(self, observation: Observation, history: History) -> Outcome | Iterable[Outcome] | None:
+        """Judges one fault from its arguments alone. Returns None where the rule is not about such a fault."""
+
+
+REGISTRY: Registry[Rule] = Registry(__name__, Rule, "rule", family="rules")  # type: ignore[type-abstract]  # the base is only compared
+
+
+def named(kind: str) -> type[Rule]:
+    """A stored kind that this version lacks gets the defaults of the base class."""
+    return REGISTRY.get(kind) if kind in REGISTRY else REGISTRY.base

@@ -1,0 +1,35 @@
+"""What the rules about failing journeys share."""
+
+from engine import text
+from engine.assessment import paths
+from engine.assessment.observations import Observation, Seen
+from engine.assessment.outage_signs import is_back
+from engine.assessment.sign import named, worst_first
+
+
+def optional_call(observation: Observation, journey: Seen) -> paths.Call | None:
+    """Returns the call that should have kept the fault from the journey."""
+    return paths.first_optional(observation.plan, observation.chain(journey) or [])
+
+
+def unrecovered(observation: Observation) -> list[Seen]:
+    """Returns the journeys that still failed at the end of the run, although the dependency was back."""
+    return (
+        worst_first([j for j in observation.journeys if not j.under.recovered])
+        if is_back(observation)
+        else []
+    )
+
+
+def was_overloaded(observation: Observation) -> bool:
+    """If passes timed out and the pause between two runs was enough, the application was busy with its backlog."""
+    return observation.healed_idle and any(journey.under.timed_out for journey in unrecovered(observation))
+
+
+def time_after_rollback(observation: Observation) -> str:
+    return text.seconds(observation.last_pass - (observation.fault.healed_at or observation.end))
+
+
+def still_failed(observation: Observation) -> str:
+    who = text.capitalize(named(unrecovered(observation)))
+    return f"{who} still failed {time_after_rollback(observation)} after {observation.dependency} was back"

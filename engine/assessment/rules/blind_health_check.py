@@ -1,0 +1,71 @@
+from collections.abc import Iterator
+
+from engine import text
+from engine.assessment import paths
+from engine.assessment.observations import Observation, Seen, probes_of
+from engine.assessment.questions import Trait
+from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules._outages import (
+    optional_call,
+)
+from engine.assessment.sign import failures, worst_first
+from engine.judge.result import Recovery
+
+BLIND_SHARE = 0.9  # of a journey's passes must fail
+BLIND_TIME = 2.0  # seconds that a health check gets to notice, after the first call has failed
+
+
+class BlindHealthCheck(Rule):
+    """The page in `connection.path` stays healthy while a required dependency fails 90% of a journey's passes."""
+
+    title = "Blind health check"
+    harm = 10
+    fix = "Make the readiness check of {service} fail while it can't serve users, and alert on journeys."
+    identity = ("service",)
+    charts_health = True
+
+    def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
+        for name in dict.fromkeys(journey.service for journey in observation.plan.journeys):
+            if not paths.service(observation.plan, name).health_page.strip("/"):
+                remedy = "Set the path of its connection, such as /health."
+                yield NotMeasured(f"Health check: {name} has no health page", remedy, place=(name, name, ""))
+        if journeys := [j for j in failing_for_health(observation) if j.under.probes_stayed_up]:
+            yield _found(observation, journeys)
+        elif checked := [j for j in observation.journeys if health_pages(observation, j.service)]:
+            yield Clear(checked)
+
+
+def _found(observation: Observation, journeys: list[Seen]) -> Found:
+    caller, start = observation.caller(journeys[0]), observation.fault.injected_at
+    own = health_pages(observation, caller)
+    outages = (outage for page in own for outage in page.outages)
+    stayed_up = not any(o.start < observation.end and (o.end is None or o.end > start) for o in outages)
+    service = caller if own and stayed_up else journeys[0].service
+    page = health_pages(observation, service)[0].request
+    sentence = (
+        f"{page} of {service} stayed healthy for {text.seconds(observation.duration)} "
+        f"{observation.circumstance}, although {failures(journeys)} failed"
+    )
+    return Found(service, sentence, journeys, directness=observation.has(Trait.REFUSES))
+
+
+def failing_for_health(seen: Observation) -> list[Seen]:
+    """The journeys whose failure a health page had time to notice. An optional dependency is not its concern."""
+    waited = (seen.calls and seen.calls.longest_wait) or 0.0
+    if seen.has(Trait.WAITS) or seen.duration < BLIND_TIME + waited:
+        return []
+    return [
+        journey
+        for journey in worst_first(seen.journeys)
+        if seen.is_lasting(journey)
+        and journey.failed_share >= BLIND_SHARE
+        and not optional_call(seen, journey)
+        and journey.under.probes_stayed_up is not None
+        and health_pages(seen, journey.service)
+    ]
+
+
+def health_pages(seen: Observation, service: str) -> list[Recovery]:
+    """The start page, which is checked by default, makes no claim about health."""
+    has_page = paths.service(seen.plan, service).health_page not in ("", "/")
+    return probes_of(seen.result, service) if has_page else []

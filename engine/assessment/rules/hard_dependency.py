@@ -1,0 +1,52 @@
+from collections.abc import Iterator
+
+from engine.assessment import kinds, paths
+from engine.assessment.observations import Observation, Seen
+from engine.assessment.questions import Trait
+from engine.assessment.rules import OUTAGE, Clear, Found, History, Outcome, Rule
+from engine.assessment.rules._outages import (
+    optional_call,
+)
+from engine.assessment.sign import failures, key, worst_first
+
+SHORTER_TIMEOUT = "Give the calls from {} to {} a timeout below what users wait, and answer without them."
+
+
+class HardDependency(Rule):
+    """A journey keeps failing for a fault on or behind an `optional` dependency."""
+
+    title = "Hard dependency"
+    harm = 50
+    fix = "Make {service} catch the errors of {dependency} and answer without it, or remove it from optional."
+    category = OUTAGE
+
+    def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
+        by_call: dict[paths.Call, list[Seen]] = {}
+        for journey in worst_first(observation.journeys):
+            if observation.is_lasting(journey) and (call := optional_call(observation, journey)):
+                by_call.setdefault(call, []).append(journey)
+        for call, journeys in by_call.items():
+            yield _found(observation, call, journeys)
+        if not by_call and observation.has_recovered:
+            yield Clear()
+
+
+def _found(observation: Observation, call: paths.Call, journeys: list[Seen]) -> Found:
+    caller, optional = call
+    waited = observation.has(Trait.WAITS) or all(2 * j.under.timed_out > j.failed for j in journeys)
+    causes = (
+        [kinds.NO_RECONNECT] if observation.on_nodes and not all(j.under.recovered for j in journeys) else []
+    )
+    causes += [kinds.NO_TIMEOUT, kinds.RETRY_STORM] if waited else []
+    calls = sorted({call, (observation.caller(journeys[0]), observation.dependency)})
+    return Found(
+        caller,
+        f"{failures(journeys)} failed {observation.circumstance}, although {optional} is marked optional",
+        journeys,
+        dependency=optional,
+        fix=SHORTER_TIMEOUT.format(caller, optional) if waited else "",
+        symptom_of=tuple(key(kind, *each) for kind in causes for each in calls),
+        directness=4 * (not waited)
+        + 2 * (optional == observation.dependency)
+        + observation.has(Trait.REFUSES),
+    )

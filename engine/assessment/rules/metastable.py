@@ -1,0 +1,31 @@
+from engine.assessment import tipping
+from engine.assessment.observations import Observation
+from engine.assessment.questions import Trait
+from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules._outages import (
+    still_failed,
+    unrecovered,
+    was_overloaded,
+)
+
+
+class Metastable(Rule):
+    """Journeys don't recover from a stall until the load drops: at the usual load, or above the tipping point."""
+
+    title = "Metastable failure"
+    harm = 60
+    fix = "Shed load: bound the queues of {service}, drop requests whose caller has left, and limit retries."
+    identity = ("service",)
+    category = RECOVERY
+    at_raised_load = True
+
+    def check(self, observation: Observation, history: History) -> Outcome | None:
+        if observation.has(Trait.RAISES_LOAD):
+            if not tipping.carries_load(observation, history):
+                return NotMeasured("The application was not steady at this load", "Add capacity.")
+            return tipping.tipped_over(observation, history) or Clear()
+        if was_overloaded(observation):
+            journeys = unrecovered(observation)
+            sentence = f"{still_failed(observation)}, and recovered only when the load stopped"
+            return Found(observation.caller(journeys[0]), sentence, journeys, share=1.0)
+        return Clear() if observation.has_recovered else None

@@ -1,0 +1,52 @@
+from engine import text
+from engine.assessment import kinds, paths
+from engine.assessment.call_signs import endless_wait, why_no_wait_is_known
+from engine.assessment.observations import Observation, Seen
+from engine.assessment.questions import Trait
+from engine.assessment.rules import OUTAGE, Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.sign import worst_first
+from engine.judge.journey_result import FAILED
+
+
+class NoTimeout(Rule):
+    """A call still waits after 30 s, and so do users or a worker. A shorter timeout is only shown in the matrix."""
+
+    title = "No timeout"
+    harm = 40
+    fix = "Give the calls from {service} to {dependency} connect and read timeouts below what users wait."
+    category = OUTAGE
+    chart = kinds.WAIT
+
+    def check(self, observation: Observation, history: History) -> Outcome | None:
+        if not observation.has(Trait.SILENT):
+            return None
+        if (waited := endless_wait(observation)) is not None:
+            journeys = worst_first([j for j in observation.journeys if _waits(observation, j, waited)])
+            is_worker = not observation.on_nodes and paths.in_background(
+                observation.plan, observation.step.service
+            )
+            if journeys or (is_worker and not _gave_up(observation)):
+                caller = observation.caller(journeys[0]) if journeys else observation.step.service
+                sentence = f"{caller} waited more than {int(waited)} s for {observation.dependency}"
+                return Found(
+                    caller,
+                    sentence,
+                    journeys,
+                    chart="" if observation.calls else kinds.LATENCY,
+                    is_certain=True,
+                )
+        why = why_no_wait_is_known(observation)
+        return NotMeasured(f"Timeout: {text.uncapitalize(why)}") if why else Clear()
+
+
+def _waits(observation: Observation, journey: Seen, waited: float) -> bool:
+    """A caller that answers without closing its call has a timeout. A gateway before it may answer in its place."""
+    if 2 * (journey.under.longest or 0.0) > waited:
+        return True
+    is_behind_gateway = journey.under.impact == FAILED and observation.caller(journey) != journey.service
+    return bool(journey.under.timed_out or is_behind_gateway) and not _gave_up(observation)
+
+
+def _gave_up(observation: Observation) -> bool:
+    """If so on some calls, the others may only wait for the garbage collector to close them."""
+    return bool(observation.calls and observation.calls.gave_up)

@@ -1,0 +1,84 @@
+from typing import NamedTuple
+
+from engine.assessment import kinds, paths
+from engine.assessment.call_signs import calls_of
+from engine.assessment.observations import Observation, Seen, latest_of
+from engine.assessment.plan_parts import DOWN
+from engine.assessment.questions import Trait
+from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.judge.call_result import CallsUnderFault
+
+MAX_ATTEMPTS, MAX_HASTY_ATTEMPTS = 5.5, 4.5  # times the usual calls of a pass, with backoff and without
+LOOP_FACTOR = 10  # times the usual calls, where no pass waits for them
+LOOP_RATE, WORKER_LOOP_RATE = 50, 150  # calls per second; a worker retries all of its jobs side by side
+
+
+class RetryStorm(Rule):
+    """A pass makes 6 times its usual calls or more, or 5 times without backoff. Or calls repeat in a loop of their own."""
+
+    title = "Retry storm"
+    harm = 30
+    fix = "Limit {service} to 2 or 3 attempts, with exponential backoff and jitter."
+    chart = kinds.CALLS
+
+    def check(self, observation: Observation, history: History) -> Outcome | None:
+        if not observation.has(Trait.UNAVAILABLE) or observation.on_nodes:
+            return None
+        if not (calls := observation.calls) or calls.calls_per_pass is None:
+            return _uncounted(observation, history)
+        storms = _storms(observation)
+        if storms:
+            first = storms[0]
+            instead = f" instead of {first.usual:,g}" if first.usual else ""
+            made = f"{first.calls:,g} calls{instead} for each pass of journey {first.journey.name}"
+        elif not (made := _loop(observation, calls)):
+            return Clear()
+        haste = ", without backoff" if calls.backs_off is False else ""
+        return Found(
+            observation.step.service,
+            f"{observation.step.service} made {made} {observation.circumstance}{haste}",
+            [storm.journey for storm in storms],
+            share=calls.calls_per_pass / 50,
+            # Refused connections show retries best, since no login counts as a call.
+            directness=observation.has(Trait.REFUSES) + (not observation.has(Trait.WAITS)),
+        )
+
+
+class _Storm(NamedTuple):
+    journey: Seen
+    calls: float  # of one pass
+    usual: float | None
+
+
+def _storms(observation: Observation) -> list[_Storm]:
+    """Returns the journeys that made too many calls, the worst first."""
+    most = MAX_HASTY_ATTEMPTS if observation.calls and observation.calls.backs_off is False else MAX_ATTEMPTS
+    storms = [
+        _Storm(journey, own.calls, own.usual)
+        for journey in observation.journeys
+        if (own := calls_of(observation, journey)) and own.calls and own.calls > most * max(own.usual or 0, 1)
+    ]
+    return sorted(storms, key=lambda storm: -storm.calls)
+
+
+def _uncounted(observation: Observation, history: History) -> NotMeasured | None:
+    """Returns None where another fault has counted the same calls."""
+    call = observation.step.service, observation.dependency
+    others = [
+        o for o in latest_of(history) if (o.step.service, o.dependency) == call and o.has(Trait.UNAVAILABLE)
+    ]
+    if not observation.plan.journeys or any(o.calls and o.calls.calls_per_pass is not None for o in others):
+        return None
+    reason = "Retries: the calls for each pass could not be counted"
+    return NotMeasured(reason, "Raise the rates of the journeys.", place=(*call, DOWN))
+
+
+def _loop(observation: Observation, calls: CallsUnderFault) -> str:
+    """Retries that belong to no single pass, in words; "" where they are few."""
+    now, usual = calls.calls_per_pass or 0.0, max(calls.usual_calls_per_pass or 0.0, 1.0)
+    rate = calls.calls / max(observation.duration, 1.0)
+    in_background = paths.in_background(observation.plan, observation.step.service)
+    if not in_background and all(own.calls is None for own in calls.journeys) and now > MAX_ATTEMPTS * usual:
+        return f"{now:,g} calls for each pass"
+    is_loop = now >= LOOP_FACTOR * usual and rate >= (WORKER_LOOP_RATE if in_background else LOOP_RATE)
+    return f"{rate:,.0f} calls a second" if is_loop else ""

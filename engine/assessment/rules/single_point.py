@@ -1,0 +1,90 @@
+from engine import text
+from engine.assessment import paths
+from engine.assessment.observations import Observation, Seen
+from engine.assessment.outage_signs import is_back
+from engine.assessment.questions import Trait
+from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules._outages import (
+    optional_call,
+    time_after_rollback,
+)
+from engine.assessment.sign import failures, named, worst_first
+from engine.judge.journey_result import FAILED
+
+FAILOVER_TIME = 15.0  # seconds that a service of several nodes gets to do without one
+LAST_PASSES = 1.0  # seconds before the rollback
+
+
+class SinglePoint(Rule):
+    """Journeys fail without the only node of a required service, or keep failing without one of several."""
+
+    title = "Single point of failure"
+    harm = 20
+    fix = "Run {dependency} on several nodes with automatic failover, or accept the risk."
+    identity = ("dependency",)
+
+    def check(self, observation: Observation, history: History) -> Outcome | None:
+        if not observation.has(Trait.ENDS_NODE):
+            return None
+        hit = [
+            j
+            for j in worst_first(observation.journeys)
+            if j.under.impact == FAILED and not optional_call(observation, j)
+        ]
+        if paths.service(observation.plan, observation.dependency).nodes == 1:
+            return _only_node(observation, hit) if hit else Clear()
+        if why := why_no_failover_is_known(observation):
+            return NotMeasured(why, "Allow longer faults.") if observation.has(Trait.KILLS) else None
+        journeys = [journey for journey in hit if _failed_to_the_end(observation, journey)]
+        return _no_failover(observation, journeys) if journeys else Clear()
+
+
+def _only_node(observation: Observation, journeys: list[Seen]) -> Found:
+    name, is_kill = observation.dependency, observation.has(Trait.KILLS)
+    outage = max(j.under.time_to_recover_from_injected or observation.duration for j in journeys)
+    what = (
+        _stayed_down(observation, journeys)
+        or f"stopped {_who(observation, journeys)} for {text.seconds(outage)}"
+    )
+    sentence = f"{'Killing' if is_kill else 'Restarting'} the only node of {name} {what}"
+    return Found(
+        name, sentence, journeys, is_certain=any(map(observation.is_lasting, journeys)), directness=is_kill
+    )
+
+
+def _no_failover(observation: Observation, journeys: list[Seen]) -> Found:
+    name, node = observation.dependency, "the leader" if observation.has(Trait.HITS_LEADER) else "one node"
+    what = f"failed {failures(journeys)}, with no failover in {text.seconds(observation.duration)}"
+    fix = f"Make the failover of {name} automatic, and give its callers all of its nodes."
+    sentence = f"Killing {node} of {name} {_stayed_down(observation, journeys) or what}"
+    return Found(name, sentence, journeys, fix=fix, directness=1)
+
+
+def _who(observation: Observation, journeys: list[Seen]) -> str:
+    return "all journeys" if len(journeys) == len(observation.journeys) > 1 else named(journeys)
+
+
+def _stayed_down(observation: Observation, journeys: list[Seen]) -> str:
+    if is_back(observation) or all(journey.under.recovered for journey in journeys):
+        return ""
+    since = "the rollback" if observation.fault.healed_at else "the rollback began"
+    return f"stopped {_who(observation, journeys)}, still {time_after_rollback(observation)} after {since}"
+
+
+def _failed_to_the_end(observation: Observation, journey: Seen) -> bool:
+    """A kill ends soon after a failover, so even one that succeeds takes most of the fault's time."""
+    return observation.is_lasting(journey) and any(
+        o.start < observation.end and (o.end is None or o.end > observation.end - LAST_PASSES)
+        for o in journey.outages
+    )
+
+
+def can_tell_failover(seen: Observation) -> bool:
+    return seen.duration >= FAILOVER_TIME and seen.has(Trait.KILLS)
+
+
+def why_no_failover_is_known(seen: Observation) -> str:
+    """Of a killed node among several: "" unless journeys failed until a rollback that came too soon to tell."""
+    if can_tell_failover(seen) or not any(_failed_to_the_end(seen, j) for j in seen.journeys):
+        return ""
+    return f"Journeys failed until the node was back after {text.seconds(seen.duration)}, too soon for a failover"
