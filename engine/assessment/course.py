@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from engine import text
 from engine.assessment import reading
+from engine.assessment._stopped import first_stop
 from engine.assessment.course_record import Record, has_begun
 from engine.assessment.plan_parts import CHECK, NotTested, Plan, Step, Try
 from engine.assessment.question_answers import stays_broken
@@ -52,7 +53,7 @@ def _upcoming(plan: Plan, record: Record) -> Action:
             failure = record.of(part, next(iter(part.questions.values()))).failures[-1:]
             return Action(RUN, part, f"Again. {failure[0]}" if failure else "")
     for key in reading.doubted(plan, record.tries):
-        if record.may_repeat(step := plan.step(key)):
+        if record.may_repeat(step := plan.step(key)) and not record.breaks(step):
             return Action(RUN, step, "Again, to confirm a surprising result.")
     return Action(RUN, load) if (load := _next_load(plan, record)) else Action(DONE)
 
@@ -103,7 +104,11 @@ def _has_worked(step: Step, result: Result) -> bool:
 
 
 def _may_be_broken(result: Result) -> bool:
-    return stays_broken(result) or any(fault.state != "clean" for fault in result.faults)
+    return (
+        stays_broken(result)
+        or bool(first_stop(result))
+        or any(fault.state != "clean" for fault in result.faults)
+    )
 
 
 def _is_restart(step: Step) -> bool:

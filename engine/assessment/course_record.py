@@ -5,6 +5,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import zip_longest
 
+from engine.assessment._stopped import first_stop
 from engine.assessment.plan_parts import CHECK, Plan, Step, Try
 from engine.assessment.question_answers import NO_EFFECT, answers, stays_broken
 from engine.judge.result import Result
@@ -38,11 +39,20 @@ class Record:
                 self.tries.append(one)
         self._asked: dict[tuple[str, str], Asked] = {}
         self._breaking: list[tuple[Step, bool]] = []  # each with whether its last fault is surely to blame
+        was_checked = False  # whether the run before was a check that passed
         for (step, result), after in zip_longest(self.runs, self.runs[1:]):
             worked = has_begun(after[1]) if after and after[0].key == CHECK else None
             self._count(step, result, was_broken=worked is False)
             if step.questions and stays_broken(result) and not worked:
                 self._breaking.append((step, not any(list(answers(step, result).values())[-1:])))
+            elif (
+                step.questions
+                and worked is False
+                and (first_stop(result) or (was_checked and not result.started))
+            ):
+                # The second case: resetting connections before the baseline was enough to break the application.
+                self._breaking.append((step, True))
+            was_checked = step.key == CHECK and has_begun(result)
 
     def of(self, step: Step, question: str) -> Asked:
         return self._asked.setdefault((step.whole, question), Asked())

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from engine import text
+from engine.assessment._stopped import first_stop
 from engine.assessment.plan_parts import Step
 from engine.judge.journey_result import UNTESTED
 from engine.judge.result import Fault, Result
@@ -30,6 +31,8 @@ def _why_spoiled(pulses: Sequence[Fault], result: Result) -> str:
         return f"The run ended early: {text.uncapitalize(result.ending_reason.rstrip('.'))}."
     last = pulses[-1]
     start, end = pulses[0].injected_at, last.healing_at or last.healed_at or last.injected_at
+    if (stop := first_stop(result)) and stop.injected_at < start:
+        return "An effect had stopped arriving after an earlier fault."
     allowed = max(MIN_STALL, MAX_STALLED * (end - start))
     if last == result.faults[-1] and stays_broken(result):  # one stall can break a connection for good
         end, allowed = end + AFTERMATH, MIN_STALL
