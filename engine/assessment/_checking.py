@@ -7,7 +7,7 @@ from engine import text
 from engine.assessment import sign
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.result import Cleared
+from engine.assessment.result import DEFECT, RISK, Cleared
 from engine.assessment.rules import REGISTRY, Clear, Found, History, NotMeasured, Outcome
 from engine.assessment.sign import Sign
 
@@ -80,5 +80,6 @@ def _sign(kind: str, observation: Observation, found: Found) -> Sign:
         chart=found.chart or finding.chart,
         effect=found.effect,
         marks=found.marks,
+        class_=RISK if found.is_risk else DEFECT,
     )
-    return Sign(finding, found.is_certain, found.symptom_of, found.effects, found.directness)
+    return Sign(finding, found.is_certain or found.is_risk, found.symptom_of, directness=found.directness)

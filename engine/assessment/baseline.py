@@ -6,11 +6,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from engine import text
+from engine import plugins, text
 from engine.assessment import kinds, rules
+from engine.assessment.plan_parts import NotTested
 from engine.assessment.questions import Trait
 from engine.assessment.reporting import concluded
-from engine.assessment.result import Answer, Cell, Finding, Report
+from engine.assessment.result import DEFECT, RISK, Answer, Cell, Finding, Report
 from engine.assessment.sign import circumstance, key
 from engine.encoding import encoding_of
 from engine.errors import BadInput, Problem, shape, suggest
@@ -87,11 +88,11 @@ def _text(entry: dict[str, Any], name: str, place: str) -> str:
 def _finding(entry: dict[str, Any], place: str) -> Finding:
     names = ("kind", "service", "dependency", "journey", "text")
     kind, service, dependency, journey, sentence = (_text(entry, name, place) for name in names)
-    if kind not in rules.REGISTRY:
+    if not plugins.NAME.fullmatch(kind):  # any other may come from a plug-in, or from a later version
         raise _Wrong(f"`{place}kind` is unknown ({suggest(kind, rules.REGISTRY.names())})")
     if not service and not dependency:
         raise _Wrong(f"`{place}service` is missing")
-    covers = entry.get("covers")
+    covers, duration = entry.get("covers"), entry.get("fault_duration")
     return Finding(
         kind,
         service,
@@ -102,6 +103,9 @@ def _finding(entry: dict[str, Any], place: str) -> Finding:
         key=key(kind, service, dependency),
         step=_text(entry, "step", place),
         covers=tuple(map(str, covers)) if isinstance(covers, list) else (),
+        effect=_text(entry, "effect", place),
+        fault_duration=duration if isinstance(duration, int | float) else 0.0,
+        class_=RISK if entry.get("class") == RISK else DEFECT,
     )
 
 
@@ -139,9 +143,30 @@ def compared(report: Report, baseline: Report) -> Report:
             findings[found.key] = found
             explained.add((cell.service, cell.dependency))
     present = {name for f in (*findings.values(), *report.unconfirmed) for name in (f.key, *f.covers)}
-    fixed = [f for f in baseline.findings if f.key not in present and f.step in report.tested]
-    ranked = sorted(findings.values(), key=lambda finding: (not finding.new, -finding.harm, finding.key))
+    absent = [finding for finding in baseline.findings if finding.key not in present]
+    fixed = [finding for finding in absent if any(cleared.closes(finding) for cleared in report.cleared)]
+    gaps = (gap for finding in absent if finding not in fixed and (gap := _still_open(finding, report)))
+    report = replace(report, not_tested=(*report.not_tested, *gaps))
+    ranked = sorted(
+        findings.values(), key=lambda finding: (finding.is_risk, not finding.new, -finding.harm, finding.key)
+    )
     return concluded(replace(report, findings=tuple(ranked), fixed=tuple(fixed)))
+
+
+def _still_open(finding: Finding, report: Report) -> NotTested | None:
+    """Says why a finding of the baseline is neither found nor fixed. Returns None if its fault was not injected."""
+    if finding.kind not in rules.REGISTRY:
+        why, remedy = "this version has no such rule", "Install its plug-in, or upgrade chaosboard."
+    elif finding.step in report.tested:
+        why, remedy = (
+            "no run could rule it out",
+            "Keep the journey, the effect and the fault duration that showed it.",
+        )
+    else:
+        return None
+    return NotTested(
+        finding.service, finding.dependency, "", f"The baseline has {finding.kind}, and {why}.", remedy
+    )
 
 
 def _newly_failing(cell: Cell, old: Cell) -> Answer | None:

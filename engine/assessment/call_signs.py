@@ -1,11 +1,14 @@
 """What the outgoing calls of a fault show, for rules and the matrix."""
 
+from collections.abc import Iterable
+
 from engine import text
 from engine.assessment import paths
 from engine.assessment.observations import Observation, Seen
 from engine.judge.call_result import CallsOfJourney
 
 NO_TIMEOUT = 30.0  # seconds that a call must have waited
+AGREEING = 0.1  # share by which the figures of two runs may differ
 FIRST_CALL = 1.0  # seconds of a fault before the first call meets it, beyond the time between two passes
 
 
@@ -53,3 +56,9 @@ def calls_of(seen: Observation, journey: Seen) -> CallsOfJourney | None:
     if not seen.calls or seen.chain(journey) is None or paths.in_background(seen.plan, seen.step.service):
         return None
     return next((own for own in seen.calls.journeys if own.journey == journey.name), None)
+
+
+def spread(figures: Iterable[float | None]) -> list[float]:
+    """Returns the lowest and the highest figure, or nothing where they agree."""
+    known = sorted(figure for figure in figures if figure is not None)
+    return [known[0], known[-1]] if known and known[-1] - known[0] > AGREEING * known[-1] else []

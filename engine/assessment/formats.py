@@ -3,7 +3,7 @@
 import html
 import json
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from xml.etree import ElementTree as xml
 
 from engine import text as words
@@ -23,14 +23,21 @@ def as_json(report: Report) -> str:
 
 
 def figures(cell: Cell) -> list[str]:
-    """What was measured of a cell, such as `timeout 2.01 s`, `2 calls` and `recovers in 310 ms`."""
-    parts = []
+    """What was measured of a cell, such as `read timeout 2.01 s`, `10 to 16 calls` and `recovers in 310 ms`."""
+
+    def figure(name: str, shown: Callable[[float], str] = words.seconds) -> str:
+        return " to ".join(map(shown, cell.ranges.get(name, [cell[name]])))
+
+    parts = [f"{cell[name]:,} {name}" for name in ("lost", "duplicated") if cell[name]]
     if cell.timeout is not None:
-        parts.append(f"timeout {words.seconds(cell.timeout)}")
+        parts.append(f"{'read ' * cell.is_read_timeout}timeout {figure('timeout')}")
     elif cell.waited is not None:
         parts.append(f"waited > {words.seconds(cell.waited)}")
+    if cell.connect_timeout is not None:
+        parts.append(f"connect timeout {figure('connect_timeout')}")
     if cell.calls:
-        parts.append(f"{cell.calls:,g} {'call' if cell.calls == 1 else 'calls'}")
+        count = figure("calls", "{:,g}".format)
+        parts.append(f"{count} {'call' if count == '1' else 'calls'}")
     if not cell.recovered:
         parts.append("not recovered")
     elif cell.impact == FAILED and cell.recovery is not None:
@@ -88,10 +95,20 @@ def text(report: Report) -> str:
             "Fixed since the baseline",
             [f"  {f.kind}: {_place(f.service, f.dependency)}" for f in report.fixed],
         ),
-        ("Findings", list(_numbered(report.findings))),
+        ("Defects", list(_numbered(report.defects))),
     ):
         lines += [title, *listed] if listed else []
+    lines += [f"Risks: {_risks(report)}"] if report.risks else []
+    lines += _numbered(list(filter(report.fails_on, report.risks)))  # what fails a build is explained in full
     return "\n".join(map(_line, [*lines, words.verdict_line(report.verdict, report.headline)])) + "\n"
+
+
+def _risks(report: Report) -> str:
+    """`single-point (db, web), blind-health-check (web)`."""
+    services: dict[str, list[str]] = {}
+    for risk in report.risks:
+        services.setdefault(risk.kind, []).append(risk.service + ": new" * bool(risk.new))
+    return ", ".join(f"{kind} ({', '.join(names)})" for kind, names in services.items())
 
 
 def _numbered(findings: Sequence[Finding]) -> Iterator[str]:
@@ -115,9 +132,8 @@ def _section(title: str, lines: list[str]) -> list[str]:
     return ["", f"### {title}", *lines] if lines else []
 
 
-def markdown(report: Report) -> str:
-    """The findings come first, so that a report that is too long for a comment loses only its end."""
-    findings = [
+def _findings(findings: Sequence[Finding]) -> list[str]:
+    rows = [
         [
             words.capitalize(_state(f)),
             f"`{f.kind}`",
@@ -125,8 +141,15 @@ def markdown(report: Report) -> str:
             _plain(f.text),
             _plain(f.fix),
         ]
-        for f in report.findings
+        for f in findings
     ]
+    return _table(["Severity", "Kind", "Service", "Measurement", "Usual fix"], rows)
+
+
+def markdown(report: Report) -> str:
+    """The findings come first, so that a report that is too long for a comment loses only its end."""
+    summary = f"<details><summary>{words.count(len(report.risks), 'risk')}</summary>"
+    risks = ["", summary, *_findings(report.risks), "", "</details>"] if report.risks else []
     matrix = [
         [_plain(_place(*column)), *(_markdown_cell(report.cell(j, *column)) for j in report.journeys)]
         for column in report.columns
@@ -139,9 +162,8 @@ def markdown(report: Report) -> str:
             f"## Assessment of {_plain(report.entry)}: {words.shown(report.verdict)}",
             "",
             report.headline,
-            *_section(
-                "Findings", _table(["Severity", "Kind", "Service", "Measurement", "Usual fix"], findings)
-            ),
+            *_section("Defects", _findings(report.defects)),
+            *risks,
             *_section("Fixed since the baseline", _table(["Kind", "Service"], fixed)),
             *_section("Seen once, not confirmed", _table(["Kind", "Measurement"], doubts)),
             *_section("Matrix", _table(["Dependency", *map(_plain, report.journeys)], matrix)),
@@ -161,7 +183,7 @@ def _markdown_cell(cell: Cell | None) -> str:
 
 
 def junit(report: Report) -> str:
-    """A finding is a failure, unless the baseline has it. That one is skipped, as is what was not tested.
+    """A finding is a failure, unless the baseline or `fail_on` lets it pass. Then it is skipped, as is what was not tested.
 
     Each tested call without a finding passes. An incomplete assessment is an error, because it is no pass.
     """
@@ -174,7 +196,7 @@ def junit(report: Report) -> str:
         inner.text = "\n".join(map(_line, details))
 
     for finding in report.findings:
-        outcome, kind = ("skipped", "") if finding.new is False else ("failure", finding.kind)
+        outcome, kind = ("failure", finding.kind) if report.fails_on(finding) else ("skipped", "")
         case(_place(finding.service, finding.dependency), finding.kind, outcome, _details(finding), kind)
     weak = {(finding.service, finding.dependency) for finding in report.findings}
     for cell in report.matrix:

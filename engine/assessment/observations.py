@@ -1,5 +1,6 @@
 """The faults of an assessment's runs that prove something, each with what the journeys and the calls did."""
 
+import math
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -126,6 +127,13 @@ class Observation:
     @property
     def calls(self) -> CallsUnderFault | None:
         return next((calls for calls in self.result.calls if calls.fault == self.fault.id), None)
+
+    def exits(self, service: str) -> list[Json]:
+        """Returns the exits of the service's nodes, from the injection until the next fault."""
+        start = self.fault.injected_at
+        end = min((f.injected_at for f in self.result.faults if f.injected_at > start), default=math.inf)
+        rows = self.result.measurements.get("exits", ())
+        return [row for row in rows if row["service"] == service and start <= row["at"] < end]
 
     def chain(self, journey: Seen) -> list[paths.Call] | None:
         """The calls by which the journey meets the fault; None where the map shows no way."""

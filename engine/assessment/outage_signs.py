@@ -7,6 +7,6 @@ def is_back(seen: Observation) -> bool:
     """Whether the dependency answered its own checks at the end of the run. Without checks, the rollback counts."""
     if not seen.on_nodes:
         return True
-    return all(
+    return seen.fault.state == "clean" and all(
         not p.outages or p.outages[-1].end is not None for p in probes_of(seen.result, seen.dependency)
     )

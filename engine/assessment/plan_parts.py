@@ -4,6 +4,7 @@ from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 from typing import Annotated
 
+from engine import units
 from engine.json_object import Json, JsonObject
 from engine.judge.result import Result
 from engine.text import capitalize, join
@@ -11,9 +12,16 @@ from engine.text import capitalize, join
 DOWN, HANGING, SLOW, ERRORS, LOST_RESPONSE = "down", "hanging", "slow", "errors", "lost-response"
 RESTART, NODE_KILLED, LEADER_KILLED = "restart", "node-killed", "leader-killed"
 TIPPING_POINT = "tipping-point"
+FINDINGS, DEFECTS = "findings", "defects"
+FAIL_ON = (FINDINGS, DEFECTS)
 PART = "#"  # in the key of a part of a step, before its questions
 CHECK = "(check)"  # the key of the step that tells whether the application works
 ENDS_NODES = {"kill": "kills", "stop": "stops", "restart": "restarts", "rolling-restart": "restarts"}
+
+
+def active_limit(fault: Json) -> float:
+    """Returns the seconds for which a planned fault can be active."""
+    return units.parse(fault["for"], "duration")
 
 
 @dataclass(frozen=True)
@@ -26,6 +34,7 @@ class Options(JsonObject):
     max_durations: Annotated[dict[str, float], "the longest fault that each service allows"] = field(
         default_factory=dict
     )
+    fail_on: Annotated[str, "findings, or defects to let risks pass"] = FINDINGS
 
 
 @dataclass(frozen=True)
@@ -44,6 +53,7 @@ class Step(JsonObject):
     journeys: Annotated[dict[str, str], "the plan's names by those in its runs, where these differ"] = field(
         default_factory=dict
     )
+    longest: Annotated[float, "that it takes if each fault reaches its limit"] = 0.0
 
     def question(self, fault: str) -> str:
         """What the fault with this id asks; "" for none. Each pulse of a fault, such as f0.2, asks the same."""
@@ -66,8 +76,10 @@ class Step(JsonObject):
         kept = [(question, fault) for question, fault in asked if question in questions]
         if len(kept) == len(self.questions):
             return self
+        dropped = (fault for fault in self.document["faults"] if all(fault is not own for _, own in kept))
         return replace(
             self,
+            longest=max(0.0, self.longest - sum(map(active_limit, dropped))),
             key=f"{self.whole}{PART}{','.join(name for name in self.asked if name in questions)}",
             questions={f"f{i}": question for i, (question, _) in enumerate(kept)},
             document={**self.document, "faults": [fault for _, fault in kept]},
@@ -104,6 +116,8 @@ class Service(JsonObject):
     depends_on: tuple[str, ...] = ()
     optional: tuple[str, ...] = ()
     health_page: Annotated[str, "the path that its probe asks; empty where none is known"] = ""
+    failover: Annotated[float, "how long one may take by its settings; 0 where that is not known"] = 0.0
+    failover_setting: Annotated[str, "the setting that shortens it"] = ""
 
 
 @dataclass(frozen=True)
@@ -115,6 +129,7 @@ class Journey(JsonObject):
     rate: Annotated[float, "passes per second"]
     timeout: Annotated[float, "of each request"]
     effects: Annotated[tuple[str, ...], "their names"] = ()
+    logs_in: Annotated[bool, "whether it has a `setup`"] = False
 
 
 @dataclass(frozen=True)
@@ -131,6 +146,9 @@ class Plan(JsonObject):
         tuple[Step, ...],
         "run only while the application is broken: a check, and the restarts that are allowed. They ask nothing",
     ] = ()
+    fail_on: Annotated[str, "findings, or defects to let risks pass"] = FINDINGS
+    shortest: Annotated[float, "that the assessment takes"] = 0.0
+    longest: Annotated[float, "that it takes with a weak application, without waiting for a person"] = 0.0
 
     def step(self, key: str) -> Step:
         """The step or the part of a step with this key. Raises KeyError."""
@@ -139,7 +157,10 @@ class Plan(JsonObject):
             return steps[key]
         whole, _, questions = key.rpartition(PART)
         for step in self.steps:
-            if step.whole == whole and (part := step.only(questions.split(","))).key == key:
+            if (
+                step.whole == whole
+                and ",".join((part := step.only(questions.split(","))).asked) == questions != ""
+            ):
                 return part
         raise KeyError(key)
 

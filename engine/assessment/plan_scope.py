@@ -50,7 +50,14 @@ class Scope:
     def _journeys(self) -> list[Journey]:
         experiment = self.experiment(self.document("Journeys", self.entry, []))
         return [
-            Journey(j.name, j.service, j.rate, j.timeout, tuple(effect.name for effect in j.effects))
+            Journey(
+                j.name,
+                j.service,
+                j.rate,
+                j.timeout,
+                tuple(effect.name for effect in j.effects),
+                bool(j.setup),
+            )
             for j in experiment.journeys
         ]
 

@@ -2,9 +2,10 @@
 
 import math
 from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
-from engine.assessment import plan_choice, questions
+from engine.assessment import _duration, plan_choice, questions
 from engine.assessment.plan_parts import (
     CHECK,
     NotTested,
@@ -12,6 +13,7 @@ from engine.assessment.plan_parts import (
     Plan,
     Service,
     Step,
+    active_limit,
 )
 from engine.assessment.plan_scope import Scope
 from engine.assessment.questions import (
@@ -28,6 +30,7 @@ from engine.errors import BadInput, EngineError, Refused, Unreachable
 from engine.experiment import Step as ExperimentStep
 from engine.experiment.plan import problems_of
 from engine.experiment.templates.promises import CLUSTER, shape_of
+from engine.inspection._failover import Failover, failover_of
 from engine.json_object import Json
 from engine.target import WORKER, Target
 
@@ -65,11 +68,21 @@ def plan(
         not_tested,
         round(sum(step.duration for step in chosen), 1),
         tuple(
-            Service(s.name, s.kind, len(s.nodes), s.depends_on, s.optional, s.connection.path)
+            Service(
+                s.name,
+                s.kind,
+                len(s.nodes),
+                s.depends_on,
+                s.optional,
+                s.connection.path,
+                *planner.failovers[s.name],
+            )
             for s in scope.services
         ),
         tuple(scope.journeys),
         tuple(planner.repairs(chosen)),
+        options.fail_on,
+        *_duration.bounds(chosen),
     )
 
 
@@ -110,6 +123,14 @@ def _loses_responses(question: str) -> bool:
     return Trait.LOSES_RESPONSES in questions.named(question).traits
 
 
+def _failovers(services: Sequence[Target], *, live: bool) -> dict[str, Failover]:
+    """Asks all clusters at once, since each may take half a second."""
+    clusters = [service for service in services if shape_of(service) == CLUSTER]
+    with ThreadPoolExecutor(len(clusters) or 1) as pool:
+        read = {service.name: pool.submit(failover_of, service, live=live) for service in clusters}
+    return {s.name: read[s.name].result() if s.name in read else Failover(0.0, "") for s in services}
+
+
 class _Forbidden(Refused):
     """By `allow`."""
 
@@ -127,6 +148,7 @@ class _Planner:
         self.steps: list[Step] = []
         self.not_tested: list[NotTested] = []
         self._scope, self._options, self._allow, self._rehearse = scope, options, allow, rehearse
+        self.failovers = _failovers(scope.services, live=rehearse)
         self._of_calls = [name for name, question in questions.in_order().items() if not question.of_nodes]
         self._of_nodes = [name for name, question in questions.in_order().items() if question.of_nodes]
         self._refusals: dict[tuple[str, str, str], EngineError | None] = {}
@@ -167,6 +189,7 @@ class _Planner:
             caller is not None,
             scope.has_effects,
             bool(scope.callers_of(service)),
+            self.failovers[service.name].seconds,
         )
         scenarios = questions.named(question).scenarios(subject)
         return self._first_possible(caller or service, scenarios) if scenarios else ()
@@ -275,6 +298,7 @@ class _Planner:
                 title,
                 tuple(callers),
                 journeys=scope.renamed(document),
+                longest=round(duration + sum(map(active_limit, faults)), 1),
             ).with_warning()
         )
 

@@ -1,12 +1,13 @@
 """From the signs of all runs to findings: one for each cause, and only where a second run agrees or none is needed."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
 from engine.assessment._checking import Checked, check_all, last_runs
 from engine.assessment.observations import Observation, observations
 from engine.assessment.plan_parts import Plan, Try
+from engine.assessment.questions import Trait
 from engine.assessment.result import Finding
 from engine.assessment.sign import Sign
 
@@ -46,8 +47,8 @@ def read(every: Sequence[Observation]) -> Reading:
     for checked in checks:
         for sign in checked.signs:
             by_key.setdefault(sign.finding.key, []).append(sign)
-    standing = {key: own for key, own in by_key.items() if _is_confirmed(own) or not _is_refuted(own, checks)}
-    causes, covered = _causes(standing)
+    standing = {key for key, own in by_key.items() if _is_confirmed(own) or not _is_refuted(own, checks)}
+    causes, covered = _causes(checks, standing)
     reading = Reading([], [])
     for key, own in causes.items():
         found = _joined(own, covered.get(key, []))
@@ -66,22 +67,33 @@ def _is_refuted(own: Sequence[Sign], checks: Sequence[Checked]) -> bool:
     return len(others) >= AGREEING
 
 
-def _causes(by_key: dict[str, list[Sign]]) -> tuple[dict[str, list[Sign]], dict[str, list[str]]]:
-    """The signs that no other finding explains, and for each finding the keys of those that it does."""
+def _causes(
+    checks: Sequence[Checked], standing: Collection[str]
+) -> tuple[dict[str, list[Sign]], dict[str, list[str]]]:
+    """Returns the signs that no other finding explains, and for each finding the keys of those that it does.
+
+    A finding explains a sign only if the same fault showed both.
+    """
+    signs = [
+        (sign, _fault(checked.observation))
+        for checked in checks
+        for sign in checked.signs
+        if sign.finding.key in standing
+    ]
+    shown = {(sign.finding.key, fault) for sign, fault in signs}
     causes: dict[str, list[Sign]] = {}
     covered: dict[str, list[str]] = {}
-    duplicated: dict[tuple[str, str], str] = {}  # by journey and effect: the key of the most direct finding
-    for key, own in sorted(by_key.items(), key=lambda item: -_most_direct(item[1]).directness):
-        for sign in own:
-            explaining = [cause for cause in sign.symptom_of if cause in by_key]
-            if sign.effects and all(duplicated.get(effect, key) != key for effect in sign.effects):
-                explaining.append(duplicated[min(sign.effects)])
-            if explaining:
-                covered.setdefault(explaining[0], []).append(key)
-            else:
-                causes.setdefault(key, []).append(sign)
-                duplicated = dict.fromkeys(sign.effects, key) | duplicated
+    for sign, fault in signs:
+        if cause := next((cause for cause in sign.symptom_of if (cause, fault) in shown), None):
+            covered.setdefault(cause, []).append(sign.finding.key)
+        else:
+            causes.setdefault(sign.finding.key, []).append(sign)
     return causes, covered
+
+
+def _fault(observation: Observation) -> tuple[str, str]:
+    """A hang counts as one fault, whether it begins before or after the handshake."""
+    return observation.step.whole, "" if observation.has(Trait.SILENT) else observation.question
 
 
 def _most_direct(own: Sequence[Sign]) -> Sign:
@@ -101,7 +113,7 @@ def _joined(own: Sequence[Sign], covers: Sequence[str]) -> Finding:
 
 
 def _ranked(findings: Sequence[Finding]) -> list[Finding]:
-    return sorted(findings, key=lambda finding: (-finding.harm, finding.key))
+    return sorted(findings, key=lambda finding: (finding.is_risk, -finding.harm, finding.key))
 
 
 def _clears(checked: Checked, finding: Finding) -> bool:

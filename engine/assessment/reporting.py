@@ -34,7 +34,9 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
         *(gap for search in questions.searches() for gap in search.not_tested(plan, tries)),
     ]
     latest = _checking.last_runs(_checking.check_all(every))
-    is_undecided = bool(unconfirmed) or any(gap.is_inconclusive for checked in latest for gap in checked.gaps)
+    is_undecided = any(found.dependency not in breaking for found in unconfirmed) or any(
+        gap.is_inconclusive for checked in latest for gap in checked.gaps
+    )
     is_complete = bool(every) and not is_undecided and course.is_complete(plan, tries, answered, breaking)
     return concluded(
         Report(
@@ -48,6 +50,7 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
             and not _misses_all_calls(plan),
             unconfirmed=tuple(unconfirmed),
             tested=tuple(gaps.fully_measured(every)),
+            fail_on=plan.fail_on,
             cleared=tuple(dict.fromkeys(cleared for checked in latest for cleared in checked.cleared)),
         )
     )
@@ -61,18 +64,19 @@ def _misses_all_calls(plan: Plan) -> bool:
 
 def concluded(report: Report) -> Report:
     """The report with its verdict and headline. Findings that a baseline has don't count."""
-    counted = [finding for finding in report.findings if finding.new is not False]
-    known = len(report.findings) - len(counted)
-    noun = "new finding" if known or any(finding.new for finding in counted) else "finding"
-    if counted:
-        verdict, headline = Verdict.VIOLATED, text.count(len(counted), noun)
-        worst = counted[0].severity
-        if (most := sum(finding.severity == worst for finding in counted)) < len(counted):
-            headline += f", {most:,} {worst}"
-    elif report.complete:
-        verdict, headline = Verdict.HELD, f"No {noun}s"
+    defects, risks = ([f for f in own if f.new is not False] for own in (report.defects, report.risks))
+    known = len(report.findings) - len(defects) - len(risks)
+    new = "new " if known or any(finding.new for finding in report.findings) else ""
+    nothing = f"no {new}{'defects' if risks else 'findings'}"
+    if defects:
+        headline, worst = text.count(len(defects), f"{new}defect"), defects[0].severity
+        if (most := sum(finding.severity == worst for finding in defects)) < len(defects):
+            headline += f" ({most:,} {worst})"
     else:
-        verdict, headline = Verdict.UNKNOWN, f"Incomplete, with no {noun}s so far"
+        headline = text.capitalize(nothing) if report.complete else f"Incomplete, with {nothing} so far"
+    headline += f", {text.count(len(risks), f'{new}risk')}" if risks else ""
     counts = {"known": known, "not tested": len(report.not_tested)}
     parts = [headline, *(f"{count:,} {what}" for what, count in counts.items() if count)]
+    otherwise = Verdict.HELD if report.complete else Verdict.UNKNOWN
+    verdict = Verdict.VIOLATED if any(map(report.fails_on, report.findings)) else otherwise
     return replace(report, verdict=verdict, headline=" · ".join(parts))

@@ -1,14 +1,16 @@
 """The report of an assessment. Times are in seconds, and a run is named by its id as text."""
 
-from dataclasses import dataclass
-from typing import Annotated
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import Annotated, Any, Self
 
 from engine.assessment import kinds, questions, rules
-from engine.assessment.plan_parts import NotTested
+from engine.assessment.plan_parts import DEFECTS, FINDINGS, NotTested
 from engine.json_object import JsonObject
 from engine.verdict import Verdict
 
 HARD, OPTIONAL = "hard", "optional"
+DEFECT, RISK = "defect", "risk"
 
 
 @dataclass(frozen=True)
@@ -37,6 +39,21 @@ class Finding(JsonObject):
     new: Annotated[bool | None, "whether the baseline lacks it; null without a baseline"] = None
     effect: Annotated[str, "of `journey`, which was lost or duplicated"] = ""
     fault_duration: Annotated[float, "that its fault needed; one that is cut off sooner can't close it"] = 0.0
+    class_: Annotated[
+        str, "defect if a change of code or settings mends it; risk if it follows from the set-up"
+    ] = DEFECT
+
+    @classmethod
+    def from_dict(cls, data: Mapping[str, Any]) -> Self:
+        """Format 3 has no `class`. Only its sentence tells that a single point had one node."""
+        found = super().from_dict(data)
+        is_alone = found.kind == kinds.SINGLE_POINT and " the only node of " in found.text
+        was_risk = "class" not in data and (is_alone or found.kind == kinds.BLIND_HEALTH_CHECK)
+        return replace(found, class_=RISK) if was_risk else found
+
+    @property
+    def is_risk(self) -> bool:
+        return self.class_ == RISK
 
     @property
     def title(self) -> str:
@@ -76,6 +93,8 @@ class Answer(JsonObject):
     fault: Annotated[str, "its id in that run"] = ""
     lasting: Annotated[bool, "whether it failed until the rollback, and not only for a moment"] = False
     step: Annotated[str, "the key of the step that asks it again"] = ""
+    lost: Annotated[int, "passes that lost an effect"] = 0
+    duplicated: Annotated[int, "passes with a duplicated effect"] = 0
 
     def has(self, trait: questions.Trait) -> bool:
         return trait in questions.named(self.question).traits
@@ -89,7 +108,9 @@ class Cell(JsonObject):
     service: Annotated[str, "the caller"]
     dependency: str
     impact: Annotated[str, "the worst of its answers: unaffected, slower or failed; untested without any"]
-    timeout: Annotated[float | None, "after which the caller gave up a call; null if not seen"] = None
+    timeout: Annotated[
+        float | None, "after which the caller gave up waiting for an answer; null if not seen"
+    ] = None
     calls: Annotated[float | None, "for each request while the dependency failed"] = None
     recovery: Annotated[float | None, "the longest from a rollback to steady state; null without outage"] = (
         None
@@ -102,6 +123,16 @@ class Cell(JsonObject):
     recovered: Annotated[bool, "false where the journey still failed when a run ended"] = True
     answers: tuple[Answer, ...] = ()
     affected: Annotated[str, "the service of the journey"] = ""
+    is_read_timeout: Annotated[bool, "false where `timeout` may as well be one of connecting"] = False
+    connect_timeout: Annotated[
+        float | None, "after which the caller gave up connecting; null if not seen"
+    ] = None
+    lost: Annotated[int, "passes that lost an effect, under all faults"] = 0
+    duplicated: Annotated[int, "passes with a duplicated effect, under all faults"] = 0
+    ranges: Annotated[
+        dict[str, list[float]],
+        "the lowest and highest `calls`, `timeout` or `connect_timeout`, where runs disagree",
+    ] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -120,10 +151,10 @@ class Report(JsonObject):
     """What the runs of an assessment have shown so far."""
 
     entry: Annotated[str, "the service that users call"]
-    findings: Annotated[tuple[Finding, ...], "the most harmful first"] = ()
+    findings: Annotated[tuple[Finding, ...], "defects before risks, the most harmful first"] = ()
     matrix: tuple[Cell, ...] = ()
     not_tested: tuple[NotTested, ...] = ()
-    verdict: Annotated[Verdict, "`violated` with findings; else `unknown` unless `complete`"] = (
+    verdict: Annotated[Verdict, "`violated` with findings that count; else `unknown` unless `complete`"] = (
         Verdict.UNKNOWN
     )
     headline: Annotated[str, "the result in one sentence"] = ""
@@ -135,6 +166,18 @@ class Report(JsonObject):
         tuple[str, ...], "the keys of the steps, each with one question, that were fully measured"
     ] = ()
     cleared: Annotated[tuple[Cleared, ...], "by the last run of each question. Only these fix a finding"] = ()
+    fail_on: Annotated[str, "findings, or defects where risks pass"] = FINDINGS
+
+    def fails_on(self, finding: Finding) -> bool:
+        return finding.new is not False and not (finding.is_risk and self.fail_on == DEFECTS)
+
+    @property
+    def defects(self) -> list[Finding]:
+        return [finding for finding in self.findings if not finding.is_risk]
+
+    @property
+    def risks(self) -> list[Finding]:
+        return [finding for finding in self.findings if finding.is_risk]
 
     @property
     def journeys(self) -> tuple[str, ...]:

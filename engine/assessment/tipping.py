@@ -60,6 +60,7 @@ def _step(hanging: Step, factor: float, rate: float) -> Step:
         questions={"f0": TIPPING_POINT},
         document=document,
         duration=BASELINE + STALL + RECOVERY if factor in DOUBLINGS else 0.0,
+        longest=BASELINE + STALL + HOLD + RECOVERY,
         title=title,
         warning=f"Runs the journeys at up to {factor:g} times their rate.",
     )

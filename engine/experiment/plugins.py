@@ -1,5 +1,6 @@
 """What other packages add to experiments, over all families: the plug-ins that work, and those that were skipped."""
 
+from pkgutil import resolve_name
 from typing import Any
 
 from engine import checkers, clients, collectors, faults, kinds, probes, workloads
@@ -13,6 +14,8 @@ FAMILIES: dict[str, Family[Any]] = {
         *(package.REGISTRY.foreign for package in (kinds, faults, probes, clients, workloads, checkers)),
         collectors.REGISTRY.foreign,
         templates.FOREIGN,
+        # Assessments build on experiments, so this module can only look their registries up by name.
+        *(resolve_name(f"engine.assessment.{name}:REGISTRY.foreign") for name in ("questions", "rules")),
     )
 }
 

@@ -20,6 +20,11 @@ def add_arguments(parser: Any) -> None:
         metavar="OLD.json",
         help="fail only on findings that this earlier --json lacks",
     )
+    add(
+        "--fail-on",
+        choices=("findings", "defects"),
+        help="with defects, risks such as a single node pass; default: the file's fail_on, or findings",
+    )
     add("--dry-run", action="store_true", help="print the plan without running it")
     add(
         "--only",

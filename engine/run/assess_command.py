@@ -5,12 +5,14 @@ import signal
 import sys
 import time
 from contextlib import closing, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from engine import state as files
 from engine import text, units
 from engine.assessment import Options, Plan, Step, Try, baseline, course, formats, planning, reporting
+from engine.assessment.plan_parts import FINDINGS
 from engine.assessment.result import Report
 from engine.errors import BadInput, EngineError, Problem
 from engine.judge.result import Result, not_started
@@ -28,12 +30,17 @@ FINISHED = (
 OUTPUTS = {"json": formats.as_json, "junit": formats.junit, "markdown": formats.markdown}
 
 
-def options_of(arguments: Any) -> Options:
+def _fail_on(arguments: Any, default: str) -> str:
+    """Programs of an earlier release pass arguments without it."""
+    return getattr(arguments, "fail_on", None) or default
+
+
+def options_of(arguments: Any, fail_on: str = FINDINGS) -> Options:
     options = Options(tuple(arguments.only), arguments.tipping_point, arguments.restart)
     if arguments.resume and (arguments.dry_run or options != Options()):
         why = "Continues the plan as it was. Leave out --dry-run, --only, --tipping-point and --restart."
         raise BadInput([Problem("--resume", why)])
-    return options
+    return replace(options, fail_on=_fail_on(arguments, fail_on))
 
 
 def wait_of(arguments: Any) -> float:
@@ -57,6 +64,8 @@ def read_baseline(arguments: Any) -> Report | None:
 
 def conclude(report: Report, arguments: Any, old: Report | None) -> int:
     """Prints the report and writes its files. Returns the exit status."""
+    if (fail_on := _fail_on(arguments, report.fail_on)) != report.fail_on:  # as with --resume
+        report = reporting.concluded(replace(report, fail_on=fail_on))
     report = baseline.compared(report, old) if old else report
     for name, written in OUTPUTS.items():
         if path := getattr(arguments, name):
@@ -68,7 +77,7 @@ def conclude(report: Report, arguments: Any, old: Report | None) -> int:
 def assess(arguments: Any) -> int:
     file, state = Path(arguments.file), arguments.state.absolute()
     described, old, wait = Described.read(file), read_baseline(arguments), wait_of(arguments)
-    options = options_of(arguments)
+    options = options_of(arguments, described.fail_on)
     if arguments.dry_run:
         with prepared(described.services, links_only=True):
             print_plan(_plan(described.found(), options, is_dry=True))

@@ -11,6 +11,7 @@ from pathlib import Path
 from engine import drivers, experiment
 from engine import state as files
 from engine.assessment import Plan, Step, Try
+from engine.assessment.plan_parts import FAIL_ON, FINDINGS
 from engine.assessment.plan_scope import probe_of
 from engine.errors import BadInput, EngineError, Problem, Refused, shape
 from engine.experiment import Experiment, sizes
@@ -39,6 +40,7 @@ class Described:
     services: tuple[Target, ...]
     journeys: tuple[Json, ...]
     file: Experiment
+    fail_on: str = FINDINGS
 
     @classmethod
     def read(cls, file: Path) -> "Described":
@@ -50,6 +52,9 @@ class Described:
             raise BadInput([Problem(str(file), f"Must be a mapping with `targets`, not {shape(data)}.")])
         if not data.get("targets"):
             raise BadInput([Problem("targets", "Describe the entry service and its dependencies.")])
+        data = dict(data)
+        if (fail_on := data.pop("fail_on", FINDINGS)) not in FAIL_ON:
+            raise BadInput([Problem("fail_on", f"Use {' or '.join(FAIL_ON)}.", lines.get("fail_on"))])
         is_guarded = bool(data.get("abort_when"))  # its conditions name the probes that a run of it has
         probes = {} if is_guarded else {"steady_state": [{"probe": "tcp"}]}
         found = sizes.accept({"name": "Assessment", **probes, **data}, lines)
@@ -64,7 +69,9 @@ class Described:
             )
             for s in found.targets
         )
-        return cls(found.target, services, tuple(journey.to_dict() for journey in found.journeys), found)
+        return cls(
+            found.target, services, tuple(journey.to_dict() for journey in found.journeys), found, fail_on
+        )
 
     def experiment(self, step: Step) -> Experiment:
         """With the services and abort conditions that the file has now, also for a step that was planned earlier."""

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 
 from engine import text
-from engine.assessment import Plan, Step, Try, course
+from engine.assessment import Plan, Step, Try, _duration, course
 from engine.assessment.question_answers import answers, stays_broken
 from engine.events import Event
 from engine.judge.journey_result import UNAFFECTED
@@ -16,14 +16,12 @@ def about(seconds: float) -> str:
 def print_plan(plan: Plan) -> None:
     faults = sum(len(step.questions) for step in plan.steps)
     size = f"{text.count(len(plan.steps), 'step')} with {text.count(faults, 'fault')}"
-    print(f"Assessment of {plan.entry}: {size}, {about(plan.duration)}")
+    print(f"Assessment of {plan.entry}: {size}, {_duration.in_words(plan.steps)}")
     if plan.journeys:
         print(f"Journeys: {', '.join(journey.name for journey in plan.journeys)}")
     width = max((len(step.key) for step in plan.steps), default=0)
     for number, step in enumerate(plan.steps, 1):
-        print(
-            f"{number:>3}  {step.key:<{width}}  {step.duration:>4.0f} s  {', '.join(step.questions.values())}"
-        )
+        print(f"{number:>3}  {step.key:<{width}}  {step.duration:>4.0f} s  {', '.join(step.asked)}")
         if step.warning:
             print(f"{'':>7}{step.warning}")
     if restarted := [step.service for step in plan.repairs if step.warning]:
@@ -84,9 +82,15 @@ def print_outcome(step: Step, one: Try) -> None:
 
 def _impacts(step: Step, one: Try, question: str) -> str:
     found = {
-        f"{journey.name} {under.impact}": None
+        f"{journey.name} {what}": None
         for journey in one.result.journeys
         for under in journey.faults
-        if step.question(under.fault) == question and under.impact != UNAFFECTED
+        if step.question(under.fault) == question
+        for what, holds in (
+            (under.impact, under.impact != UNAFFECTED),
+            ("lacks effects", under.lost),
+            ("has duplicates", under.duplicated),
+        )
+        if holds
     }
     return ", ".join(found) or ("journeys unaffected" if one.result.journeys else "done")

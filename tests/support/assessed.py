@@ -270,7 +270,6 @@ WEAK: Changes = {
     "api -> recommendations#down": _BROWSE,
     "api -> payments#lost-response": Taken(failing=["order"], calls=2, duplicated={"charged": 12}),
     "api -> payments#down": Taken(10.0, ["order"], calls=2, blind=True),
-    "api -> queue#down": Taken(lost={"mailed": 28}),
     "api -> db#down": Taken(failing=BOTH, stuck=BOTH),
     "worker": Taken(lost={"mailed": 2}),
     "queue": replace(Taken(20.0), lost={"mailed": 14}),

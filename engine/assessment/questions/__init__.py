@@ -17,7 +17,7 @@ from engine.registry import Registry
 from engine.target import Target
 
 LONGEST_WAIT = 33.0  # seconds of `hanging`: the first calls have then waited more than 30 s
-FAILOVER = 30.0  # seconds that a service gets to do without a node
+FAILOVER = 30.0  # seconds that a service gets at least to do without a node
 LEAST = 2.0  # seconds that each fault lasts
 MIN_PASSES = 3
 SPEAKS_HTTP = ("http", "grpc")
@@ -108,6 +108,7 @@ class Subject(NamedTuple):
     at_caller: bool = False  # the faults go to the nodes of one caller, and not to the service's own
     has_effects: bool = True  # some journey has an effect
     has_callers: bool = True
+    failover: float = 0.0  # seconds that one may take by the service's settings
 
     @property
     def calls(self) -> Json:

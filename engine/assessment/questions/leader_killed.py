@@ -20,4 +20,4 @@ class LeaderKilled(Question):
     def scenarios(self, subject: Subject) -> list[Scenario]:
         if shape_of(subject.service) != CLUSTER:
             return []
-        return kills("leader", 10, Until(steady=True, new_leader=True))
+        return kills(subject, "leader", 10, Until(steady=True, new_leader=True))

@@ -27,9 +27,9 @@ class Found:
     chart: str = ""  # in place of the rule's
     effect: str = ""  # of the first journey, which was lost or duplicated
     marks: tuple[str, ...] = ()
+    is_risk: bool = False  # it follows from the set-up, and is no defect. It needs no second run
     is_certain: bool = False  # no busy machine can cause it, so it needs no second run
-    symptom_of: tuple[str, ...] = ()  # keys of the findings that would explain it
-    effects: frozenset[tuple[str, str]] = frozenset()
+    symptom_of: tuple[str, ...] = ()  # keys of the findings that explain it, if the same fault shows them
     directness: int = 0  # where several faults show one weakness, the finding quotes the highest
 
 

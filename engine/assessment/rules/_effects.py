@@ -1,12 +1,13 @@
 """What the rules about lost and duplicated effects share."""
 
-from collections.abc import Iterator
+import math
+from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from engine.assessment import kinds
 from engine.assessment.effect_signs import too_few_passes, unread
 from engine.assessment.observations import Observation, Seen
-from engine.assessment.rules import Clear, Found, NotMeasured, Outcome
+from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome
 from engine.judge.journey_effects import Words
 from engine.judge.journey_result import LOST, EffectResult, WrongMark
 from engine.verdict import Verdict
@@ -31,17 +32,65 @@ class Wrong(NamedTuple):
         return max(self.effect.acknowledged, self.effect.found or 0, self.number)
 
 
-def under_fault(observation: Observation, kind: str) -> list[Wrong]:
-    """The effect with the most comes first. The pulses of a fault count together."""
-    found = []
+def _select(observation: Observation, kind: str, is_own: Callable[[WrongMark], bool]) -> list[Wrong]:
+    """The effect with the most marks comes first. Marks that were still arriving are late, and not lost."""
+    selected = []
     for journey in observation.journeys:
         for effect in journey.whole.effects:
             listed = [mark for mark in effect.marks if mark.kind == kind]
-            own = [mark for mark in listed if observation.step.question(mark.fault) == observation.question]
-            if own and effect.verdict is Verdict.VIOLATED:
-                every = (effect.lost if kind == LOST else effect.duplicated) or 0
-                found.append(Wrong(journey, effect, own, every if len(own) == len(listed) else len(own)))
-    return sorted(found, key=lambda wrong: -wrong.number)
+            own = list(filter(is_own, listed))
+            if own and effect.verdict is Verdict.VIOLATED and not (kind == LOST and effect.still_arriving):
+                total = (effect.lost if kind == LOST else effect.duplicated) or 0
+                selected.append(Wrong(journey, effect, own, total if len(own) == len(listed) else len(own)))
+    return sorted(selected, key=lambda wrong: -wrong.number)
+
+
+def during_fault(observation: Observation, kind: str) -> list[Wrong]:
+    """The pulses of a fault count together."""
+    return _select(
+        observation, kind, lambda mark: observation.step.question(mark.fault) == observation.question
+    )
+
+
+def without_fault(observation: Observation, kind: str) -> list[Wrong]:
+    """Returns the marks from before the run's first fault, to the observation of that fault alone."""
+    return (
+        _select(observation, kind, lambda mark: not mark.fault)
+        if observation.fault == observation.result.faults[0]
+        else []
+    )
+
+
+def caused_by_fault(observation: Observation, kind: str, history: History) -> list[Wrong]:
+    """An application that loses or duplicates without a fault does so during one too. The fault must add to that."""
+    return [
+        wrong
+        for wrong in during_fault(observation, kind)
+        if wrong.number > _by_chance(observation, wrong, kind, history)
+    ]
+
+
+def _by_chance(observation: Observation, wrong: Wrong, kind: str, history: History) -> float:
+    """Returns the most marks that the rate before the faults explains: their mean and three standard deviations."""
+    names = wrong.journey.name, wrong.effect.name
+    earlier = sum(
+        each.number
+        for other in history
+        for each in without_fault(other, kind)
+        if (each.journey.name, each.effect.name) == names
+    )
+    if not earlier:
+        return 0.0
+    baselines = {other.run: other.result.faults[0].injected_at for other in history}
+    faults = observation.result.faults
+    start = min(f.injected_at for f in faults if observation.step.question(f.id) == observation.question)
+    later = (
+        f.injected_at
+        for f in faults
+        if f.injected_at > start and observation.step.question(f.id) != observation.question
+    )
+    mean = earlier / sum(baselines.values()) * (min(later, default=observation.last_pass) - start)
+    return mean + 3 * math.sqrt(mean)
 
 
 def found(service: str, sentence: str, wrong: list[Wrong]) -> Found:
@@ -58,14 +107,21 @@ def found(service: str, sentence: str, wrong: list[Wrong]) -> Found:
     )
 
 
-def counted(observation: Observation, kind: str) -> Iterator[Outcome]:
-    """Clears each effect whose marks of that kind were counted in enough passes."""
+def counted(observation: Observation, kind: str, *, blamed_elsewhere: bool = False) -> Iterator[Outcome]:
+    """Clears each effect that was counted in enough passes, and has no wrong marks of that kind."""
     if why := unread(observation):
         yield NotMeasured(why, "See the run for the cause.", is_inconclusive=True)
         return
+    wrong = [] if blamed_elsewhere else [*during_fault(observation, kind), *without_fault(observation, kind)]
     for journey in observation.journeys:
-        names = [
-            e.name for e in journey.whole.effects if (e.lost if kind == LOST else e.duplicated) is not None
-        ]
+        names = []
+        for effect in journey.whole.effects:
+            if kind == LOST and effect.still_arriving:
+                reason = f"Effect {effect.name} was still arriving when its time was over"
+                yield NotMeasured(reason, "Raise its `within`, or lower the rate.", is_inconclusive=True)
+            elif (effect.lost if kind == LOST else effect.duplicated) is not None and all(
+                each.effect is not effect for each in wrong
+            ):
+                names.append(effect.name)
         if names and not too_few_passes(observation, [journey]):
             yield Clear([journey], tuple(names))

@@ -1,48 +1,95 @@
 """Who lost an effect: a store that forgot it, a consumer that stopped, or a service that dropped it."""
 
-from dataclasses import replace
+from collections.abc import Iterator
+from enum import Enum, auto
+from typing import NamedTuple
 
-from engine.assessment import kinds, paths
+from engine.assessment import paths
+from engine.assessment._stopped import stopped_by
 from engine.assessment.observations import Observation
+from engine.assessment.outage_signs import is_back
 from engine.assessment.questions import Trait
-from engine.assessment.rules import Found, _effects
-from engine.assessment.sign import key
+from engine.assessment.rules import History, Outcome, _effects
+from engine.assessment.rules._effects import Wrong
 from engine.judge.journey_result import LOST
+from engine.judge.result import Fault
+from engine.target import WORKER
 
-AFTER_ROLLBACK = 1.0  # seconds from which on a pass has nothing to do with the fault
-MIN_LATE = 2  # such passes
-ALMOST_ALL = 0.97
+GAP = 1.5  # times the pause between two passes, within which they count as neighbors
 
 
-def blamed(observation: Observation, kind: str) -> Found | None:
-    """Returns the losses of the fault if they are of that kind."""
-    if not (wrong := _effects.under_fault(observation, LOST)):
-        return None
-    worst, failed = wrong[0], paths.service(observation.plan, observation.dependency)
-    what = worst.words.missing(worst.number, worst.total)
-    sentence = f"{what} {observation.circumstance}, although acknowledged"
-    is_store = not failed.depends_on and not failed.optional and failed.kind != "worker"
-    service = observation.caller(worst.journey) if is_store else observation.step.service
+class Cause(Enum):
+    FORGOTTEN = auto()
+    STOPPED = auto()
+    DROPPED = auto()
+    WAITING = auto()  # the jobs may still be in their queue
+
+
+class Loss(NamedTuple):
+    cause: Cause
+    service: str
+    wrong: list[Wrong]
+
+    @property
+    def text(self) -> str:
+        """`3 of 60 orders were never mailed`."""
+        worst = self.wrong[0]
+        return worst.words.missing(worst.number, worst.total)
+
+
+def of(observation: Observation, history: History) -> dict[Cause, Loss]:
+    """Each effect has its own cause: one fault can stop a worker, and make a store forget."""
+    losses: dict[Cause, Loss] = {}
+    for wrong in _effects.caused_by_fault(observation, LOST, history):
+        cause, service = _blame(observation, wrong)
+        losses.setdefault(cause, Loss(cause, service, [])).wrong.append(wrong)
+    return losses
+
+
+def cleared(observation: Observation, losses: dict[Cause, Loss]) -> Iterator[Outcome]:
+    """For a rule that has no cause among the losses. Jobs that were never taken show nothing about it."""
+    is_explained = bool(losses) and losses.keys() <= {Cause.FORGOTTEN, Cause.DROPPED}
+    return _effects.counted(observation, LOST, blamed_elsewhere=is_explained)
+
+
+def _blame(observation: Observation, wrong: Wrong) -> tuple[Cause, str]:
+    failed = paths.service(observation.plan, observation.dependency)
+    is_store = not failed.depends_on and not failed.optional and failed.kind != WORKER
+    caller = observation.caller(wrong.journey) if is_store else observation.step.service
     workers = [name for name in observation.step.callers if paths.in_background(observation.plan, name)]
-    causes = tuple(key(kinds.NO_RECONNECT, name, failed.name) for name in workers)
-    if workers and _went_on(observation, worst):
-        sentence = f"{what}: {workers[0]} did no work after {failed.name} was back"
-        return _effects.found(workers[0], sentence, wrong) if kind == kinds.NO_RECONNECT else None
-    if is_store and observation.has(Trait.ENDS_NODE):
-        own, service, directness = kinds.LOST_WRITES, failed.name, observation.has(Trait.HITS_LEADER)
-    else:
-        own, directness = kinds.LOST_EFFECT, observation.on_nodes
-        if not paths.in_background(observation.plan, service):
-            causes += (key(kinds.LOST_WRITES, failed.name, failed.name),)
-    found = replace(_effects.found(service, sentence, wrong), symptom_of=causes, directness=directness)
-    return found if own == kind else None
+    is_worker = observation.on_nodes and paths.in_background(observation.plan, failed.name) and not is_store
+    stop = stopped_by(wrong.effect, observation.result)
+    if stop and observation.step.question(stop.id) == observation.question:
+        # chaosboard starts a node that it has killed, so the application is not to blame if that node stays idle.
+        if is_worker or not is_back(observation) or (workers and observation.healed_idle):
+            return Cause.WAITING, (*workers, failed.name)[0]
+        if not observation.healed_idle:
+            return Cause.STOPPED, (*workers, caller)[0]
+    if not (is_store and observation.has(Trait.ENDS_NODE)):
+        return Cause.DROPPED, caller
+    if failed.nodes > 1 or _has_forgotten(observation, wrong, is_queue=bool(workers)):
+        return Cause.FORGOTTEN, failed.name
+    while_down = sum(observation.fault.injected_at <= mark.at < observation.end for mark in wrong.marks)
+    is_swallowed = while_down > 1 and 2 * while_down >= wrong.journey.under.passes
+    return Cause.DROPPED, workers[0] if workers and not is_swallowed else caller
 
 
-def _went_on(observation: Observation, wrong: _effects.Wrong) -> bool:
-    """Whether the effect was lost up to the end of the run, also by passes that began well after the rollback."""
-    back = (observation.fault.healed_at or observation.end) + AFTER_ROLLBACK
-    times = [mark.at for mark in wrong.effect.marks if mark.kind == LOST]
-    since_fault = wrong.journey.whole.passes * (1 - observation.fault.injected_at / observation.last_pass)
-    if len(times) < (wrong.effect.lost or 0):  # only the first are listed
-        return (wrong.effect.lost or 0) >= ALMOST_ALL * since_fault
-    return sum(at > back for at in times) >= MIN_LATE and max(times) > observation.last_pass - AFTER_ROLLBACK
+def _has_forgotten(observation: Observation, wrong: Wrong, *, is_queue: bool) -> bool:
+    """Whether the only node of a store lost what it had acknowledged.
+
+    A store forgets its latest writes first, and none that it takes after its restart. Other losses were on their way
+    to it or from it. The last job of a queue may have been on its way to a worker.
+    """
+    if wrong.effect.vanished:
+        return True
+    times = [mark.at for mark in wrong.effect.marks if mark.kind == LOST and mark.fault]
+    pause = observation.last_pass / max(wrong.journey.whole.passes, 1)
+    duration = wrong.journey.whole.usual_p50 or 0.0
+
+    def lost_latest(fault: Fault) -> bool:
+        since = fault.injected_at - duration - (GAP + is_queue) * pause
+        return sum(since <= at < fault.injected_at for at in times) > is_queue
+
+    last = observation.result.faults[-1]
+    goes_on = any(at > (last.healed_at or observation.last_pass) for at in times)
+    return not goes_on and any(map(lost_latest, observation.result.faults))

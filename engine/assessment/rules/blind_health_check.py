@@ -1,3 +1,4 @@
+import re
 from collections.abc import Iterator
 
 from engine import text
@@ -11,16 +12,23 @@ from engine.assessment.rules._outages import (
 from engine.assessment.sign import failures, worst_first
 from engine.judge.result import Recovery
 
+_LIVENESS = re.compile(r"(?<![a-z])(is)?a?live(z|ness)?(?![a-z])", re.IGNORECASE)
 BLIND_SHARE = 0.9  # of a journey's passes must fail
 BLIND_TIME = 2.0  # seconds that a health check gets to notice, after the first call has failed
 
 
 class BlindHealthCheck(Rule):
-    """The page in `connection.path` stays healthy while a required dependency fails 90% of a journey's passes."""
+    """The page in `connection.path` stays healthy while a required dependency fails 90% of a journey's passes.
+
+    Liveness pages, such as `/livez`, are exempt.
+    """
 
     title = "Blind health check"
     harm = 10
-    fix = "Make the readiness check of {service} fail while it can't serve users, and alert on journeys."
+    fix = (
+        "Alert on the journeys or the error rate of {service}. Keep {dependency} out of its readiness and liveness "
+        "checks: they would take all replicas out at once."
+    )
     identity = ("service",)
     charts_health = True
 
@@ -29,10 +37,19 @@ class BlindHealthCheck(Rule):
             if not paths.service(observation.plan, name).health_page.strip("/"):
                 remedy = "Set the path of its connection, such as /health."
                 yield NotMeasured(f"Health check: {name} has no health page", remedy, place=(name, name, ""))
-        if journeys := [j for j in failing_for_health(observation) if j.under.probes_stayed_up]:
+        if journeys := [
+            j
+            for j in failing_for_health(observation)
+            if j.under.probes_stayed_up and not _is_liveness(observation, j.service)
+        ]:
             yield _found(observation, journeys)
         elif checked := [j for j in observation.journeys if health_pages(observation, j.service)]:
             yield Clear(checked)
+
+
+def _is_liveness(observation: Observation, service: str) -> bool:
+    """A liveness page is meant to ignore dependencies."""
+    return bool(_LIVENESS.search(paths.service(observation.plan, service).health_page))
 
 
 def _found(observation: Observation, journeys: list[Seen]) -> Found:
@@ -40,13 +57,13 @@ def _found(observation: Observation, journeys: list[Seen]) -> Found:
     own = health_pages(observation, caller)
     outages = (outage for page in own for outage in page.outages)
     stayed_up = not any(o.start < observation.end and (o.end is None or o.end > start) for o in outages)
-    service = caller if own and stayed_up else journeys[0].service
+    service = caller if own and stayed_up and not _is_liveness(observation, caller) else journeys[0].service
     page = health_pages(observation, service)[0].request
     sentence = (
         f"{page} of {service} stayed healthy for {text.seconds(observation.duration)} "
         f"{observation.circumstance}, although {failures(journeys)} failed"
     )
-    return Found(service, sentence, journeys, directness=observation.has(Trait.REFUSES))
+    return Found(service, sentence, journeys, is_risk=True, directness=observation.has(Trait.REFUSES))
 
 
 def failing_for_health(seen: Observation) -> list[Seen]:

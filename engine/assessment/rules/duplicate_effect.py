@@ -5,8 +5,18 @@ from engine.assessment import kinds, paths
 from engine.assessment.effect_signs import too_few_passes
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.rules import DATA, Found, History, NotMeasured, Outcome, Rule, _effects
+from engine.assessment.rules import (
+    DATA,
+    Found,
+    History,
+    NotMeasured,
+    Outcome,
+    Rule,
+    _effects,
+)
 from engine.judge.journey_result import DUPLICATED
+
+WITHOUT_FAULT = "Find the second write by its mark, and prevent it, as with a unique constraint."
 
 
 class DuplicateEffect(Rule):
@@ -19,7 +29,10 @@ class DuplicateEffect(Rule):
     chart = kinds.MARKS
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
-        if wrong := _effects.under_fault(observation, DUPLICATED):
+        if wrong := _effects.without_fault(observation, DUPLICATED):
+            found = _effects.found(wrong[0].journey.service, f"{_text(wrong[0])} without any fault", wrong)
+            yield replace(found, dependency="", fix=WITHOUT_FAULT)
+        if wrong := _effects.caused_by_fault(observation, DUPLICATED, history):
             yield _found(observation, wrong)
             return
         if why := too_few_passes(observation, observation.journeys):
@@ -27,14 +40,12 @@ class DuplicateEffect(Rule):
         yield from _effects.counted(observation, DUPLICATED)
 
 
+def _text(wrong: _effects.Wrong) -> str:
+    return wrong.words.duplicated(wrong.number, wrong.total, max(mark.found for mark in wrong.marks))
+
+
 def _found(observation: Observation, wrong: list[_effects.Wrong]) -> Found:
-    worst = wrong[0]
-    what = worst.words.duplicated(worst.number, worst.total, max(mark.found for mark in worst.marks))
     in_background = paths.in_background(observation.plan, observation.dependency) and observation.on_nodes
-    service = observation.dependency if in_background else observation.caller(worst.journey)
-    depth = len(observation.chain(worst.journey) or observation.plan.services)
-    return replace(
-        _effects.found(service, f"{what} {observation.circumstance}", wrong),
-        effects=frozenset((each.journey.name, each.effect.name) for each in wrong),
-        directness=4 * depth + 2 * (not observation.on_nodes) + observation.has(Trait.LOSES_RESPONSES),
-    )
+    service = observation.dependency if in_background else observation.caller(wrong[0].journey)
+    found = _effects.found(service, f"{_text(wrong[0])} {observation.circumstance}", wrong)
+    return replace(found, directness=(not observation.on_nodes) + observation.has(Trait.LOSES_RESPONSES))

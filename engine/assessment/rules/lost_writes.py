@@ -1,7 +1,9 @@
 from collections.abc import Iterator
+from dataclasses import replace
 
 from engine.assessment import kinds
 from engine.assessment.observations import Observation
+from engine.assessment.questions import Trait
 from engine.assessment.rules import (
     DATA,
     History,
@@ -10,11 +12,11 @@ from engine.assessment.rules import (
     _effects,
     _losses,
 )
-from engine.judge.journey_result import LOST
+from engine.assessment.rules._losses import Cause
 
 
 class LostWrites(Rule):
-    """Acknowledged passes lack an effect after a node of a store was killed or restarted."""
+    """A store has forgotten acknowledged passes in a failover, or its latest ones when its only node ended."""
 
     title = "Lost writes"
     harm = 90
@@ -23,5 +25,13 @@ class LostWrites(Rule):
     category = DATA
     chart = kinds.MARKS
 
-    def check(self, observation: Observation, history: History) -> Outcome | Iterator[Outcome]:
-        return _losses.blamed(observation, kinds.LOST_WRITES) or _effects.counted(observation, LOST)
+    def check(self, observation: Observation, history: History) -> Outcome | Iterator[Outcome] | None:
+        if not observation.has(Trait.ENDS_NODE):
+            return None
+        losses = _losses.of(observation, history)
+        if not (loss := losses.get(Cause.FORGOTTEN)):
+            return _losses.cleared(observation, losses)
+        found = _effects.found(
+            loss.service, f"{loss.text} {observation.circumstance}, although acknowledged", loss.wrong
+        )
+        return replace(found, directness=observation.has(Trait.KILLS) + observation.has(Trait.HITS_LEADER))

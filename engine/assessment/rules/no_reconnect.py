@@ -1,9 +1,10 @@
 from collections.abc import Iterator
+from dataclasses import replace
 
-from engine.assessment import kinds
+from engine import text
+from engine.assessment import paths
 from engine.assessment.observations import Observation
 from engine.assessment.outage_signs import is_back
-from engine.assessment.questions import Trait
 from engine.assessment.rules import (
     RECOVERY,
     Clear,
@@ -15,18 +16,20 @@ from engine.assessment.rules import (
     _effects,
     _losses,
 )
+from engine.assessment.rules._losses import Cause
 from engine.assessment.rules._outages import (
     still_failed,
     unrecovered,
     was_overloaded,
 )
-from engine.judge.journey_result import LOST
 
+RESUME = "Make {} reconnect to {} after an error, and renew its subscriptions and consumers."
+AFTER_EXIT = "Make {} handle the errors of its connections to {}, and run it under a supervisor."
 AFTER_OWN_RESTART = "Keep sessions and other state of {} outside its processes, or rebuild them at its start."
 
 
 class NoReconnect(Rule):
-    """A journey still fails 60 s after the dependency is back, or a worker does no more work."""
+    """A journey still fails 60 s after the dependency is back, or an effect no longer arrives."""
 
     title = "No reconnect"
     harm = 70
@@ -34,15 +37,45 @@ class NoReconnect(Rule):
     category = RECOVERY
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
-        name = observation.dependency
-        if found := _losses.blamed(observation, kinds.NO_RECONNECT):
-            yield found
-        if not is_back(observation) and not observation.has(Trait.ENDS_NODE):
-            yield NotMeasured(f"Reconnect: {name} did not come back", f"Start {name}.")
-        elif (journeys := unrecovered(observation)) and not was_overloaded(observation):
-            caller = observation.caller(journeys[0])
-            fix = AFTER_OWN_RESTART.format(caller) if caller == name else ""
-            yield Found(caller, still_failed(observation), journeys, share=1.0, fix=fix, is_certain=True)
-        elif observation.has_recovered and not found:
+        name, losses = observation.dependency, _losses.of(observation, history)
+        if not is_back(observation):
+            yield NotMeasured(f"Reconnect: {name} did not come back", f"Start {name}.", is_inconclusive=True)
+        elif unrecovered(observation):
+            if not was_overloaded(observation):
+                yield _still_failing(observation)
+        elif loss := losses.get(Cause.STOPPED):
+            work = "no work" if paths.in_background(observation.plan, loss.service) else "none of that work"
+            sentence = f"{loss.text}: {loss.service} did {work} after {name} was back"
+            found = _effects.found(loss.service, sentence, loss.wrong)
+            yield _with_exit(observation, replace(found, fix=RESUME.format(loss.service, name)))
+        else:
             yield Clear()
-            yield from _effects.counted(observation, LOST)
+            yield from _losses.cleared(observation, losses)
+
+
+def _still_failing(observation: Observation) -> Outcome:
+    """If the next run worked without a restart, its new logins or connections may be all that has changed."""
+    journeys, sentence = unrecovered(observation), still_failed(observation)
+    logging_in = {journey.name for journey in observation.plan.journeys if journey.logs_in}
+    if observation.healed_idle and all(journey.name in logging_in for journey in journeys):
+        reason = f"Reconnect: {text.uncapitalize(sentence)}, but worked after a new login"
+        return NotMeasured(
+            reason, "Journeys log in again after a 401. See what they got instead.", is_inconclusive=True
+        )
+    caller = observation.caller(journeys[0])
+    sentence += ", and worked later without a restart" if observation.healed_idle else ""
+    fix = AFTER_OWN_RESTART.format(caller) if caller == observation.dependency else ""
+    return _with_exit(
+        observation,
+        Found(caller, sentence, journeys, share=1.0, fix=fix, is_certain=not observation.healed_idle),
+    )
+
+
+def _with_exit(observation: Observation, found: Found) -> Found:
+    """A process that has exited has no connections to discard."""
+    if found.service == observation.dependency or all(
+        row["back_at"] is not None for row in observation.exits(found.service)
+    ):
+        return found
+    sentence = f"{found.service} exited {observation.circumstance}, and nothing started it again"
+    return replace(found, text=sentence, fix=AFTER_EXIT.format(found.service, observation.dependency))

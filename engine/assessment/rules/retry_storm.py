@@ -1,7 +1,7 @@
 from typing import NamedTuple
 
 from engine.assessment import kinds, paths
-from engine.assessment.call_signs import calls_of
+from engine.assessment.call_signs import calls_of, spread
 from engine.assessment.observations import Observation, Seen, latest_of
 from engine.assessment.plan_parts import DOWN
 from engine.assessment.questions import Trait
@@ -30,7 +30,7 @@ class RetryStorm(Rule):
         if storms:
             first = storms[0]
             instead = f" instead of {first.usual:,g}" if first.usual else ""
-            made = f"{first.calls:,g} calls{instead} for each pass of journey {first.journey.name}"
+            made = f"{_count(observation, first, history)} calls{instead} for each pass of journey {first.journey.name}"
         elif not (made := _loop(observation, calls)):
             return Clear()
         haste = ", without backoff" if calls.backs_off is False else ""
@@ -59,6 +59,15 @@ def _storms(observation: Observation) -> list[_Storm]:
         if (own := calls_of(observation, journey)) and own.calls and own.calls > most * max(own.usual or 0, 1)
     ]
     return sorted(storms, key=lambda storm: -storm.calls)
+
+
+def _count(observation: Observation, storm: _Storm, history: History) -> str:
+    """`16`, or `10.4 to 16` where the runs of this question disagree."""
+    repeats = (other for other in history if other.again == observation.again)
+    counts = [
+        each.calls for other in repeats for each in _storms(other) if each.journey.name == storm.journey.name
+    ]
+    return " to ".join(f"{count:,g}" for count in spread(counts) or [storm.calls])
 
 
 def _uncounted(observation: Observation, history: History) -> NotMeasured | None:

@@ -47,15 +47,20 @@ def _only_node(observation: Observation, journeys: list[Seen]) -> Found:
         or f"stopped {_who(observation, journeys)} for {text.seconds(outage)}"
     )
     sentence = f"{'Killing' if is_kill else 'Restarting'} the only node of {name} {what}"
-    return Found(
-        name, sentence, journeys, is_certain=any(map(observation.is_lasting, journeys)), directness=is_kill
-    )
+    return Found(name, sentence, journeys, is_risk=True, directness=is_kill)
 
 
 def _no_failover(observation: Observation, journeys: list[Seen]) -> Found:
     name, node = observation.dependency, "the leader" if observation.has(Trait.HITS_LEADER) else "one node"
     what = f"failed {failures(journeys)}, with no failover in {text.seconds(observation.duration)}"
     fix = f"Make the failover of {name} automatic, and give its callers all of its nodes."
+    elections = (
+        change.elected_at for change in observation.result.leader_changes if change.to != change.from_
+    )
+    start = observation.fault.injected_at
+    if elected := [at for at in elections if at is not None and start < at < observation.end - LAST_PASSES]:
+        what = f"failed {failures(journeys)}, although another node was the leader after {text.seconds(elected[0] - start)}"
+        fix = f"Make the callers of {name} follow a failover: give them all nodes, or an address that moves with the leader."
     sentence = f"Killing {node} of {name} {_stayed_down(observation, journeys) or what}"
     return Found(name, sentence, journeys, fix=fix, directness=1)
 
@@ -80,7 +85,8 @@ def _failed_to_the_end(observation: Observation, journey: Seen) -> bool:
 
 
 def can_tell_failover(seen: Observation) -> bool:
-    return seen.duration >= FAILOVER_TIME and seen.has(Trait.KILLS)
+    needed = max(FAILOVER_TIME, paths.service(seen.plan, seen.dependency).failover)
+    return seen.duration >= needed and seen.has(Trait.KILLS)
 
 
 def why_no_failover_is_known(seen: Observation) -> str:

@@ -87,7 +87,9 @@ def failing(*numbers: int) -> Answer:
 
 def test_a_restart_that_is_allowed_comes_once_and_only_if_needed() -> None:
     plan, restarted = small_plan(RESTART), [DB, CHECK, RESTART, CHECK]
-    assert driven(plan, STUCK)[0] == [DB, CHECK, f"{DB}#down", CACHE], "it healed by itself"
+    assert driven(plan, STUCK)[0] == [DB, CHECK, f"{DB}#down", CACHE, f"{DB}#hanging", CHECK], (
+        "it healed by itself"
+    )
     assert driven(plan, STUCK, failing(1))[0] == [*restarted, CACHE]
     assert driven(plan, STUCK, failing(1, 3))[0] == [*restarted, f"wait {CHECK}", CACHE]
 

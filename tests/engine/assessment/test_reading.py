@@ -92,12 +92,6 @@ def test_the_weak_shop_has_one_finding_for_each_cause_and_the_most_harmful_first
             id="an optional node is no single point, and no concern of the health page",
         ),
         pytest.param(
-            {"api -> queue#down": Taken(lost={"mailed": 9}), "queue": Taken(lost={"mailed": 3})},
-            "lost-writes:queue",
-            "3 of 60 orders were never mailed when the leader of queue was killed",
-            id="one unconfirmed write",
-        ),
-        pytest.param(
             {"worker": Taken(lost={"mailed": 1}), "worker -> queue#lost-response": Taken(lost={"mailed": 4})},
             "lost-effect:worker",
             "1 of 60 orders was never mailed when a node of worker was killed",
@@ -108,15 +102,6 @@ def test_the_weak_shop_has_one_finding_for_each_cause_and_the_most_harmful_first
             "no-reconnect:worker:db",
             "45 of 60 orders were never mailed: worker did no work after db was back.",
             id="a worker that never reconnects",
-        ),
-        pytest.param(
-            {
-                "api": Taken(duplicated={"charged": 5}),
-                "api -> payments#lost-response": Taken(failing=ORDER, duplicated={"charged": 2}),
-            },
-            "duplicate-effect:api:payments",
-            "2 of 60 orders were charged twice while responses of payments were lost.",
-            id="a balancer's retry repeats the same charge",
         ),
         pytest.param(
             {"api": Taken(30, BOTH, share=1 / 3)},

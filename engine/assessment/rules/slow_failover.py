@@ -1,0 +1,33 @@
+from engine import text
+from engine.assessment import paths
+from engine.assessment.observations import Observation
+from engine.assessment.questions import Trait
+from engine.assessment.rules import Clear, Found, History, Outcome, Rule
+from engine.assessment.sign import named, worst_first
+
+SLOW = 25.0  # seconds
+
+
+class SlowFailover(Rule):
+    """Another node takes over, but journeys fail for 25 s or more until then."""
+
+    title = "Slow failover"
+    harm = 15
+    fix = "Shorten the time that {dependency} waits before a failover, or accept the outage."
+    identity = ("dependency",)
+
+    def check(self, observation: Observation, history: History) -> Outcome | None:
+        service = paths.service(observation.plan, observation.dependency)
+        if not observation.has(Trait.KILLS) or service.nodes <= 1 or not observation.has_recovered:
+            return None
+        outages = {j.name: j.under.time_to_recover_from_injected or 0.0 for j in observation.journeys}
+        longest = max(outages.values())
+        if longest >= observation.duration:  # the rollback ended the outage, and not a failover
+            return None
+        if longest < SLOW:
+            return Clear()
+        journeys = worst_first([journey for journey in observation.journeys if outages[journey.name] >= SLOW])
+        who = text.capitalize(named(journeys))
+        sentence = f"{who} failed for {text.seconds(longest)} {observation.circumstance}, until the failover"
+        fix = service.failover_setting and f"Lower {service.failover_setting}, or accept the outage."
+        return Found(service.name, sentence, journeys, fix=fix, is_risk=True)
