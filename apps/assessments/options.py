@@ -3,10 +3,11 @@
 from collections.abc import Mapping
 
 from engine.assessment import Options
+from engine.assessment.plan_parts import FAIL_ON, FINDINGS
 from engine.errors import BadInput, Problem, suggest
 
 SWITCHES = ("tipping_point", "restart")
-KEYS = ("only", *SWITCHES)
+KEYS = ("only", *SWITCHES, "fail_on")
 
 
 def options_from(data: Mapping[str, object]) -> Options:
@@ -19,6 +20,10 @@ def options_from(data: Mapping[str, object]) -> Options:
     names = [name for name in only if isinstance(name, str)] if isinstance(only, list) else []
     if names != only:
         problems.append(Problem("only", 'Send a list of services, questions or steps, such as ["db"].'))
+    if (fail_on := data.get("fail_on", FINDINGS)) not in FAIL_ON:
+        problems.append(Problem("fail_on", f"Send {' or '.join(FAIL_ON)}."))
     if problems:
         raise BadInput(problems)
-    return Options(tuple(names), bool(data.get("tipping_point")), bool(data.get("restart")))
+    return Options(
+        tuple(names), bool(data.get("tipping_point")), bool(data.get("restart")), fail_on=str(fail_on)
+    )

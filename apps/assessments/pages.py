@@ -51,14 +51,16 @@ def _linked(assessment: Assessment) -> set[str]:
 
 def context(assessment: Assessment) -> dict[str, object]:
     report, waits = services.report_of(assessment), assessment.state == Assessment.State.WAITING
-    plan = services.plan_of(assessment)
+    plan, every = services.plan_of(assessment), cards(assessment)
     return {
         **progress(assessment),
         **pages_plan.context(plan),
         "target": assessment.target,
         "report": report,
         "untested": plan.not_tested if assessment.active else report.not_tested,
-        "cards": cards(assessment),
+        "cards": every,
+        "defects": [card for card in every if not card.finding.is_risk],
+        "risks": [card for card in every if card.finding.is_risk],
         "matrix": pages_matrix.rows(report),
         "restarted": [step.service for step in plan.repairs if step.warning],
         "linked": _linked(assessment),

@@ -4,6 +4,7 @@ from collections.abc import Collection
 from itertools import groupby
 from typing import NamedTuple
 
+from engine.assessment import _duration
 from engine.assessment.plan_parts import TIPPING_POINT, Plan, Step
 
 
@@ -36,7 +37,7 @@ def _choice(steps: list[Step], unselected: Collection[str]) -> Choice:
     return Choice(
         "\n".join(step.key for step in steps),
         f"{last.dependency} stalls under rising load" if is_tipping(last) else last.title,
-        list(last.questions.values()),
+        list(last.asked),
         last.warning,
         sum(step.duration for step in steps),
         last.service if last.warning and not is_tipping(last) else "",
@@ -52,5 +53,6 @@ def context(plan: Plan, unselected: Collection[str] = ()) -> dict[str, object]:
         "choices": every,
         "selected": len(selected),
         "duration": sum(choice.duration for choice in selected),
+        "span": _duration.in_words([step for step in plan.steps if step.key not in unselected]),
         "killed": list(dict.fromkeys(choice.killed for choice in selected if choice.killed)),
     }

@@ -32,7 +32,7 @@ from apps.targets import guard_rails
 from apps.targets.models import Target
 from engine.assessment import Options, Plan, reporting
 from engine.assessment.course import OPEN, next_action
-from engine.assessment.plan_parts import CHECK, PART, TIPPING_POINT
+from engine.assessment.plan_parts import CHECK, DEFECTS, FINDINGS, PART, TIPPING_POINT
 from engine.errors import BadInput, Refused
 
 __all__ = [
@@ -143,7 +143,7 @@ def _go_on(assessment: Assessment) -> None:
     )
     details = {
         "steps": assessment.steps,
-        **{name: value for name, value in assessment.options.items() if value},
+        **{name: value for name, value in assessment.options.items() if value and value != USUAL.get(name)},
     }
     changes = {name: [None, value] for name, value in details.items()} if is_new else {}
     record(action, "assessment", str(assessment), changes, by=assessment.by)
@@ -249,7 +249,11 @@ def run_again(row: Finding, by: By, confirmation: str = "", trigger: str = "hand
     with everything():
         findings.follow_names(row, dict(Target.objects.values_list("pk", "name")))
         step = f"{row.shown.step}{PART}"  # its key alone may be the name of a service
-        options = Options(only=(step,), tipping_point=row.shown.question == TIPPING_POINT)
+        options = Options(
+            only=(step,),
+            tipping_point=row.shown.question == TIPPING_POINT,
+            fail_on=FINDINGS if row.shown.is_risk else DEFECTS,
+        )
     try:
         prepared = prepare(row.target, options, by)
     except BadInput:

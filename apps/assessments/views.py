@@ -15,7 +15,7 @@ from apps.runs.filters import number
 from apps.runs.models import Run
 from apps.targets.models import Target
 from engine.assessment import formats
-from engine.assessment.plan_parts import PART, Options
+from engine.assessment.plan_parts import DEFECTS, FINDINGS, PART, Options
 from engine.errors import EngineError
 
 FILES: dict[str, tuple[str, str, Callable[[Assessment], str | bytes]]] = {
@@ -39,7 +39,10 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
     target = get_object_or_404(Target.objects.select_related("environment"), pk=pk)
     given = request.POST or request.GET
     starts = request.method == "POST" and "HX-Request" not in request.headers
-    options = Options(tuple(given.getlist("only")), "tipping_point" in given, "restart" in given)
+    fail_on = FINDINGS if given.get("fail_on") == FINDINGS else DEFECTS
+    options = Options(
+        tuple(given.getlist("only")), "tipping_point" in given, "restart" in given, fail_on=fail_on
+    )
     selected = _keys(given, "step")
     unselected = set(_keys(given, "offered")) - set(selected)
     context: dict[str, object] = {"target": target, "options": options, "latest": services.latest(target)}

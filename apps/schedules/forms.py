@@ -6,6 +6,7 @@ from apps import hours
 from apps.experiments.models import Experiment
 from apps.schedules.models import Freeze, FreezeCalendar, Schedule
 from apps.targets.models import Target
+from engine.assessment.plan_parts import DEFECTS, FINDINGS
 from engine.errors import BadInput
 
 
@@ -20,6 +21,9 @@ class ScheduleForm(forms.Form):
     service = forms.ModelChoiceField(Target.objects.none(), empty_label="Select a service", required=False)
     restart = forms.BooleanField(label="Restart a service that stays broken", required=False)
     tipping_point = forms.BooleanField(label="Find the tipping point", required=False)
+    fail_on = forms.ChoiceField(
+        label="Fail on", choices=[(DEFECTS, "Defects"), (FINDINGS, "Defects and risks")], required=False
+    )
     cron = forms.CharField(
         label="When",
         max_length=100,
@@ -80,6 +84,7 @@ class ScheduleForm(forms.Form):
         data = dict(self.cleaned_data)
         data["catch_up"] = data["catch_up"] or Schedule.CatchUp.SKIP.value
         data["busy"] = data["busy"] or Schedule.Busy.SKIP.value
+        data["fail_on"] = data["fail_on"] or FINDINGS
         return data
 
     def add_problems(self, error: BadInput) -> None:

@@ -16,6 +16,7 @@ from apps.schedules.forms import CalendarForm, FreezeForm, ScheduleForm
 from apps.schedules.models import Freeze, FreezeCalendar, Schedule, Slot
 from apps.targets.models import Target
 from engine import units
+from engine.assessment import Options
 from engine.errors import BadInput, Problem
 from engine.text import count
 
@@ -153,7 +154,11 @@ def edit(request: HttpRequest, pk: int) -> HttpResponse:
     values = {name: getattr(schedule, name) for name in services.KEYS}
     values["delay"] = units.show(schedule.delay, "duration") if schedule.delay else ""
     if schedule.assesses:
-        values |= {**schedule.assesses, "experiment": None, "service": schedule.experiment.target_id}
+        values |= {
+            **Options.from_dict(schedule.assesses).to_dict(),
+            "experiment": None,
+            "service": schedule.experiment.target_id,
+        }
     return _edit(request, schedule, values)
 
 

@@ -36,6 +36,7 @@ class Chosen(Schema):
     only: list[str] = Field([], description=OPTIONS["only"]["description"])
     tipping_point: bool = Field(False, description=OPTIONS["tipping_point"]["description"])
     restart: bool = Field(False, description=OPTIONS["restart"]["description"])
+    fail_on: str = Field(Options.fail_on, description=OPTIONS["fail_on"]["description"])
 
 
 class AssessmentSummary(Schema):

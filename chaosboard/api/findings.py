@@ -1,7 +1,7 @@
 """Findings, which outlive the assessments that found them."""
 
 from datetime import datetime
-from typing import Any, Literal
+from typing import Annotated, Any, Literal
 
 from django.http import HttpRequest
 from django.shortcuts import get_object_or_404
@@ -27,6 +27,9 @@ class Finding(Schema):
     entry: str = Field(alias="target.name", description="the service that was assessed")
     key: str
     kind: str = Field(alias="data.kind")
+    __annotations__["class"] = Annotated[
+        str, Field(alias="shown.class_", description="defect or risk")
+    ]  # a keyword
     service: str = Field(alias="data.service", description="whose code or setup must change")
     dependency: str = Field(alias="data.dependency")
     journey: str = Field(alias="data.journey")

@@ -12,7 +12,7 @@ from apps.runs.models import Run
 from apps.runs.services import request_run
 from apps.targets.models import Target
 from apps.targets.services import register
-from engine.assessment.plan_parts import Options
+from engine.assessment.plan_parts import DEFECTS, Options
 from engine.errors import EngineError
 from engine.target import TargetDocument
 from engine.text import verdict_line
@@ -78,7 +78,7 @@ def _assess(url: str, say: Say) -> bool:
     shop = Target.objects.get(name=SHOP)
     for earlier in shop.assessments.filter(state__in=Assessment.ACTIVE):  # of a demo that was interrupted
         assessments.stop(earlier, BY)
-    assessment = assessments.begin(shop, Options(only=STEPS), by=BY, trigger="demo")
+    assessment = assessments.begin(shop, Options(only=STEPS, fail_on=DEFECTS), by=BY, trigger="demo")
     page, deadline = f"{url}{assessment.get_absolute_url()}", time.monotonic() + ASSESSMENT_TIMEOUT
     say(f"{SHOP}: assessing three of its dependencies  {page}")
     while assessment.state == Assessment.State.RUNNING and time.monotonic() < deadline:

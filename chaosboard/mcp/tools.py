@@ -129,10 +129,11 @@ def _add_assessments(mcp: MCPServer, ask: Callable[..., Awaitable[dict[str, Any]
             bool, Field(description="restart a service that stays broken after a fault")
         ] = False,
         confirm: Confirm = "",
+        fail_on: Annotated[str, Field(description="findings, or defects to let risks pass")] = "findings",
     ) -> dict[str, Any]:
         """Starts an assessment, which injects faults into a real system for minutes. Show the user its plan first."""
         options = {"only": only, "tipping_point": tipping_point, "restart": restart, "confirm": confirm}
-        return await ask(ctx, "POST", f"/services/{service}/assess", json=options)
+        return await ask(ctx, "POST", f"/services/{service}/assess", json={**options, "fail_on": fail_on})
 
     @mcp.tool(annotations=READS)
     async def list_assessments(ctx: Context, search: Search = "") -> dict[str, Any]:

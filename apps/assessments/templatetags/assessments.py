@@ -9,7 +9,7 @@ from apps.assessments import services
 from apps.assessments.models import Assessment, Finding
 from apps.assessments.pages_matrix import fault_name
 from apps.targets.models import Target
-from engine.assessment import kinds
+from engine.assessment import kinds, result
 from engine.assessment.plan_parts import NotTested
 
 register = template.Library()
@@ -29,6 +29,21 @@ class Untested(NamedTuple):
 @register.filter
 def severity_pill(severity: str) -> str:
     return PILLS.get(severity, "unknown")
+
+
+@register.filter
+def grade(finding: result.Finding) -> str:
+    """The word on a finding's pill."""
+    return finding.class_ if finding.is_risk else finding.severity
+
+
+@register.filter
+def risk_line(report: result.Report) -> str:
+    """`Single point of failure: db, web · Blind health check: web`."""
+    services: dict[str, list[str]] = {}
+    for risk in report.risks:
+        services.setdefault(risk.title, []).append(risk.service)
+    return " · ".join(f"{title}: {', '.join(names)}" for title, names in services.items())
 
 
 @register.filter
