@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
-from engine import document
+from engine import document, units
 from engine.clients import REGISTRY as CLIENTS
 from engine.document import Lines
 from engine.experiment.documents import AbortDocument, ExperimentDocument, LimitsDocument, SteadyStateDocument
@@ -21,6 +21,7 @@ from engine.experiment.parts import COMPARED_LIMITS, COUNT_LIMITS, DURATION_LIMI
 from engine.experiment.parts import DEPENDENTS as DEPENDENTS
 from engine.experiment.parts import AbortCondition as AbortCondition
 from engine.experiment.parts import Expect as Expect
+from engine.experiment.parts import Pace as Pace
 from engine.experiment.parts import Recovery as Recovery
 from engine.experiment.parts import SteadyState as SteadyState
 from engine.experiment.parts import Step as Step
@@ -59,6 +60,7 @@ class Experiment:
     load: LoadCommand | None = None
     stored_journeys: bool = True  # whether those of its services run
     surge: Surge | None = None
+    pace: Pace | None = None
 
     @property
     def rate_factor(self) -> float:
@@ -154,6 +156,9 @@ class Experiment:
             result["journeys"] = [journey.to_dict() for journey in self.journeys]
         if not self.stored_journeys:
             result["stored_journeys"] = False
+        if pace := self.pace:
+            cap = {"max_rate": units.show(pace.max_rate, "rate")} if pace.max_rate else {}
+            result["pace"] = {**cap, "measure": pace.measure, "few_logins": pace.few_logins}
         if self.surge:
             result["surge"] = {"factor": self.surge.factor, "hold": shown(self.surge.hold)}
         result["baseline"] = shown(self.baseline)

@@ -79,3 +79,4 @@ class ExperimentDocument(TypedDict, total=False):
     load: Json
     stored_journeys: bool
     surge: Json  # factor, hold
+    pace: Json  # max_rate, measure, few_logins

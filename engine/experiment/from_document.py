@@ -18,6 +18,7 @@ from engine.experiment.parts import (
     WATCHED_LIMITS,
     AbortCondition,
     Expect,
+    Pace,
     Recovery,
     SteadyState,
     Step,
@@ -71,6 +72,7 @@ class ExperimentReader(Reader):
         "load",
         "stored_journeys",
         "surge",
+        "pace",
     )
 
     def experiment(self, raw: object, make: Callable[..., T]) -> T:
@@ -123,6 +125,7 @@ class ExperimentReader(Reader):
             load=self.load(data.get("load")),
             stored_journeys=self.yes_no(data.get("stored_journeys", True), "stored_journeys"),
             surge=None if data.get("surge") is None else self.surge(data["surge"], recovery),
+            pace=None if data.get("pace") is None else self.pace(data["pace"]),
         )
         if self.problems:
             raise BadInput(self.problems)
@@ -310,6 +313,15 @@ class ExperimentReader(Reader):
         if stable > timeout:
             self.bad("recovery.stable", "Must not be longer than the timeout.")
         return Recovery(timeout, stable, self.yes_no(data.get("after_each"), "recovery.after_each"))
+
+    def pace(self, raw: object) -> Pace:
+        data, reader = (
+            self.mapping(raw, "pace", ("max_rate", "measure", "few_logins")),
+            JourneyReader(self.lines),
+        )
+        rate = None if data.get("max_rate") is None else reader.rate(data["max_rate"], "pace.max_rate")
+        self.problems += reader.problems
+        return Pace(rate, *(self.yes_no(data.get(key), f"pace.{key}") for key in ("measure", "few_logins")))
 
     def surge(self, raw: object, recovery: Recovery) -> Surge:
         data = self.mapping(raw, "surge", ("factor", "hold"))

@@ -68,6 +68,16 @@ def sealed(service: Target) -> Target:
     return replace(service, journeys=tuple(journeys)) if service.journeys else service
 
 
+def _paced(journey: Journey, experiment: Experiment, services: Sequence[Target]) -> Journey:
+    if (pace := experiment.pace) is None:
+        return journey
+    if pace.few_logins and journey.setup and not journey.users:
+        journey = replace(
+            journey, users=max([1, *(len(s.nodes) for s in services if s.name == journey.service)])
+        )
+    return replace(journey, rate=min(journey.rate, pace.max_rate or journey.rate))
+
+
 def with_all_journeys(experiment: Experiment, services: Sequence[Target]) -> Experiment:
     """The experiment with every journey that its run performs, each with its service and a name of its own.
 
@@ -85,7 +95,7 @@ def with_all_journeys(experiment: Experiment, services: Sequence[Target]) -> Exp
         while name in taken:
             name = f"{journey.name[:50]} {(number := number + 1)}"
         taken.add(name)
-        journeys.append(replace(journey, name=name))
+        journeys.append(_paced(replace(journey, name=name), experiment, services))
     known = {service.name for service in services}
     problems = [
         Problem("journeys", f"Journey {journey.name} names the unknown service “{name}”. Add that service.")

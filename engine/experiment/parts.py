@@ -154,6 +154,15 @@ class Recovery:
 
 
 @dataclass(frozen=True)
+class Pace:
+    """The run waits for a used-up rate limit, and injects no fault while its own load is too much."""
+
+    max_rate: float | None = None  # passes per second, of each journey
+    measure: bool = False  # whether it first measures the rate that the application carries
+    few_logins: bool = False  # one user for each node, where a journey with a setup has no `users`
+
+
+@dataclass(frozen=True)
 class Surge:
     """Journeys run at `factor` times their rate, from the start until `hold` seconds after the last rollback."""
 

@@ -12,7 +12,7 @@ from typing import Any
 import orjson
 
 from engine.errors import EngineError
-from engine.journeys import PLACEHOLDERS, Effect, Request, _paging, keeping, stores, templates
+from engine.journeys import PLACEHOLDERS, Effect, Request, _paging, _rate_limits, keeping, stores, templates
 from engine.journeys.marks import Marks
 from engine.journeys.player import LoginFailure, Player
 from engine.journeys.sending import Failure, Sender
@@ -32,6 +32,7 @@ class EffectReader:
 
     def __init__(self, effect: Effect, player: Player, marks: Marks) -> None:
         self.effect = effect
+        self.waits_for_limits = False  # whether it asks again for a page that got a 429
         self.page = 0  # entries in the latest answer, if that was the only page
         self.has_more = False  # whether that answer announced further entries
         self._player = player
@@ -103,6 +104,10 @@ class EffectReader:
         for page in range(1, MAX_PAGES + 1):
             logins = user.logins
             answer = await sender.send(user, values, link)
+            pauses = _rate_limits.pauses()
+            while self.waits_for_limits and answer.status == 429 and (pause := next(pauses, 0.0)):
+                await asyncio.sleep(pause)
+                answer = await sender.send(user, values, link)
             if self._player.journey.setup and sender.lacks_login(answer):
                 answer = await self._player.send_again(sender, user, values, logins, link)
             if answer.status == 404 and counts and page > 1:

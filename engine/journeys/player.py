@@ -37,7 +37,7 @@ class LoginFailure(Failure):
     """A request of the setup failed; `request` is its position."""
 
     def __init__(self, failure: Failure, request: int) -> None:
-        super().__init__(str(failure), failure.status)
+        super().__init__(str(failure), failure.status, failure.retry_after)
         self.request = request
 
 
@@ -51,6 +51,7 @@ class Player:
         self, journey: Journey, services: Sequence[Target], listener: Callable[[Sent], None] | None = None
     ) -> None:
         self.journey = journey
+        self.retry_after = 0.0  # the most seconds that a rate limit has asked for
         waiting = (
             math.ceil(journey.rate * journey.timeout * len(journey.steps)) + 1
         )  # while the service hangs
@@ -101,6 +102,7 @@ class Player:
                     acknowledged = answer.status < 400  # `status` may allow a refusal, which has no effect
                 done += 1
         except Failure as failure:
+            self.retry_after = max(self.retry_after, failure.retry_after)
             at = failure.request if isinstance(failure, LoginFailure) else len(self._setup) + done
             why = f"{self.journey.requests[at].line}: {str(failure).replace(mark, '{mark}')}"
             why = why.replace(str(as_integer(mark)), "{mark_number}") if self._wants_number else why

@@ -20,6 +20,7 @@ PASSES, ERRORS, STALLS, JOURNEYS = (
     "passes-stalls.jsonl",
     "journeys.json",
 )
+START = "pace.json"  # with `pace`: the fields of `OwnLoad` that no sample shows
 ACKNOWLEDGED = 0x8000
 UNMEASURED = 0x4000  # it counts for the effects alone: a first try, or one that this machine held up
 REQUEST = UNMEASURED - 1

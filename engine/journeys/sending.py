@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 from urllib.parse import urljoin
 
 from engine.errors import Refused
-from engine.journeys import Request, keeping, templates
+from engine.journeys import Request, _rate_limits, keeping, templates
 from engine.journeys.expiry import REDIRECTS, Expiry
 from engine.journeys.masking import masked
 from engine.journeys.patience import Patience
@@ -31,8 +31,9 @@ _COMPUTED = ("host", "cookie", "content-length", "transfer-encoding")
 class Failure(Exception):
     """A request without a good answer. The text has no secrets."""
 
-    def __init__(self, why: str, status: Status = Status.BAD) -> None:
+    def __init__(self, why: str, status: Status = Status.BAD, retry_after: float = 0.0) -> None:
         super().__init__(why)
+        self.retry_after = retry_after  # seconds
         self.status = status
 
 
@@ -279,7 +280,10 @@ class Sender:
             instead = f", not {', '.join(request.status)}" if request.status else ""
             said = text_of(answer.body[:MAX_READ], answer.content_type)
             words = error_of(templates.verbatim(masked(said, self._context.secrets(user, values))), {})
-            raise Failure(f"status {answer.status}{instead}{': ' if words else ''}{words}")
+            why = f"status {answer.status}{instead}{': ' if words else ''}{words}"
+            raise Failure(
+                why, retry_after=_rate_limits.retry_after(answer) if _rate_limits.is_limited(why) else 0.0
+            )
         if self.lacks_login(answer):
             raise Failure("redirected to the login page")
         if request.contains and request.contains not in answer.text:

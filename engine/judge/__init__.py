@@ -7,7 +7,7 @@ from pathlib import Path
 from engine import text
 from engine.experiment import Experiment
 from engine.history import in_run
-from engine.judge import journeys, load_command, outgoing_calls, probe_recovery, result, untested
+from engine.judge import _own_load, journeys, load_command, outgoing_calls, probe_recovery, result, untested
 from engine.judge._measurements import measurements
 from engine.judge.causes import causes
 from engine.judge.consistency import checked
@@ -113,6 +113,7 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
         journeys=tuple(of_journeys),
         calls=tuple(of_calls),
         health_only=tuple(journeys.health_only(run)),
+        own_load=_own_load.measured(run),
         load_output=load_command.output(run),
         measurements=measurements(run),
     )

@@ -9,6 +9,7 @@ from engine.verdict import Verdict
 
 UNAFFECTED, SLOWER, FAILED, UNTESTED = "unaffected", "slower", "failed", "untested"
 LOST, DUPLICATED = "lost", "duplicated"
+PASSES, LOGINS, CHECKS = "passes", "logins", "health checks"
 MAX_MARKS = 200  # of each kind that an effect lists
 
 
@@ -84,6 +85,33 @@ class JourneyResult(JsonObject):
     usual_p99: float | None
     faults: tuple[JourneyUnderFault, ...] = ()
     effects: tuple[EffectResult, ...] = ()
+
+
+@dataclass(frozen=True)
+class Rejections(JsonObject):
+    """Answers as from a rate limiter, to one journey or to the checks of one node."""
+
+    of: Annotated[str, "passes, logins or health checks"]
+    error: Annotated[str, "the first one"]
+    at: Annotated[float, "when that came; 0 before the baseline"] = 0.0
+    admitted: Annotated[float, "passes or checks per second that got through"] = 0.0
+    other_errors: Annotated[bool, "whether some failed in another way"] = False
+
+
+@dataclass(frozen=True)
+class OwnLoad(JsonObject):
+    """How the application took the passes and checks of a run with `pace`."""
+
+    max_rate: Annotated[float | None, "as in `pace`"] = None
+    check_interval: Annotated[float, "of the first HTTP probe; 0 without one"] = 0.0
+    check_duration: Annotated[float, "the least that the slowest health page took"] = 0.0
+    capacity: Annotated[float | None, "passes per second of the fastest journey, where that was too few"] = (
+        None
+    )
+    rejections: Annotated[tuple[Rejections, ...], "the earliest first"] = ()
+    retry_after: Annotated[float, "the longest wait that a rejection asked for"] = 0.0
+    logins_waited: Annotated[bool, "whether a rate limit held up the first logins"] = False
+    blocked: Annotated[str, "the error of a first request that a rate limit never admitted"] = ""
 
 
 def wrong_marks(journeys: Iterable[JourneyResult]) -> list[str]:

@@ -7,7 +7,7 @@ from typing import Annotated, Any
 from engine import text
 from engine.json_object import JsonObject, markdown
 from engine.judge.call_result import CallsUnderFault
-from engine.judge.journey_result import JourneyResult
+from engine.judge.journey_result import JourneyResult, OwnLoad
 from engine.verdict import Judgement, Verdict
 
 HEADLINE_LENGTH = 90  # characters at most
@@ -326,6 +326,7 @@ class Result(JsonObject):
     measurements: Annotated[
         dict[str, Any], "by collector, rows with `service` and `node`. A missing collector measured nothing"
     ] = field(default_factory=dict, hash=False)
+    own_load: Annotated[OwnLoad | None, "null without `pace`"] = None
 
 
 def lateness(due: float | None, injected: float) -> float:

@@ -9,6 +9,7 @@ ends it at once.
 
 import asyncio
 import contextlib
+import math
 import os
 import sys
 from collections.abc import Sequence
@@ -22,9 +23,10 @@ from engine import samples
 from engine import state as files
 from engine.clock import NS, now_ns
 from engine.errors import EngineError
+from engine.experiment import Pace
 from engine.experiment import journeys as documents
 from engine.garbage import keep_pauses_short
-from engine.journeys import Journey, recorded
+from engine.journeys import Journey, _capacity, _rate_limits, recorded
 from engine.journeys.effects import EffectReader
 from engine.journeys.marks import Marks
 from engine.journeys.player import Pass, Player
@@ -55,12 +57,12 @@ class _Track:
         self.number = number
         self.player = Player(journey, services)
         self.marks = Marks.new()
+        self.readers = [EffectReader(effect, self.player, self.marks) for effect in journey.effects]
         self.effects = [
-            EffectWatch(
-                EffectReader(effect, self.player, self.marks), recorded.effect_file(directory, number, i)
-            )
-            for i, effect in enumerate(journey.effects)
+            EffectWatch(reader, recorded.effect_file(directory, number, i))
+            for i, reader in enumerate(self.readers)
         ]
+        self.quickest = math.inf  # seconds, of its good passes before the schedule
         self._latest = 0
 
     def unique_now(self) -> int:
@@ -90,11 +92,16 @@ class JourneyGenerator:
         services: Sequence[Target],
         directory: Path,
         rate_factor: float = 1.0,
+        pace: Pace | None = None,
     ) -> None:
         self._directory = directory
         self._rate_factor = rate_factor
         self._tickers: list[Ticker] = []
         self._tracks = [_Track(i, journey, services, directory) for i, journey in enumerate(journeys)]
+        self._pace = pace
+        self._own_load: Json = {}  # see `recorded.START`
+        for reader in (reader for track in self._tracks for reader in track.readers):
+            reader.waits_for_limits = pace is not None
         self._writer = Writer(directory / recorded.PASSES, directory / recorded.ERRORS)
         self._loop = asyncio.get_running_loop()
         self._open: dict[asyncio.Task[None], int] = {}  # with the time at which each was due
@@ -126,6 +133,8 @@ class JourneyGenerator:
     async def run(self) -> None:
         """Works until the run is over. Raises EngineError where a journey or an effect does not work at first."""
         await asyncio.gather(*map(self._prove, self._tracks))
+        if self._pace and self._pace.measure:
+            await self._refuse_overload()
         self._save()
         keep_pauses_short()
         self._awake = now_ns()
@@ -163,24 +172,79 @@ class JourneyGenerator:
         player, turn = track.player, asyncio.Semaphore(FIRST_AT_ONCE)
         first, *others = player.users
         numbers = [await self._first_pass(track, first, turn)]
+        if self._pace and track.quickest * FIRST_AT_ONCE * len(self._tracks) > player.journey.timeout:
+            turn = asyncio.Semaphore()  # with a single thread, they would time out behind each other
         if track.effects or player.journey.setup:
             numbers += await asyncio.gather(*(self._first_pass(track, user, turn) for user in others))
         await asyncio.gather(*(effect.prove(numbers, player.journey.name) for effect in track.effects))
 
     async def _first_pass(self, track: _Track, user: User, turn: asyncio.Semaphore) -> int:
         """The number of a pass that succeeded."""
-        errors = []
+        errors: list[str] = []
+        pause, pauses = 0.0, _rate_limits.pauses()
         async with turn:
-            for attempt in range(TRIES):
-                await asyncio.sleep(RETRY_INTERVAL if attempt else 0)  # the service may still be starting
-                due = track.unique_now()
-                outcome = await track.player.play(track.marks.mark(track.marks.number(due)), user)
-                self._record(track, due, now_ns() - due, outcome, UNMEASURED)
+            while len(errors) < TRIES:
+                await asyncio.sleep(pause)
+                number, outcome = await self._unscheduled(track, user)
                 if outcome.ok:
-                    return track.marks.number(due)
-                errors.append(outcome.error.rstrip("."))
+                    return number
+                if self._pace and _rate_limits.is_limited(outcome.error):
+                    pause = self._pause_for_limit(track, outcome, next(pauses, 0.0))
+                else:
+                    errors.append(outcome.error.rstrip("."))
+                    pause = RETRY_INTERVAL  # the service may still be starting
+                if self._pace and _rate_limits.may_be_limited(outcome.error):
+                    pause += (
+                        user.number % FIRST_AT_ONCE * RETRY_INTERVAL
+                    )  # together they would exceed it again
         name = track.player.journey.name
         raise EngineError(f"Journey {name} fails at {errors[0]}.", "Fix the service or the journey.")
+
+    async def _unscheduled(self, track: _Track, user: User | None = None) -> tuple[int, Pass]:
+        """Performs a pass that counts only for the effects. Returns its number and its outcome."""
+        due = track.unique_now()
+        outcome = await track.player.play(track.marks.mark(track.marks.number(due)), user)
+        self._record(track, due, took := now_ns() - due, outcome, UNMEASURED)
+        if outcome.ok:
+            track.quickest = min(track.quickest, took / NS)
+        return track.marks.number(due), outcome
+
+    def _pause_for_limit(self, track: _Track, rejected: Pass, pause: float) -> float:
+        """Returns `pause`. Raises EngineError where none is left, or where the limit asks for too long a wait."""
+        journey = track.player.journey
+        if rejected.request < len(journey.setup):
+            self._own_load["logins_waited"] = True
+        if pause and track.player.retry_after <= _rate_limits.PATIENCE:
+            return pause
+        self._save_own_load(blocked=rejected.error)
+        raise EngineError(f"Journey {journey.name} stays rejected at {rejected.error.rstrip('.')}.")
+
+    async def _refuse_overload(self) -> None:
+        """Sends nothing where the first passes were so quick that a single thread would carry the rates."""
+        top = max(track.player.journey.rate for track in self._tracks)
+        shares = {track: track.player.journey.rate / top for track in self._tracks}
+
+        async def at_once(passes: int) -> float | None:
+            began = now_ns()
+            tracks = (track for track, share in shares.items() for _ in range(round(passes * share)))
+            statuses = [
+                outcome.status for _, outcome in await asyncio.gather(*map(self._unscheduled, tracks))
+            ]
+            if not {Status.OK, Status.TIMEOUT}.issuperset(statuses):
+                return None
+            return (now_ns() - began) / NS * len(statuses) / max(1, statuses.count(Status.OK))
+
+        in_turn = sum(track.quickest * share for track, share in shares.items())
+        if in_turn * _capacity.needed_for(top) > 1 and (capacity := await _capacity.lacking(top, at_once)):
+            self._save_own_load(capacity=round(capacity, 3))
+            raise EngineError(
+                f"The application completes only {capacity:.3g} passes/s, too few for a rate of {top:g}/s."
+            )
+
+    def _save_own_load(self, **more: object) -> None:
+        if self._pace:
+            self._own_load |= {**more, "retry_after": max(track.player.retry_after for track in self._tracks)}
+            files.write_quickly(self._directory / recorded.START, orjson.dumps(self._own_load).decode())
 
     def _due(self, track: _Track, scheduled: int) -> None:
         """Passes that this machine let go by are left out: all at once, they would overload the service."""
@@ -244,13 +308,17 @@ class JourneyGenerator:
     def _save(self) -> None:
         with contextlib.suppress(OSError):  # on a full disk the judge finds no evidence, and says so
             files.write(self._directory / recorded.JOURNEYS, [track.state() for track in self._tracks])
+            self._save_own_load()
 
 
 async def main(pipe: ParentPipe, spec: JourneysSpec) -> None:
     file_limit.raise_limit()
     services = [Target.from_dict(service) for service in (spec["target"], *spec["services"])]
     journeys = [documents.read(journey) for journey in spec["journeys"]]
-    generator = JourneyGenerator(journeys, services, Path(spec["directory"]), spec.get("rate_factor", 1.0))
+    pace = Pace(**fields) if (fields := spec.get("pace")) else None
+    generator = JourneyGenerator(
+        journeys, services, Path(spec["directory"]), spec.get("rate_factor", 1.0), pace
+    )
     pipe.ending(generator.follow).add_done_callback(lambda _: os._exit(0))
     try:
         await generator.run()

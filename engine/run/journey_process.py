@@ -1,6 +1,7 @@
 """The runner's side of the process that performs the journeys."""
 
 from collections.abc import Callable, Sequence
+from dataclasses import asdict
 from pathlib import Path
 
 from engine.errors import EngineError
@@ -20,6 +21,7 @@ class JourneyProcess:
     def __init__(self, experiment: Experiment, services: Sequence[Target], directory: Path) -> None:
         self._journeys = experiment.journeys
         self._rate_factor = experiment.rate_factor
+        self._pace = experiment.pace
         self._services = services
         self._directory = directory
         self._child: Child | None = None
@@ -38,12 +40,13 @@ class JourneyProcess:
                 "services": others,
                 "journeys": [journey.to_dict() for journey in self._journeys],
                 "rate_factor": self._rate_factor,
+                "pace": asdict(self._pace) if self._pace else None,
             }
             self._child = Child("engine.run.journey_generator", spec, state, self._directory / "children.log")
 
     def wait_until_ready(self, meanwhile: Callable[[], None]) -> None:
         """Raises EngineError with the server's words where a journey or an effect does not work."""
-        if self._child:
+        if self._child and not self._ready:
             self._child.wait_for("ready", self._patience(FIRST_PASSES), meanwhile)
             self._ready = True
 

@@ -53,3 +53,4 @@ class JourneysSpec(ObserverSpec):
     services: list[TargetDocument]  # beside the target: those that the journeys name
     journeys: list[Json]
     rate_factor: float  # until the parent ends the surge
+    pace: NotRequired[Json | None]  # the fields of `Pace`

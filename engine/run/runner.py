@@ -3,6 +3,7 @@
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import IO, Any
 from urllib.parse import quote
@@ -20,6 +21,7 @@ from engine.inspection.checks import TIMEOUT, NodeSeen, unreachable
 from engine.judge.result import Result
 from engine.probes import Probe
 from engine.run import refusals, unused_addresses
+from engine.run._pace_watch import PaceWatch
 from engine.run.aborts import why_abort
 from engine.run.balance_watch import why_not_readable
 from engine.run.baseline import Baseline
@@ -182,6 +184,8 @@ class _Run:
         self.metrics = LiveMetrics(experiment, target, directory, self.width)
         self.observers = Observers(experiment, target, self.watched, directory)
         self.journeys = JourneyProcess(experiment, (target, *named), directory)
+        self.pace = PaceWatch(experiment, directory)
+        self.min_steady = self.pace.with_a_check(MIN_STEADY)
         self.load = LoadProcess(experiment, target, directory)
         self.injector = Injector(experiment, target, state, run_id, self.report.fault)
         self.nodes = NodeWatch(self.services, directory, self.injector.active)
@@ -259,6 +263,8 @@ class _Run:
             foreign.require(self.state, step.kind)
         self.redirects.open(self.experiment, self.target, self.plan.duration)
         self.journeys.start(self.state, self.run_id)
+        if (pace := self.experiment.pace) and (pace.measure or pace.max_rate):
+            self.journeys.wait_until_ready(self.end_if_stopped)  # checks would take some of the capacity
         self.observers.start(self.state, self.run_id)
         self.journeys.wait_until_ready(self.end_if_stopped)
         self.nodes.start()
@@ -301,7 +307,8 @@ class _Run:
             only_runs = all(state.kind == WORKER for state in self.experiment.steady_state)
             probe = next((state.probe for state in states if state.kind == service.kind or only_runs), None)
             timeout = max([service.connection.timeout or TIMEOUT, *(state.timeout for state in states)])
-            if missing := _still_unreachable(service, timeout, probe, end):
+            check = partial(_still_unreachable, service, timeout, probe, end)
+            if missing := self.pace.wait_out(check, self.end_if_stopped):
                 raise refusals.out_of_reach(service, missing)
             at_entry = next((state.probe for state in states if state.entry), None)
             if at_entry and (missing := _still_unreachable(service.for_clients(), timeout, at_entry, end)):
@@ -319,11 +326,11 @@ class _Run:
         while True:
             self.tick()
             if self.metrics.settled_until() > enough or now_ns() > enough + self.metrics.slack:
-                unsteady = self.metrics.unsteady(MIN_STEADY)
+                unsteady = self.metrics.unsteady(self.min_steady)
                 if not unsteady:
                     return
                 if now_ns() > begin + SETTLE_TIMEOUT * 1e9:
-                    raise self.refusal("is not in steady state", unsteady, MIN_STEADY)
+                    raise self.refusal("is not in steady state", unsteady, self.min_steady)
             time.sleep(EMIT_INTERVAL)
 
     def baseline(self) -> None:
@@ -342,11 +349,13 @@ class _Run:
         end = began + int(self.experiment.baseline * 1e9)
         while now_ns() < end:
             self.tick()
+            self.pace.refuse_limited(began)
             time.sleep(min(EMIT_INTERVAL, max(0, end - now_ns()) / 1e9))
+        self.pace.refuse_limited(began, is_last=True)
         self.before = Baseline(self.experiment, (self.target, *self.watched), self.directory, began)
         if not self.experiment.faults:
             return
-        over = max(MIN_STEADY, self.experiment.baseline / 2)
+        over = max(self.min_steady, self.experiment.baseline / 2)
         if unsteady := self.unsteady_without_stall(over):
             raise self.refusal("did not stay in steady state before the fault", unsteady, over)
         self.before.refuse_failing_workload()
@@ -373,7 +382,7 @@ class _Run:
         if not self.experiment.faults:
             return
         names = {node.name for node in self.target.nodes}
-        self.well_before = names - set(self.metrics.unwell(names, MIN_STEADY))
+        self.well_before = names - set(self.metrics.unwell(names, self.min_steady))
         self.faults_began = now_ns()
         self.report.phase("fault", "injecting faults")
         self.inject(self.faults_began)
