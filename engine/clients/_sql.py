@@ -97,7 +97,11 @@ class SqlDataset(Dataset):
         return SqlSession(self.tables, connections, from_replicas=self.from_replicas(last))
 
     async def prepare(self) -> None:
-        await self._at_primary(self._create_tables)
+        """Writes nothing while two nodes claim to lead: one may be a replica, which would diverge."""
+        answers = await self.finder.answers()
+        if len(names := list(claimants(answers))) > 1:
+            raise Failed(f"{names[0]} and {names[1]} both say that they are the primary; make one read-only")
+        await self._at_primary(self._create_tables, self.finder.leadership.likely(answers))
 
     async def remove(self) -> None:
         """Drops the tables at every primary, since a deposed one has them too."""

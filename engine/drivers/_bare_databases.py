@@ -13,8 +13,9 @@ UNSEEN = -1  # for the pid of a server whose files this host does not see
 
 
 def capture(node: Node, peers: Sequence[Node], program: str, pid: int = UNSEEN) -> Captured:
-    """The followers of the server, where `program`, the name of the main process, is one."""
-    return _former_leaders.capture(node, peers, pid) if kinds.serving(program, node.kind).stays_leader else {}
+    """The followers of the server, where `program`, the name of the main process, is one or is unknown."""
+    facts = kinds.serving(program, node.kind) if program else kinds.of(node.kind)
+    return _former_leaders.capture(node, peers, pid) if facts.stays_leader else {}
 
 
 def may_start(captured: Captured) -> bool:
@@ -31,4 +32,4 @@ def may_start(captured: Captured) -> bool:
 def explained(captured: Captured, node: ReadBack) -> ReadBack:
     if node.gone is False and "left_down" in captured:
         return replace(node, text=f"{node.text}. {captured['left_down']}", returning=False)
-    return node
+    return _former_leaders.read_back(captured, node)

@@ -2,6 +2,7 @@
 
 import contextlib
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from engine import kinds
@@ -10,7 +11,7 @@ from engine.drivers._roles import Roles, answer, roles_of
 from engine.errors import EngineError, Refused
 from engine.host import postmasters, processes
 from engine.target import Node, split_address
-from engine.target.capabilities import Captured
+from engine.target.capabilities import Captured, ReadBack
 from engine.text import count
 
 # Without those that only receive the log or changes of tables: they can't be promoted.
@@ -77,12 +78,28 @@ def command(captured: Captured, argv: list[str] | None) -> list[str] | None:
 def _beside_followers(
     captured: Captured, roles: Roles, followers: dict[str, str], argv: list[str] | None
 ) -> list[str] | None:
+    if roles.rejoins:
+        return argv
     leader = next((address for address in followers if answer(roles.leads, address)), "")
     changed = roles.arguments(argv, leader) if argv else None
     if leader and changed is None and kinds.of(captured["led"]["kind"]).stays_leader:
         raise _stays_down(followers[leader])
     captured["follows"] = followers[leader] if leader and changed else ""
     return changed
+
+
+def read_back(captured: Captured, node: ReadBack) -> ReadBack:
+    """A restarted leader that rejoins its cluster by itself is back only when it has done so."""
+    led = captured.get("led")
+    cls = roles_of(led["kind"]) if led and node.gone and not node.untouched else None
+    if cls is None or not (roles := cls.of(captured["led"])).rejoins:
+        return node
+    try:
+        member = roles.rejoined()
+    except EngineError as error:
+        member = ReadBack(False, str(error).rstrip("."), returning=True)
+    text = f"{node.text}, {'and' if member.gone else 'but'} {member.text}"
+    return replace(node, gone=member.gone, text=text, returning=member.returning)
 
 
 def _data(captured: Captured) -> Path | None:

@@ -9,7 +9,8 @@ from engine.wire.mysql import Mysql, ServerError
 VARIABLES = (
     "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('version', 'hostname', 'port', 'server_id', 'datadir',"
     " 'innodb_read_only', 'log_bin_basename', 'wsrep_on', 'wsrep_provider', 'group_replication_group_name',"
-    " 'group_replication_single_primary_mode', 'group_replication_member_expel_timeout')"
+    " 'group_replication_single_primary_mode', 'group_replication_member_expel_timeout',"
+    " 'group_replication_start_on_boot', 'group_replication_bootstrap_group')"
 )
 STATUS = (
     "SHOW GLOBAL STATUS WHERE Variable_name IN ('Slaves_running', 'Slaves_connected',"
@@ -21,6 +22,19 @@ GROUP_STATES = "SELECT member_state FROM performance_schema.replication_group_me
 PERSISTED = (
     "SELECT variable_value AS value FROM performance_schema.persisted_variables"
     " WHERE variable_name IN ('read_only', 'super_read_only')"
+)
+PERSISTED_BOOTSTRAP = (
+    "SELECT variable_value AS value FROM performance_schema.persisted_variables"
+    " WHERE variable_name = 'group_replication_bootstrap_group'"
+)
+GROUP_MEMBERS = (
+    "SELECT member_state AS state, member_id = @@server_uuid AS own"
+    " FROM performance_schema.replication_group_members"
+)
+REPLICA = "it is a replica"
+RING_PRIVILEGES = (  # of MySQL and MariaDB
+    "REPLICATION CLIENT and REPLICATION SLAVE",
+    "REPLICA MONITOR and REPLICATION MASTER ADMIN",
 )
 READ_ONLY_OPTIONS = ("--read-only", "--super-read-only")  # of MariaDB and MySQL
 USUAL_LOGS = ("binlog", "mysql-bin")  # base names of binary logs
@@ -49,6 +63,7 @@ class Channel(NamedTuple):
     applies: bool  # the SQL thread runs
     applied: Position
     error: str  # the last one of either thread
+    source_id: int = 0  # the server ID of the source
 
     @property
     def source(self) -> str:
@@ -117,8 +132,32 @@ class Member:
             unreachable = [state for row in states for state in row.values()].count("UNREACHABLE")
             if unreachable * 2 >= len(states):
                 return "it has no majority in its group"
-        # Two sources may replicate from each other.
-        return "it is a replica" if await self._applies() and not await self.is_followed() else ""
+        return await self._why_not_in_ring() if await self._applies() else ""
+
+    async def _why_not_in_ring(self) -> str:
+        """Two sources may replicate from each other. Any other reader of its log leaves a replica a replica."""
+        is_new = not self.is_mariadb and self._replica == "REPLICA"
+        replicas = await self._told("SHOW REPLICAS" if is_new else "SHOW SLAVE HOSTS")
+        channels = await self.channels() if replicas else []
+        if replicas is None or channels is None:
+            hint = f"; if its source replicates from it, grant {RING_PRIVILEGES[self.is_mariadb]}"
+            return REPLICA + (hint if await self.is_followed() else "")
+        readers = {row.get("Server_Id", row.get("Server_id")) for row in replicas}
+        return "" if any(channel.source_id in readers for channel in channels) else REPLICA
+
+    async def rejoins_group(self) -> bool:
+        """Whether it joins its group by itself after a start. Until then, Group Replication keeps it read-only."""
+        if not (self._group and is_on(self._variables.get("group_replication_start_on_boot", "OFF"))):
+            return False
+        bootstraps = [row["value"] for row in await self._told(PERSISTED_BOOTSTRAP) or ()]
+        return not any(map(is_on, [*bootstraps, self._variables.get("group_replication_bootstrap_group")]))
+
+    async def group_state(self) -> str | None:
+        """Such as ONLINE or RECOVERING, and ALONE without other members. None if the user may not see it."""
+        if (members := await self._told(GROUP_MEMBERS)) is None:
+            return None
+        state = next((str(member["state"]) for member in members if member["own"]), "OFFLINE")
+        return "ALONE" if state == "ONLINE" and len(members) == 1 else state
 
     async def is_read_only(self) -> bool:
         ((read_only,),) = await self.server.ask("SELECT @@read_only")
@@ -214,4 +253,5 @@ def _channel(row: dict[str, Any]) -> Channel:
         applies=row["Replica_SQL_Running"] == "Yes",
         applied=Position(log, int(row["Exec_Source_Log_Pos"])),
         error=row["Last_IO_Error"] or row["Last_SQL_Error"],
+        source_id=int(row["Source_Server_Id"]),
     )

@@ -99,15 +99,19 @@ class Pair:
                     f"CREATE USER IF NOT EXISTS app IDENTIFIED BY 'app-pw'; GRANT ALL ON lab.* TO app; {forget}"
                 ),
             )
-        host, port = self.source.host, self.source.port
-        change = (
-            f"REPLICATION SOURCE TO SOURCE_HOST='{host}', SOURCE_PORT={port}, SOURCE_USER='root', SOURCE_AUTO_POSITION=1"
-            if is_mysql
-            else f"MASTER TO MASTER_HOST='{host}', MASTER_PORT={port}, MASTER_USER='root', MASTER_USE_GTID=slave_pos"
-        )
-        sql(self.replica, f"CHANGE {change}; START REPLICA; SET GLOBAL read_only = ON")
+        self.follow(self.replica, self.source)
+        sql(self.replica, "SET GLOBAL read_only = ON")
         sql(self.source, "CREATE TABLE lab.numbers (n int PRIMARY KEY)")
         until(lambda: sql(self.replica, "SHOW TABLES FROM lab"))
+
+    def follow(self, replica: Server, source: Server) -> None:
+        host, port = source.host, source.port
+        change = (
+            f"REPLICATION SOURCE TO SOURCE_HOST='{host}', SOURCE_PORT={port}, SOURCE_USER='root', SOURCE_AUTO_POSITION=1"
+            if self.kind == "mysql"
+            else f"MASTER TO MASTER_HOST='{host}', MASTER_PORT={port}, MASTER_USER='root', MASTER_USE_GTID=slave_pos"
+        )
+        sql(replica, f"CHANGE {change}; START REPLICA")
 
 
 @contextmanager

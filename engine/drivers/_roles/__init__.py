@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from engine import kinds
 from engine.drivers._connected import Connected
 from engine.errors import EngineError
+from engine.target.capabilities import ReadBack
 
 
 @dataclass(frozen=True)
@@ -23,6 +24,15 @@ class Roles(Connected, ABC):
     def arguments(self, argv: list[str], leader: str) -> list[str] | None:
         """The command to follow `leader`, or to lead where that is ""; None where no command can do that."""
         return None if leader else argv
+
+    @property
+    def rejoins(self) -> bool:
+        """Whether the leader that `followers` saw follows its successor by itself when it is started unchanged."""
+        return False
+
+    def rejoined(self) -> ReadBack:
+        """Whether a server that `rejoins` has done so."""
+        return ReadBack(True, "rejoins by itself")
 
 
 def roles_of(kind: str) -> type[Roles] | None:

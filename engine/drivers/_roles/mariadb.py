@@ -5,7 +5,7 @@ from typing import Self
 from engine.drivers._mysql import Servers
 from engine.drivers._roles import Roles, answer
 from engine.json_object import Json
-from engine.target.capabilities import Captured
+from engine.target.capabilities import Captured, ReadBack
 from engine.wire.mysql_role import READ_ONLY_OPTIONS, Member
 
 
@@ -36,7 +36,25 @@ class MariadbRoles(Roles):
         followers = super().followers(me, peers)
         self.before["read_only"] = [address for address in followers if answer(self._is_read_only, address)]
         self.before["option"] = Servers(self.connection).ask(me, Member.read_only_option)
+        if followers and Servers(self.connection).ask(me, Member.rejoins_group):
+            self.before["member"] = me
         return followers
+
+    @property
+    def rejoins(self) -> bool:
+        return "member" in self.before
+
+    def rejoined(self) -> ReadBack:
+        state = Servers(self.connection).ask(self.before["member"], Member.group_state)
+        if state is None:
+            return ReadBack(
+                True, "its state in the group is not checked without SELECT on performance_schema"
+            )
+        if state == "ALONE":
+            return ReadBack(
+                False, "has formed a group of its own: turn off group_replication_bootstrap_group"
+            )
+        return ReadBack(state == "ONLINE", f"is {state} in its group", returning=state != "ONLINE")
 
     def arguments(self, argv: list[str], leader: str) -> list[str] | None:
         writable = [word for word in argv if word not in READ_ONLY_OPTIONS]

@@ -4,11 +4,13 @@ import asyncio
 import json
 import os
 import signal
+import struct
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import asyncmy
 import pytest
 
 from engine import undo
@@ -41,6 +43,7 @@ from tests.support.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 CLIENTS = 4
+DUMP_THREADS = "SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'"
 
 
 @pytest.fixture(scope="module", params=["mysql", "mariadb"])
@@ -138,6 +141,40 @@ async def test_the_source_leads_for_any_user_and_beside_a_writable_replica(
     await session.close()
     pair.promote()
     assert await leaders(pair.service()) == ["n1", "n2"]
+
+
+async def test_a_reader_of_its_log_makes_no_source_of_a_writable_replica(pair: Pair) -> None:
+    sql(pair.source, "CREATE USER viewer; GRANT PROCESS ON *.* TO viewer; INSERT INTO lab.numbers VALUES (1)")
+    until(lambda: sql(pair.replica, "SELECT n FROM lab.numbers"))
+    sql(pair.replica, "SET GLOBAL read_only = OFF")
+    reader = await asyncmy.connect(host=pair.replica.host, port=pair.replica.port, user="root")
+    try:
+        await reader.query("SET @master_binlog_checksum = 'CRC32', @source_binlog_checksum = 'CRC32'")
+        await reader.query("SET @mariadb_slave_capability = 4")
+        await reader._execute_command(
+            0x12, struct.pack("<IHI", 4, 0, 99)
+        )  # COM_BINLOG_DUMP, as a backup does
+        until(lambda: sql(pair.replica, DUMP_THREADS))
+        for login in (APP, ROOT, {"user": "viewer"}):
+            assert await leaders(pair.service(login)) == ["n1"]
+    finally:
+        reader.close()
+
+
+async def test_two_sources_in_a_ring_get_writes_only_while_one_is_read_only(pair: Pair) -> None:
+    if pair.kind == "mariadb":
+        sql(pair.source, "SET GLOBAL gtid_slave_pos = @@gtid_binlog_pos")
+    pair.follow(pair.source, pair.replica)
+    until(lambda: sql(pair.replica, "SHOW REPLICAS" if pair.kind == "mysql" else "SHOW SLAVE HOSTS"))
+    assert await leaders(pair.service(ROOT)) == ["n1"]
+    sql(pair.replica, "SET GLOBAL read_only = OFF")
+    with pytest.raises(Failed, match="n1 and n2 both say that they are the primary"):
+        await dataset_of(pair.service(ROOT))
+    assert sql(pair.source, "SHOW TABLES FROM lab") == [["numbers"]]
+    sql(pair.source, "STOP REPLICA")
+    for (reader,) in sql(pair.replica, DUMP_THREADS):  # it would stay until its next heartbeat
+        sql(pair.replica, f"KILL {reader}", check=False)
+    until(lambda: not sql(pair.replica, DUMP_THREADS))
 
 
 def lag(pair: Pair) -> int:

@@ -8,12 +8,14 @@ from typing import Any
 import pytest
 
 from engine import kinds
+from engine.drivers import _bare_databases
 from engine.drivers._roles.mariadb import MariadbRoles
 from engine.probes import Leads, View
 from engine.probes.mariadb import Mariadb
 from engine.run import leader_watch
 from engine.samples import LineTail
 from engine.target import Node, Target
+from engine.target.capabilities import ReadBack
 from engine.target.connection import from_url
 from engine.wire.mysql import Mysql, Reply, ServerError
 from engine.wire.mysql_role import Member
@@ -35,7 +37,7 @@ class Scripted(Mysql):
     async def execute(self, query: str, *values: Any) -> Reply:
         for word, rows in self.rows.items():
             if word in query:
-                return Reply(rows, ("value",), 0, 0)
+                return Reply(rows, ("state", "own") if word == "server_uuid" else ("value",), 0, 0)
         raise ServerError("Access denied", 1227)
 
     def close(self) -> None:
@@ -72,7 +74,6 @@ async def test_read_only_as_a_number_or_a_word(read_only: object, monkeypatch: p
             ("it has no majority in its group", None),
         ),
         (Scripted({**MYSQL, "innodb_read_only": "ON"}), ("it is read-only", None)),
-        (Scripted(MYSQL, POS_WAIT=[(0,)], processlist=[(1,)]), ("", ME)),  # one of two sources in a ring
     ],
 )
 async def test_members_of_clusters(server: Scripted, expected: Any, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -84,6 +85,33 @@ async def test_a_source_that_is_persisted_as_writable_stays_down(persisted: str,
     member = await Member.of(Scripted(MYSQL, persisted_variables=[(persisted,)]))
     before = {"read_only": [], "option": await member.read_only_option()}
     assert MariadbRoles.of({"before": before}).arguments(["mysqld"], "n2") == argv
+
+
+@pytest.mark.parametrize(
+    ("on_boot", "bootstrap", "starts"), [("ON", "OFF", True), ("OFF", "OFF", False), ("ON", "ON", False)]
+)
+def test_a_former_primary_that_rejoins_its_group_is_started_and_must_be_online(
+    on_boot: str, bootstrap: str, starts: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    settings = {"group_replication_start_on_boot": on_boot, "group_replication_bootstrap_group": bootstrap}
+    servers = {1: Scripted(GROUP | settings), 2: Scripted(GROUP, 1)}
+
+    async def connect(options: Any) -> Mysql:
+        return servers[options["port"]]
+
+    def is_back(*members: tuple[str, int]) -> bool | None:
+        servers[1] = Scripted(GROUP, 1, server_uuid=list(members))
+        return _bare_databases.explained(captured, ReadBack(True, "it runs")).gone
+
+    monkeypatch.setattr(Mysql, "connect", connect)
+    old, new = Target("db", (Node("a", "127.0.0.1:1"), Node("b", "127.0.0.1:2")), "mysql").nodes
+    captured = _bare_databases.capture(old, [new], "")  # an unknown program may be the server
+    servers[2] = Scripted(GROUP)
+    assert _bare_databases.may_start(captured) == starts
+    if starts:
+        assert not is_back(("ONLINE", 0), ("RECOVERING", 1))
+        assert not is_back(("ONLINE", 1))
+        assert is_back(("ONLINE", 0), ("ONLINE", 1))
 
 
 def test_an_undo_record_of_an_earlier_release_starts_the_source_read_only() -> None:
