@@ -32,7 +32,10 @@ async def first_end(node: Node) -> End | None:
     try:
         await kinds.of(node.kind).start_tls(reader, writer)
         await writer.start_tls(context, server_hostname=node.host)
-        return min(_ends(writer.get_extra_info("ssl_object")), key=lambda end: end.at)
+        ends = _ends(writer.get_extra_info("ssl_object"))
+        with suppress(OSError, EOFError):
+            await kinds.of(node.kind).end_handshake(b"", reader, writer)
+        return min(ends, key=lambda end: end.at)
     except (EOFError, ValueError) as error:
         raise OSError(f"no certificate: {error}") from None
     finally:

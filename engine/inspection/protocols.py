@@ -222,12 +222,14 @@ async def _reply(address: str, message: bytes, timeout: float) -> bytes | None:
         reader, writer = await open_connection(*split_address(address))
     except OSError:
         return None
+    reply = b""
     try:
-        writer.write(message)
-        async with asyncio.timeout(timeout):
-            return await reader.read(64)
-    except (OSError, TimeoutError):
-        return b""
+        with suppress(OSError, EOFError):
+            writer.write(message)
+            reply = await asyncio.wait_for(reader.read(64), timeout)
+            if not message and (facts := kinds.banning(reply)):
+                await asyncio.wait_for(facts.end_handshake(reply, reader, writer), KNOCK_TIMEOUT)
+        return reply
     finally:
         writer.transport.abort()
 

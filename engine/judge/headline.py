@@ -24,6 +24,7 @@ MAX_REASONS = 2
 OTHER = "other"
 RANKS = (  # of what is wrong, from the worst; OTHER stands for all that are not named
     "clean",
+    "host not blocked",
     "leaders",
     "one leader",
     "lost writes",

@@ -4,6 +4,7 @@ Every process may import these files, also on bare remote hosts, so they import 
 a higher package is named as `module:attribute`, and imported by its reader.
 """
 
+import re
 import signal
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
@@ -61,6 +62,14 @@ class Remedy(NamedTuple):
     setting: str = ""
 
 
+class Ban(NamedTuple):
+    """How a server blocks a host that has broken off too many handshakes."""
+
+    greeting: bytes  # a pattern for the start of what such a server sends first, also to a blocked host
+    error: str  # a pattern in the error that clients report
+    headline: str  # says how to lift it
+
+
 class Failover(NamedTuple):
     seconds: float  # that may pass between a kill of the leader and the first write to its successor
     setting: str  # a phrase that names the setting which shortens it; "" if there is none
@@ -88,6 +97,7 @@ class Kind:
     has_users: ClassVar[bool] = False  # a password always belongs to a user
     has_databases: ClassVar[bool] = False  # a login may fail for the wrong database
     extra: ClassVar[Extra | None] = None  # a client that an installation may lack
+    ban: ClassVar[Ban | None] = None  # checks without a login then call `end_handshake`
 
     # Discovery
     ports: ClassVar[tuple[int, ...]] = ()  # where its servers usually listen
@@ -151,6 +161,15 @@ class Kind:
     async def start_tls(self, reader: "asyncio.StreamReader", writer: "asyncio.StreamWriter") -> None:
         """Exchanges what the protocol needs before the TLS handshake."""
 
+    async def end_handshake(
+        self, greeting: bytes, reader: "asyncio.StreamReader", writer: "asyncio.StreamWriter"
+    ) -> str:
+        """Ends a new connection so that it does not count toward a `ban`. Returns the error if the host is blocked.
+
+        `greeting` is what was read so far, and empty after `start_tls`. Raises OSError or EOFError.
+        """
+        return ""
+
 
 REGISTRY: Registry[Kind] = Registry("engine.kinds", Kind, "kind", family="kinds")
 
@@ -175,6 +194,14 @@ def serving(program: str, expected: str = "") -> Kind:
     """The facts of the kind whose server is `program`: the `expected` one, or a built-in one."""
     candidates = (of(expected), *(facts for _, facts in built_in()))
     return next((facts for facts in candidates if program in facts.programs), Kind())
+
+
+def banning(greeting: bytes) -> Kind | None:
+    """The facts of the kind that greets like this, if it has a `ban`."""
+    candidates = every() if greeting else ()
+    return next(
+        (facts for _, facts in candidates if facts.ban and re.match(facts.ban.greeting, greeting)), None
+    )
 
 
 def canonical(name: str) -> str:

@@ -3,13 +3,17 @@
 from typing import TYPE_CHECKING
 
 from engine.json_object import Json
-from engine.kinds import Failover, Kind, Url
+from engine.kinds import Ban, Failover, Kind, Url
 
 if TYPE_CHECKING:
     import asyncio
 
-SSL_REQUEST = bytes.fromhex("20000001008a00000000000121") + bytes(23)  # of protocol 4.1
+SSL_REQUEST = bytes.fromhex("20000001008a08000000000121") + bytes(23)  # of protocol 4.1
 HANDSHAKE = rb"(?s)...\0\n"  # the server's version follows
+BLOCKED = b"\xff\x69\x04"  # the error 1129
+# Protocol 4.1 with authentication plug-ins: the user chaosboard, without a password
+LOGIN = bytes.fromhex("008208000000000121") + bytes(23) + b"chaosboard\0\0mysql_native_password\0"
+SWITCH_PLUGIN = b"\xfe"
 SSL_MODES: dict[str, Json] = {  # a connection has no equal of PREFERRED and VERIFY_CA
     "DISABLED": {"tls": False},
     "REQUIRED": {"tls": True, "verify": False},
@@ -29,6 +33,12 @@ def group_failover(expel_timeout: int | None = None) -> Failover:
 class MysqlFamily(Kind):
     has_users = True
     has_databases = True
+    ban = Ban(
+        rb"(?s)..\0\0(\n\d|" + BLOCKED + rb")",
+        r"Host \S+ is blocked (b|.?…)|ER_HOST_IS_BLOCKED|\(1129, "
+        r"|(?:[Ee]rror|ERROR|errno|HY000)\W{1,4}1129\b",
+        "MySQL blocks a client's host (error 1129): run `mysqladmin flush-hosts`",
+    )
     ports = (3306,)
     meshed = True  # a replica is connected to its source
 
@@ -47,6 +57,25 @@ class MysqlFamily(Kind):
         return given, rest
 
     async def start_tls(self, reader: "asyncio.StreamReader", writer: "asyncio.StreamWriter") -> None:
-        header = await reader.readexactly(4)
-        await reader.readexactly(int.from_bytes(header[:3], "little"))
+        await _packet(reader)
         writer.write(SSL_REQUEST)
+
+    async def end_handshake(
+        self, greeting: bytes, reader: "asyncio.StreamReader", writer: "asyncio.StreamWriter"
+    ) -> str:
+        """Tries a login: the server counts broken handshakes, but not denied logins."""
+        if greeting and (first := await _packet(reader, greeting)).startswith(BLOCKED):
+            return first.removeprefix(BLOCKED).decode(errors="replace")
+        number, login = (1, LOGIN) if greeting else (2, SSL_REQUEST[4:8] + LOGIN[4:])
+        writer.write(bytes([len(login), 0, 0, number]) + login)
+        if (await _packet(reader)).startswith(SWITCH_PLUGIN):
+            writer.write(bytes([0, 0, 0, number + 2]))
+            await _packet(reader)
+        return ""
+
+
+async def _packet(reader: "asyncio.StreamReader", start: bytes = b"") -> bytes:
+    """The payload of the next packet, of which the header and more may have been read as `start`."""
+    start = start or await reader.readexactly(4)
+    missing = 4 + int.from_bytes(start[:3], "little") - len(start)
+    return start[4:] + await reader.readexactly(max(missing, 0))

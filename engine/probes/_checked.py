@@ -5,6 +5,7 @@ import socket
 import time
 from contextlib import suppress
 
+from engine import kinds
 from engine.errors import EngineError, Refused
 from engine.probes import ODD_ANSWER, Probe, Reading, Session, unanswered
 from engine.samples import Status
@@ -110,6 +111,8 @@ class CheckedSession(Session):
     def _is_in_doubt(self) -> bool:
         """Whether TLS may be set wrongly. A node that has answered by TLS has another problem."""
         if not self._connects or self._node.upstream.startswith(UDP):
+            return False
+        if kinds.of(self._node.kind).ban:  # it would count the attempt as a broken handshake
             return False
         return not self.worked or not (self._in_run or self._node.connection.tls)
 

@@ -1,13 +1,22 @@
 import asyncio
-import ssl
+import time
+from contextlib import closing, suppress
 from dataclasses import dataclass
 
+from engine import kinds
 from engine.probes import GOOD, Probe, Reading, Session, nodes_param, unanswered
 from engine.probes.worker import Worker
 from engine.target import Node
 from engine.target.connection import Connection
-from engine.wire import NotConnected, reason
-from engine.wire.dial import dial
+from engine.wire import NO_TLS, NotConnected, _handshakes, reason
+from engine.wire.dial import dial, open_connection
+
+GREETING_DELAY = 0.05  # seconds, beyond the round trip
+LISTEN_EVERY = 20  # checks
+LISTEN_TIMEOUT, CLOSE_TIMEOUT = 10.0, 0.25  # seconds
+BROKEN = (OSError, EOFError, RuntimeError)  # the last one is raised by a transport that was closed
+# The servers with a ban that have greeted. Monitoring may use a new session for each check.
+_banning: set[_handshakes.Address] = set()
 
 
 @dataclass(frozen=True)
@@ -26,24 +35,88 @@ class Tcp(Probe):
     def session(self, node: Node) -> Session:
         if node.portless:
             return Worker().session(node)
-        connection = node.connection
-        return _Session(node.host, node.port, connection.context(), connection.server_name)
+        return _Session(node)
 
 
-@dataclass(frozen=True)
 class _Session(Session):
-    host: str
-    port: int
-    tls: ssl.SSLContext | None
-    server_name: str
+    """Ends the handshake properly with a server that would otherwise block this host: see `Kind.ban`.
+
+    To recognize such a server, some checks wait for a greeting after they have returned.
+    """
+
+    def __init__(self, node: Node) -> None:
+        self._address = node.host, node.port
+        self._tls, self._server_name = node.connection.context(), node.connection.server_name
+        self._expects_ban = bool(kinds.of(node.kind).ban) or self._address in _banning
+        _banning.discard(self._address)  # until it greets again: another server may have the port by now
+        self._checks = 0
+        self._listener: asyncio.Task[None] | None = None
 
     async def look(self) -> Reading:
         try:
-            transport, _ = await dial(asyncio.Protocol, self.host, self.port, self.tls, self.server_name)
+            if self._expects_ban:
+                return await self._shake_hands()
+            if self._tls or not self._should_listen():
+                transport, _ = await dial(asyncio.Protocol, *self._address, self._tls, self._server_name)
+                transport.abort()
+            else:
+                await self._connect_and_listen()
         except OSError as error:
+            if reason(error) is NO_TLS and self._should_listen():
+                with suppress(OSError):
+                    await self._connect_and_listen()
             return unanswered(NotConnected(reason(error)))
-        transport.abort()
+        finally:
+            self._checks += 1
         return GOOD
 
+    def _should_listen(self) -> bool:
+        return self._listener is None or (self._listener.done() and self._checks % LISTEN_EVERY == 0)
+
+    async def _connect_and_listen(self) -> None:
+        """Only the first time does the server have to wait: one without threads serves nobody else meanwhile."""
+        began = time.monotonic()
+        reader, writer = await open_connection(*self._address)
+        patience = 0.0 if self._listener else GREETING_DELAY + 2 * (time.monotonic() - began)
+        self._listener = asyncio.create_task(self._listen(reader, writer, patience))
+        self._listener.add_done_callback(lambda _: writer.transport.abort())
+
+    async def _listen(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, patience: float
+    ) -> None:
+        with suppress(*BROKEN):
+            async with asyncio.timeout(LISTEN_TIMEOUT):
+                try:
+                    greeting = await asyncio.wait_for(reader.read(64), patience)
+                except TimeoutError:
+                    writer.write_eof()  # a silent server now closes, and a late greeting still arrives
+                    greeting = await reader.read(64)
+                await self._answer(greeting, reader, writer)
+
+    async def _shake_hands(self) -> Reading:
+        await _handshakes.wait_for_room(self._address)
+        reader, writer = await open_connection(*self._address)
+
+        async def handshake() -> str:
+            with suppress(*BROKEN), closing(writer):
+                return await self._answer(await reader.read(64), reader, writer)
+            return ""
+
+        if blocked := await _handshakes.complete(self._address, handshake(), lambda: writer.transport):
+            return Reading(False, blocked)
+        return unanswered(NotConnected(NO_TLS)) if self._tls else GOOD
+
+    async def _answer(
+        self, greeting: bytes, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> str:
+        """The server's error if it blocks this host."""
+        if facts := kinds.banning(greeting):
+            _banning.add(self._address)
+            self._expects_ban = True
+            return await facts.end_handshake(greeting, reader, writer)
+        return ""
+
     async def close(self) -> None:
-        pass
+        if self._listener:
+            await asyncio.wait([self._listener], timeout=CLOSE_TIMEOUT)
+            self._listener.cancel()

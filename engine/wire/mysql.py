@@ -4,7 +4,7 @@ import ssl
 from functools import cache
 from typing import Any, NamedTuple, Self
 
-from engine.wire import NO_TLS, WANTS_PASSWORD, WANTS_TLS, WRONG_PASSWORD, Lost, Options, reason
+from engine.wire import NO_TLS, WANTS_PASSWORD, WANTS_TLS, WRONG_PASSWORD, Lost, Options, _handshakes, reason
 
 ACCESS_DENIED, INSECURE_TRANSPORT = 1045, (3159, 4151)  # of MySQL and MariaDB
 CLIENT_ERRORS = range(2000, 3000)  # the client's own: the connection
@@ -37,8 +37,12 @@ class Mysql:
         """A refused login raises ServerError."""
         import asyncmy  # not above: it is an extra
 
+        address = options["host"], options["port"]
+        await _handshakes.wait_for_room(address)
         try:
-            return cls(await asyncmy.connect(**options))
+            connection: Any = asyncmy.Connection(**options)
+            await _handshakes.complete(address, connection.connect(), lambda: connection._transport)
+            return cls(connection)
         except (asyncmy.errors.Error, OSError, EOFError, RuntimeError) as error:
             raise _translated(error) from None
 

@@ -21,7 +21,7 @@ WELL, DOWN, SLOW = (Status.OK, 0.005), (Status.CONNECTION, 0.001), (Status.OK, 0
 
 def judged(
     folder, db=lambda at: WELL, api=lambda at: WELL, fault=None, injected=5, healed=20, evidence=True,
-    recovered=False, **parts,
+    recovered=False, says="connection refused", **parts,
 ):  # fmt: skip
     """A run on `db` that watches `api`; each tells the status and latency of its check at a time, or None."""
     targets = [
@@ -58,7 +58,7 @@ def judged(
             if (answer := check(tenth / 10)) is None:
                 continue
             status, latency = answer
-            error = "" if status == Status.OK else "connection refused"
+            error = "" if status == Status.OK else says
             writer.add(S + tenth * S // 10, int(latency * S), probe, 0, status, error)
     writer.close()
     return judge(folder)
@@ -142,6 +142,22 @@ def test_a_service_that_fails_again_at_the_end_has_not_recovered(tmp_path):
     result = judged(tmp_path, api=between(33, END), steady_state=[loose, {**loose, "service": "api"}])
     assert result.verdict == "violated"
     assert result.headline.startswith("api: not in steady state at the end")
+
+
+@pytest.mark.parametrize(
+    ("says", "down_until", "blocked"),
+    [
+        ("status 500: Host '10.0.0.7' is blocked because of many connection errors", END, True),
+        ("status 500: SQLSTATE[HY000] [1129]", END, True),
+        ("status 500: SQLSTATE[HY000] [1129]", 22, False),  # the host cache was flushed
+        ("status 500: order 1129 failed", END, False),
+    ],
+)
+def test_a_host_that_mysql_still_blocks_is_not_as_before(tmp_path, says, down_until, blocked):
+    result = judged(tmp_path, api=between(5, down_until), says=says)
+    assert any(row.name == "host not blocked" for row in result.expectations) == blocked
+    for shown in (result.headline, result.clean_text, result.evidence[-1].measured):
+        assert ("mysqladmin flush-hosts" in shown) == blocked
 
 
 def flow(good, failed):
