@@ -281,7 +281,9 @@ class Draft:
             result["workload"] = {kind: self._parameters("workload", kind, WORKLOADS)}
         result["journeys"] = deepcopy(self.base.get("journeys", []))
         result |= {
-            key: deepcopy(self.base[key]) for key in ("stored_journeys", "surge", "pace") if key in self.base
+            key: deepcopy(self.base[key])
+            for key in ("stored_journeys", "surge", "pace", "exited")
+            if key in self.base
         }
         if values.get("load-command", "").strip():
             result["load"] = parameters.collect(LoadCommand, "load", values)

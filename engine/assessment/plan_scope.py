@@ -93,18 +93,20 @@ class Scope:
             "watch": list(others),
             **({"journeys": self._own} if self._own else {}),
             "baseline": shown(self.baseline),
+            "exited": "remember",
             "faults": faults,
             "recovery": {"timeout": shown(timeout), "stable": shown(STABLE), "after_each": True},
         }
 
     def repair(self, service: Target, fault: Json) -> Json:
-        """An experiment that starts on a broken service, as long as its processes run."""
+        """An experiment that starts on a broken service, also if its processes have exited."""
         return {
             "name": f"Restart {service.name}"[:MAX_NAME],
             "target": service.name,
             "steady_state": [{"probe": {WORKER: {}}, "every": "500ms"}],
             "watch": [],
             "stored_journeys": False,
+            "exited": "start",
             "baseline": "1s",
             "faults": [fault],
             "recovery": {"timeout": shown(RECOVERY_TIMEOUT), "stable": "1s"},

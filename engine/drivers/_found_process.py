@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from engine import state
-from engine.drivers import Driver
+from engine.drivers import Driver, _pid_files
 from engine.drivers._heirs import Heirs, heirs
 from engine.drivers._processes import why_not_working
 from engine.errors import Refused, Unreachable
@@ -18,6 +18,7 @@ from engine.host.managers import pm2
 from engine.host.processes import Identity, describe, holder, identity, status
 from engine.parameters import param
 from engine.target import Node
+from engine.target.capabilities import Captured
 from engine.text import uncapitalize
 
 TRACE_ROOM = 4096  # bytes by which the trace of a process may grow on a full disk
@@ -70,7 +71,12 @@ class FoundProcess(Driver):
             return pm2.instance_at(pid, self.port) or processes.main_process(pid)
         if self.match:
             return self._matching()
-        return self._from_file(self._file())
+        try:
+            return self._from_file(self._file())
+        except Unreachable:
+            if starting := _pid_files.expected(self._file()):
+                return starting["pid"]
+            raise
 
     def why_not_running(self, node: Node) -> str:
         key = f"{state.root()} {self}"
@@ -167,12 +173,14 @@ class FoundProcess(Driver):
         with contextlib.suppress(OSError):  # a rollback needs it only where the process changes once more
             state.write(self._trace(), {"old": old, "new": new, "place": place}, room=TRACE_ROOM)
 
-    def _note(self, old: Identity, new: Identity) -> None:
-        """Records that `new` runs in the place of `old`, where `find` would not see it."""
+    def _note(self, captured: Captured, new: Identity) -> None:
+        """Records that `new` runs in the place of the captured process, where `find` would not see it."""
         if self.pid is not None:
-            known = state.read(self._trace()) or {"old": old}
+            known = state.read(self._trace()) or {"old": captured["family"][0]}
             with contextlib.suppress(Unreachable):  # one that goes to the background ends at once
                 self._remember(known["old"], new)
+        elif captured.get("pid_file_patience"):
+            _pid_files.expect(self._file(), new)
         elif not self.port and not self.match:
             respawn.write_pid(self._file(), new["pid"])
 

@@ -14,7 +14,7 @@ from typing import ClassVar
 import psutil
 
 from engine import state
-from engine.drivers import Life, Selector, _former_leaders, _restarts, _systemctl
+from engine.drivers import Life, Selector, _former_leaders, _pid_files, _restarts, _systemctl
 from engine.drivers import _systemd_dependents as dependents
 from engine.drivers._found_process import TRACE_ROOM as TRACE_ROOM
 from engine.drivers._found_process import FoundProcess
@@ -191,6 +191,7 @@ class Process(FoundProcess):
             "unit": unit,
             "dependents": along,
             "kind": node.kind,
+            "pid_file_patience": _pid_files.patience(self._file(), family[0]) if self.pid_file else 0.0,
         }
 
     def capture_followers(self, node: Node, peers: Sequence[Node], captured: Captured) -> Captured:
@@ -215,6 +216,7 @@ class Process(FoundProcess):
         """
         self._refuse_lonely(captured)
         captured["killed"] = processes.ticks()
+        captured.pop("start_tried", None)
         for process in captured["family"]:
             processes.send(process, SIGNALS[signal])
         wait_until(
@@ -280,9 +282,25 @@ class Process(FoundProcess):
         elif how:
             if waited > SUPERVISOR_POLL_INTERVAL:
                 captured["own_wait"] = captured.get("own_wait", 0.0) + waited
+            self._clear_pid_file(captured)
             started = self._start(captured, {**how, "argv": argv or how["argv"]})
             if "place" in captured:
                 stand_in.watch(captured["place"], started)
+
+    def _clear_pid_file(self, captured: Captured) -> None:
+        """After a start that failed, the pid file may have been in the way: the next one begins without it."""
+        if self.pid_file and (captured.get("start_tried") or captured.get("stay_up")):
+            _pid_files.remove_stale(self._file())
+            captured["pid_file_patience"] = captured.get("pid_file_patience") or _pid_files.MIN_PATIENCE
+        captured["start_tried"] = True
+
+    def _has_pid_file(self, captured: Captured) -> bool:
+        """False while a new process may still write its pid file. One that serves is past its check of the file."""
+        if not (patience := captured.get("pid_file_patience")):
+            return True
+        starting = _pid_files.expected(self._file())
+        serves = starting and successors.listens(captured["place"], starting["pid"])
+        return _pid_files.settle(self._file(), successors.SETTLED if serves else patience)
 
     def _start_unit(self, captured: Captured) -> None:
         """Has systemd start its unit: a process that we started would not belong to it."""
@@ -290,7 +308,7 @@ class Process(FoundProcess):
         dependents.start(captured.get("dependents"))
         _systemctl.start(user, unit)
         with contextlib.suppress(Unreachable):
-            self._note(captured["family"][0], identity(int(_systemctl.show(user, unit)["MainPID"])))
+            self._note(captured, identity(int(_systemctl.show(user, unit)["MainPID"])))
 
     def _awaited(self, captured: Captured) -> bool:
         """Whether a supervisor may still be about to start the node again."""
@@ -326,14 +344,16 @@ class Process(FoundProcess):
         place = networks.way_back(captured.get("network", 0))
         for process in captured["family"][1:]:
             processes.send(process, signals.SIGKILL)  # orphans would still hold the port
-        file = None if self.pid or self.port or self.match else self._file()
+        has_file = not (self.pid or self.port or self.match)
+        file = self._file() if has_file and not captured.get("pid_file_patience") else None
         start = partial(respawn.start, how, file)
         with self._heirs() if _is_portless(captured) else contextlib.nullcontext() as known:
             started = networks.inside(place, start) if place else start()
             if known:
                 known.claim(started["pid"])
         if file is None:  # a file has the pid already, or by now that of a program in the background
-            self._note(captured["family"][0], started)
+            self._note(captured, started)
+            wait_until(lambda: self._has_pid_file(captured), processes.KILL_TIMEOUT)
         return started
 
     def keep_down(self, captured: Captured, alive: Callable[[], bool]) -> None:
@@ -357,6 +377,8 @@ class Process(FoundProcess):
         """Whether it runs and listens where it did; also tells who started it."""
         pid = self._runs(node, captured)
         answer = _restarts.back(node.name, captured, pid) if pid else _restarts.down(node.name, captured)
+        if answer.gone and not self._has_pid_file(captured):
+            answer = ReadBack(False, f"{short(pid)} runs, but has not written its pid file", returning=True)
         answer = dependents.read_back(captured.get("dependents"), answer)
         return replace(answer, own_wait=captured.get("own_wait", 0.0))
 
@@ -365,24 +387,24 @@ class Process(FoundProcess):
         if status(main) not in ("gone", psutil.STATUS_STOPPED):
             return main["pid"]
         if manager := managers.of(captured):
-            return self._managed(manager.current(captured), main)
+            return self._managed(manager.current(captured), captured)
         with contextlib.suppress(EngineError):
             pid = self._recorded(self.pid) if self.pid else self.find(node)
             if pid and pid not in {process["pid"] for process in captured["family"]}:
                 return pid
         while "place" in captured and (successor := self._successor(captured["place"])):
             with contextlib.suppress(Unreachable):  # it has just gone to the background: its child is next
-                self._note(main, identity(successor))
+                self._note(captured, identity(successor))
                 return successor
         return self._adopted(captured)
 
-    def _managed(self, pid: int, old: Identity) -> int:
-        """`pid`, if the manager has started it in the place of `old`; else 0. Pid files are left to the manager."""
-        if pid in (0, old["pid"]):
+    def _managed(self, pid: int, captured: Captured) -> int:
+        """`pid`, if the manager has started it in the place of the captured one; else 0. Pid files are left to the manager."""
+        if pid in (0, captured["family"][0]["pid"]):
             return 0
         if self.pid is not None and self._recorded(self.pid) != pid:
             with contextlib.suppress(Unreachable):
-                self._note(old, identity(pid))
+                self._note(captured, identity(pid))
         return pid
 
     def _adopted(self, captured: Captured) -> int:
@@ -399,7 +421,7 @@ class Process(FoundProcess):
                 known.claim(successor["pid"])
         if successor is None:
             return 0
-        self._note(old, successor)
+        self._note(captured, successor)
         return successor["pid"]
 
     def pause(self, captured: Captured) -> None:

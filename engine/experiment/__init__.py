@@ -61,6 +61,7 @@ class Experiment:
     stored_journeys: bool = True  # whether those of its services run
     surge: Surge | None = None
     pace: Pace | None = None
+    exited: str = ""  # `remember` how to start its nodes, or also `start` those that have exited since
 
     @property
     def rate_factor(self) -> float:
@@ -159,6 +160,8 @@ class Experiment:
         if pace := self.pace:
             cap = {"max_rate": units.show(pace.max_rate, "rate")} if pace.max_rate else {}
             result["pace"] = {**cap, "measure": pace.measure, "few_logins": pace.few_logins}
+        if self.exited:
+            result["exited"] = self.exited
         if self.surge:
             result["surge"] = {"factor": self.surge.factor, "hold": shown(self.surge.hold)}
         result["baseline"] = shown(self.baseline)

@@ -78,5 +78,6 @@ class ExperimentDocument(TypedDict, total=False):
     journeys: list[Json]
     load: Json
     stored_journeys: bool
+    exited: str
     surge: Json  # factor, hold
     pace: Json  # max_rate, measure, few_logins

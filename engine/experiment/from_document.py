@@ -73,6 +73,7 @@ class ExperimentReader(Reader):
         "stored_journeys",
         "surge",
         "pace",
+        "exited",
     )
 
     def experiment(self, raw: object, make: Callable[..., T]) -> T:
@@ -126,10 +127,16 @@ class ExperimentReader(Reader):
             stored_journeys=self.yes_no(data.get("stored_journeys", True), "stored_journeys"),
             surge=None if data.get("surge") is None else self.surge(data["surge"], recovery),
             pace=None if data.get("pace") is None else self.pace(data["pace"]),
+            exited=self.exited(data.get("exited")),
         )
         if self.problems:
             raise BadInput(self.problems)
         return result
+
+    def exited(self, raw: object) -> str:
+        if raw not in (None, "remember", "start"):
+            self.bad("exited", f"{raw!r} is unknown. Use remember or start.")
+        return str(raw or "")
 
     def service(self, raw: object, where: str) -> Target | None:
         """With the secrets of its journeys sealed."""

@@ -82,8 +82,7 @@ def capture(pid: int, restart_command: list[str] | None = None, login: tuple[str
 def start(launch: Launch, pid_file: Path | None = None) -> Identity:
     """Starts what `capture` saw (argv, cwd, environ, uid, gid, output, standing) in a session of its own.
 
-    The new pid is in `pid_file` before the program begins, so that a program that writes the file itself has the
-    last word.
+    The new pid is in `pid_file` before the program begins.
     """
     other = (launch["uid"], launch["gid"]) if launch.get("uid") not in (None, os.geteuid()) else (None, None)
     wanted = launch.get("standing", {})

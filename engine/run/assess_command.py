@@ -18,10 +18,11 @@ from engine.errors import BadInput, EngineError, Problem
 from engine.judge.result import Result, not_started
 from engine.run.assess_aborts import refuse_unknown_journeys
 from engine.run.assess_arguments import add_arguments as add_arguments
-from engine.run.assess_file import Described, Journal, prepared
+from engine.run.assess_file import Described, Journal, prepared, start_commands
 from engine.run.assess_progress import print_outcome, print_start, printing_faults
 from engine.run.assess_progress import print_plan as print_plan
 from engine.run.run_command import perform, service_of
+from engine.undo import _exited
 
 CHECK_PAUSE = 5.0  # seconds between two checks of a broken application
 FINISHED = (
@@ -99,6 +100,8 @@ def assess(arguments: Any) -> int:
         is_done = False
         with suppress(KeyboardInterrupt):
             is_done = _drive(plan, journal, described, state, wait)
+        for service in described.services if is_done else ():
+            _exited.forget(state, service)
     status = conclude(reporting.report(plan, journal.tries), arguments, old)
     print(f"Files of the runs: {state / 'runs'}")
     if not is_done:
@@ -149,7 +152,11 @@ def _drive(plan: Plan, journal: Journal, described: Described, state: Path, wait
 def _run(step: Step, described: Described, state: Path) -> Try:
     """A step that is refused before it has a run, as for a missing node, counts as not started."""
     definition = described.experiment(step)
+    if definition.exited == "start":
+        known = tuple(_exited.with_known_nodes(state, service) for service in definition.targets)
+        definition = replace(definition, targets=known)
     try:
+        start_commands(described.services)
         result, directory = perform(definition, service_of(definition), state, printing_faults(step))
     except EngineError as error:
         return Try(

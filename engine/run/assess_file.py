@@ -113,6 +113,14 @@ def prepared(services: Sequence[Target], *, links_only: bool) -> Iterator[None]:
         yield
 
 
+def start_commands(services: Sequence[Target]) -> None:
+    """Within `prepared`: starts the nodes with a `command` again that have exited. Raises EngineError."""
+    for service in services:
+        own = [(node, driver) for node in service.nodes if (driver := drivers.control(node))]
+        if [node for node, driver in own if driver.starts() and driver.prepare(node)]:
+            _wait_for(service, time.monotonic() + START_TIMEOUT)
+
+
 def _wait_for(service: Target, end: float) -> None:
     """Raises EngineError where a node does not answer by then."""
     kind, parameters = probe_of(service)

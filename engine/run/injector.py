@@ -14,6 +14,7 @@ from engine.experiment import Experiment, destinations
 from engine.experiment.plan import times
 from engine.faults import Selection
 from engine.judge.result import lateness
+from engine.run._comeback import Comeback
 from engine.run.heartbeat import Heartbeat
 from engine.run.sampler import Sampler
 from engine.run.window import FaultWindow as FaultWindow
@@ -52,6 +53,8 @@ class Injector:
         self._report = report
         self._pool = ThreadPoolExecutor(max_workers=8, thread_name_prefix="fault")
         self._heartbeat = Heartbeat(state)
+        self._comeback: Comeback | None = None  # of the last rollback, until the next fault begins
+        self._start_timeout = experiment.recovery.timeout
         self._looked_at = 0.0  # monotonic seconds
         self._began = 0  # monotonic ns at which the fault phase began
         self._changed_at = 0.0  # monotonic seconds of the last change of a window; 0 before the first
@@ -81,10 +84,46 @@ class Injector:
         for window in sorted(self._planned(), key=lambda window: window.start):
             if now_ns() < self._due(window) or time.monotonic() < self._retry_at:
                 continue
-            if not self._begin(window):
+            if self._awaits_start(window):
+                window.waited = True
+            elif not self._begin(window):
                 window.waited = True
                 self._retry_at = time.monotonic() + LOOK_INTERVAL
         self.watch_over()
+
+    def _awaits_start(self, window: FaultWindow) -> bool:
+        """Whether the nodes of the last rollback are still starting. The planned gap counts from when they are up."""
+        if self._comeback is None:
+            return False
+        last = self._comeback.window
+        gap = window.start - last.start - last.planned if window.step is last.step else 0.0
+        return not self._comeback.is_up_for(gap)
+
+    @property
+    def stays_up(self) -> bool:
+        """Whether the nodes that the last rollback started have run for long enough to end the run."""
+        return not self.unfinished() and (self._comeback is None or self._comeback.is_proven)
+
+    def _watch_comeback(self, window: FaultWindow) -> None:
+        """Not beside another fault, which might be why a node exits, and not after a second rollback."""
+        is_first = len(window.work) == len(window.records)
+        if is_first and window.state == "clean" and Comeback.suits(window) and not self.unfinished():
+            self._comeback = Comeback(window, self._start_timeout)
+            self._comeback.start()
+
+    def _end_comeback(self) -> None:
+        if self._comeback:
+            self._comeback.close()
+        self._comeback = None
+
+    def _heal_again(self, comeback: Comeback) -> None:
+        """Only the outcome is reported, since the fault itself ended with the first rollback."""
+        self._end_comeback()
+        comeback.window.state = "healing"
+        comeback.window.work += [
+            self._pool.submit(undo.heal_again, self.state, record, comeback.stay_up)
+            for record in comeback.ended
+        ]
 
     def _planned(self) -> list[FaultWindow]:
         return [window for window in self.windows if window.state == "planned" and not window.held]
@@ -122,6 +161,8 @@ class Injector:
 
     def watch_over(self) -> None:
         """Keeps the leases and the warden alive, and reports what has finished."""
+        if self._comeback and self._comeback.ended:
+            self._heal_again(self._comeback)
         for window in self.windows:
             if window.state in ("injecting", "healing") and all(f.done() for f in window.work):
                 self._finish(window)
@@ -217,6 +258,7 @@ class Injector:
         """
         if (aimed := self._aim(window)) is None:
             return False
+        self._end_comeback()
         window.selection, leader = aimed
         window.due = self._began + int(window.start * 1e9)
         if window.waited:
@@ -292,6 +334,7 @@ class Injector:
         """Reports what was read back after healing; after injecting, the fault is active, or healed if it failed."""
         if window.state == "healing":
             self._change_to_outcome(window)
+            self._watch_comeback(window)
             return
         errors = [e for f in window.work if (e := f.exception())]
         if not errors:
@@ -354,6 +397,7 @@ class Injector:
         return shortfalls[-1] if window is windows[-1] and shortfalls and not enough else ""
 
     def close(self) -> None:
+        self._end_comeback()
         for sampler in (sampler for window in self.windows for sampler in window.samplers):
             sampler.stop()
         self._heartbeat.stop()

@@ -20,7 +20,7 @@ from engine.host import reserves
 from engine.inspection.checks import TIMEOUT, NodeSeen, unreachable
 from engine.judge.result import Result
 from engine.probes import Probe
-from engine.run import refusals, unused_addresses
+from engine.run import _exited_nodes, refusals, unused_addresses
 from engine.run._pace_watch import PaceWatch
 from engine.run.aborts import why_abort
 from engine.run.balance_watch import why_not_readable
@@ -45,7 +45,7 @@ from engine.target import WORKER, Node, Target
 from engine.target.clients import refuse_forbidden
 from engine.target.local_paths import anchored
 from engine.text import capitalize, count, seconds
-from engine.undo import foreign, warden
+from engine.undo import _exited, foreign, warden
 
 TICK_INTERVAL = 0.02  # seconds between two checks of what is due
 EMIT_INTERVAL = 0.05  # seconds between two batches of events
@@ -254,6 +254,7 @@ class _Run:
             raise _Ended("halted", capitalize(str(halt)))
         self.load.refuse_missing()
         self.prepare_nodes()
+        self.handle_exited()
         self.wait_until_reachable()
         known = versions(self.target)
         self.report.emit("fact", name="versions", value=known.to_dict(), text=in_words(known))
@@ -294,6 +295,15 @@ class _Run:
                     self.links.open(node, driver)
                 elif driver.prepare(node):
                     self.prepared.append((node, driver))
+
+    def handle_exited(self) -> None:
+        """Starts the target's nodes that have exited, or remembers how to, as the experiment says."""
+        if self.experiment.exited == "start":
+            for text in _exited_nodes.start(self.state, self.target, self.end_if_stopped):
+                self.report.emit("note", level="info", text=text)
+            self.target = self.injector.target = self.observers.target = drivers.follow(self.target)
+        for service in (self.target, *self.watched) if self.experiment.exited else ():
+            _exited.remember(self.state, service)
 
     def wait_until_reachable(self) -> None:
         """Gives nodes that were just started time to come up; all others must answer soon.
@@ -424,15 +434,16 @@ class _Run:
     def recovers(self, longer: int = 0) -> bool:
         """Whether all is as before within the timeout. It watches at least `longer` ns beyond the stable time."""
         stable, begin = self.experiment.recovery.stable, now_ns()
-        self.interventions.recovering = True
+        self.interventions.recovering, is_back = True, False
         try:
             while now_ns() < begin + self.interventions.recovery_timeout * 1e9:
                 self.tick()
                 self.end_surge_if_due()
-                if now_ns() >= begin + stable * 1e9 + longer and self._is_as_before(stable, begin):
+                is_back = now_ns() >= begin + stable * 1e9 + longer and self._is_as_before(stable, begin)
+                if is_back and self.injector.stays_up:
                     return True
                 time.sleep(EMIT_INTERVAL)  # until more checks have ended
-            return False
+            return is_back
         finally:
             self.interventions.recovering = False
 

@@ -61,6 +61,7 @@ __all__ = [
     "extend",
     "folder",
     "heal",
+    "heal_again",
     "heal_all",
     "heal_and_wait",
     "inject",
@@ -336,6 +337,20 @@ def heal_and_wait(state: Path, id: str) -> Healed | None:
         again = heal(state, id) or replace(healed, returning=False)  # the warden has read it back meanwhile
         healed = replace(again, own_wait=max(healed.own_wait, again.own_wait))
     return healed
+
+
+def heal_again(state: Path, record: UndoRecord, stay_up: float) -> Healed | None:
+    """Reopens a clean record whose node has exited again. It is clean once the node has run for `stay_up` seconds.
+
+    `record` is as it was before the rollback, with what was captured.
+    """
+    _, driver, _ = parts(record)
+    captured = {**record.captured, "stay_up": stay_up}
+    driver.let_restart(captured)  # a supervisor gets its time once more
+    with store.lock(state, record.id):
+        store.write_lease(state, record.id)  # so that the warden does not begin at the same moment
+        store.write(state, replace(record, state="healing", captured=captured, ends=time.monotonic() + LEASE))
+    return heal_and_wait(state, record.id)
 
 
 def acknowledge(state: Path, id: str, by: str) -> UndoRecord | None:

@@ -1,6 +1,7 @@
 """The fault, the driver and the node of an undo record: healed, and read back from the system."""
 
 import time
+from dataclasses import replace
 from typing import Any
 
 from engine import credentials
@@ -16,6 +17,7 @@ from engine.target.connection import Connection
 from engine.undo.store import UndoRecord
 
 MIN_RETRY_DELAY = 0.5  # seconds until one that is not gone yet is healed again; doubled after each try
+STAY_UP_INTERVAL = 0.1  # seconds
 STANDING: dict[str, type[Fault]] = {  # what lasts for a whole run, and disturbs nothing by itself
     _standing_redirect.NAME: _standing_redirect.StandingRedirect,
     _standing_calls.NAME: _standing_calls.StandingCalls,
@@ -32,6 +34,8 @@ def heal_and_read_back(record: UndoRecord, patience: float) -> ReadBack:
         end = healed + patience
         while True:
             result = fault.read_back(driver, node, record.captured, record.id)
+            if result.gone and "stay_up" in record.captured:
+                return _staying_up(record, result)
             if result.gone or time.monotonic() > end:
                 return result
             # Once may not do: a program ends at once while its old pid file still seems to be valid.
@@ -43,6 +47,16 @@ def heal_and_read_back(record: UndoRecord, patience: float) -> ReadBack:
         return ReadBack(None, f"can't be rolled back by this version: {error}")
     except Exception as error:
         return ReadBack(None, _in_words(error))
+
+
+def _staying_up(record: UndoRecord, started: ReadBack) -> ReadBack:
+    """For a node that has exited after an earlier rollback: it must run for `stay_up` seconds now."""
+    end = time.monotonic() + record.captured["stay_up"]
+    while time.monotonic() < end:
+        time.sleep(STAY_UP_INTERVAL)
+        if read_back(record).gone is False:
+            return ReadBack(False, f"{record.node_name} exits soon after each start")
+    return replace(started, text=f"{started.text}; it had exited again after its first start")
 
 
 def read_back(record: UndoRecord) -> ReadBack:

@@ -22,6 +22,8 @@ from engine.target.capabilities import Captured
 LEASE = 3.0  # seconds without a heartbeat after which a run is taken for dead
 LONGEST_LEASE = 20.0  # seconds; one that is longer is from before a reboot
 RETENTION = 30 * 86400.0  # seconds for which the record of a healed fault is kept
+REMEMBERED = "undo/nodes"  # in the state directory: how to start the nodes of an assessment
+REMEMBERED_RETENTION = 86400.0  # seconds after the last run that needed it
 EPOCH = 1e9  # a lease above this is of an earlier version, in epoch seconds
 LOCK_TIMEOUT = 15.0  # seconds to wait for another process that heals the same fault
 
@@ -107,6 +109,9 @@ def prune(state: Path) -> None:
     """Deletes the records of faults that were healed more than RETENTION ago; the events of their runs stay."""
     for path in (*(folder(state) / "done").glob("*.json"), *folder(state).glob(".*.json.*")):
         if _changed(path) < time.time() - RETENTION:
+            path.unlink(missing_ok=True)
+    for path in (state / REMEMBERED).glob("*"):
+        if _changed(path) < time.time() - REMEMBERED_RETENTION:
             path.unlink(missing_ok=True)
 
 

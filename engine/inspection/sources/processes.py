@@ -13,6 +13,7 @@ from engine.drivers import _systemctl
 from engine.errors import EngineError
 from engine.host import callers, listening, processes
 from engine.host.listening import Server
+from engine.host.managers import pm2
 from engine.host.ports import is_among
 from engine.inspection import workers
 from engine.inspection.balancers import MAX_CONFIGURATION as MAX_CONFIGURATION
@@ -137,7 +138,13 @@ def _worker(caller: Server, unit: Unit | None) -> Endpoint:
 
 
 def _found_by(pid: int, match: str) -> Json:
-    """Its command line outlasts a restart of the host, but only counts where no other process has it."""
+    """Its command line outlasts a restart of the host, but only counts where no other process has it.
+
+    Under pm2, a process gets its command line only after its start, so pm2's pid file finds it sooner.
+    """
+    with suppress(EngineError):
+        if (app := pm2.find(pid, None)) and not app.wrapped:
+            return {"pid_file": app.pid_files[0]}
     pids = processes.matching(match) if match else []
     alone = pid in pids and all(other == pid or pid in processes.ancestors(other) for other in pids)
     # A bare program, such as `python3`, would soon match others too.

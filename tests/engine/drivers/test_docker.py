@@ -22,9 +22,11 @@ from engine.faults.kill import Kill as KillFault
 from engine.faults.pause import Pause as PauseFault
 from engine.host import group_limits
 from engine.parameters import build
+from engine.run import _exited_nodes
 from engine.run.injector import FaultWindow
-from engine.target import Node
+from engine.target import Node, Target
 from engine.target.capabilities import Isolate, Limit, Pause
+from engine.undo import _exited
 from tests.support.deadline import until
 from tests.support.docker_engine import DockerEngine
 from tests.support.heartbeat import heartbeat
@@ -180,6 +182,15 @@ def test_a_container_that_restarts_always_is_kept_down_and_comes_back(
         healed = undo.heal(state, record.id)
     assert healed is not None
     assert (healed.state, status(container)) == ("clean", "running")
+
+
+def test_a_remembered_container_that_has_exited_is_started(engine: DockerEngine, state: Path) -> None:
+    container = engine.run("web-1")
+    node = Node("one", "127.0.0.1:1", "", "docker", {"container": "web-1", "base_url": engine.url})
+    _exited.remember(state, web := Target("web", (node,)))
+    container.kill()
+    until(lambda: _exited.is_down(node))
+    assert (len(list(_exited_nodes.start(state, web, lambda: None))), status(container)) == (1, "running")
 
 
 def test_what_the_restart_policy_did_meanwhile_is_told(engine: DockerEngine) -> None:

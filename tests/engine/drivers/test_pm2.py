@@ -12,6 +12,9 @@ import pytest
 
 from engine.errors import Refused
 from engine.host import actor, successors
+from engine.inspection.sources.processes import _found_by
+from engine.run import _exited_nodes
+from engine.undo import _exited
 from tests.support.deadline import until
 from tests.support.injections import injected, one_process, prepared
 from tests.support.injections import state as state
@@ -61,6 +64,19 @@ def test_what_pm2_starts_is_held_until_the_rollback(pm2: Pm2, state: Path, setti
         True,
     )
     assert "started by pm2 and kept frozen by chaosboard" in kill.roll_back().text
+    until(app.runs_once)
+
+
+def test_an_app_that_has_exited_is_started_by_pm2_and_found_by_its_pid_file(pm2: Pm2, state: Path) -> None:
+    app = pm2.start("shop", autorestart=False)
+    (pid,) = app.copies()
+    found_by = _found_by(pid, "shop.js")
+    assert found_by == {"pid_file": app.listed()[0]["pm2_env"]["pm_pid_path"]}
+    _exited.remember(state, shop := one_process(app.port, **found_by))
+    os.kill(pid, signal.SIGKILL)
+    until(lambda: app.listed()[0]["pm2_env"]["status"] != "online")
+    (note,) = _exited_nodes.start(state, shop, lambda: None)
+    assert "started by pm2 at chaosboard's request" in note
     until(app.runs_once)
 
 

@@ -61,6 +61,27 @@ def _line(process: psutil.Process) -> str:
         return ""  # it ended, and waits for its parent
 
 
+STARTS_EXITED = """
+import subprocess, sys
+from pathlib import Path
+from engine.run import _exited_nodes
+from engine.target import Target
+from engine.undo import _exited
+web = Target.from_dict({"name": "web", "nodes": [{"name": "one", "driver": {"systemd": {"unit": "web"}}}]})
+_exited.remember(Path(sys.argv[1]), web)
+subprocess.run(["systemctl", "stop", "web"], check=True)
+print(*_exited_nodes.start(Path(sys.argv[1]), web, lambda: None))
+"""
+
+
+@ONE
+def test_a_remembered_unit_that_has_stopped_is_started(host: Booted, tmp_path: Path) -> None:
+    host.systemctl("start", "dbus", "web")
+    command = host.inside(sys.executable, "-c", STARTS_EXITED, str(tmp_path))
+    note = subprocess.check_output(command, text=True, env={**os.environ, "PYTHONPATH": str(ROOT)})
+    assert (note.startswith("one had exited"), host.shown("web", "ActiveState")) == (True, "active")
+
+
 @ONE
 @pytest.mark.parametrize("fault", ["kill", "stop", "restart"])
 def test_a_unit_is_taken_down_and_brought_back(far: FarEnd, host: Booted, fault: str) -> None:
