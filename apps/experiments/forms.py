@@ -190,7 +190,7 @@ class EditorForm(forms.Form):
         )
         self.fields[f"step-{step}-until"] = text_field(
             "until",
-            "End once all hold: 2s, 10 passes, 3 timeouts, detected, steady, new leader.",
+            "End once all hold: 2s, 5 calls, 10 passes, 3 timeouts, detected, steady, new leader.",
             "2s, 10 passes",
         )
         if kind in FAULTS:

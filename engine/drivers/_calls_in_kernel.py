@@ -130,9 +130,9 @@ def _as_seen(service: Destination, namespace: int) -> list[str]:
     known = []
     for host, port in map(split_address, service.addresses):
         known.append((host, port))
-        if host in ("localhost", *LOOPBACK) or (port in everywhere and (host in here or _is_loopback(host))):
+        if host in ("localhost", *LOOPBACK) or (port in everywhere and (host in here or is_loopback(host))):
             known += [(other, port) for other in (*LOOPBACK, *here * (port in everywhere))]
-    seen = (end for end in dict.fromkeys(known) if namespace == networks.number() or not _is_loopback(end[0]))
+    seen = (end for end in dict.fromkeys(known) if namespace == networks.number() or not is_loopback(end[0]))
     return [f"[{host}]:{port}" if ":" in host else f"{host}:{port}" for host, port in seen]
 
 
@@ -141,7 +141,7 @@ def _ports_on_all_addresses() -> set[int]:
     return {int(port, 16) for address, port in ends if not int(address, 16)}
 
 
-def _is_loopback(host: str) -> bool:
+def is_loopback(host: str) -> bool:
     return host == "localhost" or bool((number := packed(host)) and ipaddress.ip_address(number).is_loopback)
 
 
@@ -163,7 +163,7 @@ def _resolved(node: Node, pid: int, to: Destination, addresses: list[str]) -> di
         )
     for number, port in reached:
         try:
-            if not (_is_loopback(number) and networks.elsewhere(pid)):
+            if not (is_loopback(number) and networks.elsewhere(pid)):
                 reach.check(number, port)
         except reach.Forbidden as error:
             raise Refused(f"Can't disturb calls to {to.name}: {error.strerror}.") from None

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 
 from engine import proxy, state
-from engine.drivers._calls_in_kernel import standing
+from engine.drivers._calls_in_kernel import is_loopback, standing
 from engine.drivers._pids import key_of, pids_of
 from engine.drivers.link import Link
 from engine.errors import EngineError, Refused, Unreachable
@@ -27,6 +27,8 @@ class OnLinks:
         if any(upstream.startswith(UDP) for upstream in links.values()):
             raise Refused(f"{to.name} is reached by UDP, and `to` is for TCP.", f"Make {to.name} the target.")
         refuse_beyond_links(to, hows)
+        if any(how.get("hang") == "connect" for how in hows):
+            _refuse_shared(to, links)
         captured = {
             "links": sorted(links),
             "member": key_of(node),
@@ -70,6 +72,16 @@ def refuse_beyond_links(to: Destination, hows: Sequence[LinkDisturbance]) -> Non
             raise Refused("A link can't answer blocked calls.", "Remove `answer`, or use the fault reset.")
         if why := Link().why_not_disturb(Node(to.name, ""), how):
             raise Refused(why)
+
+
+def _refuse_shared(to: Destination, links: dict[str, str]) -> None:
+    """A link that ignores handshakes can let only callers of this host through."""
+    for listen in links:
+        if not is_loopback(split_address(listen)[0]):
+            raise Refused(
+                f"Can't hold one caller's handshakes to {to.name}: other hosts may use its link {listen}.",
+                "Give the link a loopback address, or start the caller with exec.",
+            )
 
 
 def _open_links() -> dict[str, str]:

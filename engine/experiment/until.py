@@ -8,8 +8,16 @@ from engine import units
 from engine.text import count
 
 WORDS = {"detected": "detected", "steady": "steady", "new leader": "new_leader"}  # with their fields
-NOUNS = {"pass": "passes", "passes": "passes", "timeout": "timeouts", "timeouts": "timeouts"}
+NOUNS = {
+    "pass": "passes",
+    "passes": "passes",
+    "timeout": "timeouts",
+    "timeouts": "timeouts",
+    "call": "calls",
+    "calls": "calls",
+}
 MAX_COUNT = 1_000_000
+_TIME = re.compile(r"(at most )?([0-9.]+ ?(?:ms|s|m|h))")
 
 
 @dataclass(frozen=True)
@@ -23,6 +31,8 @@ class Until:
     detected: bool = False  # where a journey fails, a probe of its service has failed too
     steady: bool = False  # the steady state has held for `recovery.stable`
     new_leader: bool = False  # a node without the fault leads
+    calls: int = 0  # that the fault has hit; `passes` and `detected` then count from the first of them
+    at_most: float = 0.0  # seconds after its first hit at which the fault ends, whatever the others say
 
     @classmethod
     def read(cls, text: str) -> "Until":
@@ -33,20 +43,22 @@ class Until:
             if part in WORDS:
                 until = replace(until, **{WORDS[part]: True})
             elif noun in NOUNS and re.fullmatch(r"[0-9]{1,7}", number) and 0 < int(number) <= MAX_COUNT:
-                until = replace(until, **{NOUNS[noun]: int(number)})  # type: ignore[arg-type]  # both are counts
-            elif re.fullmatch(r"[0-9.]+ ?(ms|s|m|h)", part) and (seconds := units.parse(part, "duration")):
-                until = replace(until, seconds=seconds)
+                until = replace(until, **{NOUNS[noun]: int(number)})  # type: ignore[arg-type]  # all are counts
+            elif (time := _TIME.fullmatch(part)) and (seconds := units.parse(time[2], "duration")):
+                until = replace(until, at_most=seconds) if time[1] else replace(until, seconds=seconds)
             else:
                 raise ValueError(
-                    f"{part!r} is no condition. Use 2s, 10 passes, 3 timeouts, {', '.join(WORDS)}."
+                    f"{part!r} is no condition. Use 2s, 5 calls, 10 passes, 3 timeouts, {', '.join(WORDS)}, at most 10s."
                 )
         return until
 
     def text(self) -> str:
         parts = [
             self.seconds and units.show(self.seconds, "duration"),
+            self.calls and count(self.calls, "call").replace(",", ""),
             self.passes and f"{self.passes} {'pass' if self.passes == 1 else 'passes'}",
             self.timeouts and count(self.timeouts, "timeout").replace(",", ""),
             *(word for word, name in WORDS.items() if getattr(self, name)),
+            self.at_most and f"at most {units.show(self.at_most, 'duration')}",
         ]
         return ", ".join(part for part in parts if part)

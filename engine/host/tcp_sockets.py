@@ -38,11 +38,13 @@ class Sockets:
         found = _socket(answer) if kind == SOCK_DIAG_BY_FAMILY else None
         return found if found and found.state != LISTEN else None
 
-    def open_to(self, ports: Collection[int]) -> Iterator[tuple[Ends, Socket]]:
+    def open_to(
+        self, ports: Collection[int], states: Collection[int] = OPEN
+    ) -> Iterator[tuple[Ends, Socket]]:
         """All open ones whose peer has one of these ports."""
-        states = sum(1 << state for state in OPEN)
+        mask = sum(1 << state for state in states)
         for family, size in ((socket.AF_INET, 4), (socket.AF_INET6, 16)):
-            query = _QUERY.pack(family, socket.IPPROTO_TCP, states) + bytes(_ID.size)
+            query = _QUERY.pack(family, socket.IPPROTO_TCP, mask) + bytes(_ID.size)
             for answer in netlink.ask(
                 self._kernel, netlink.message(SOCK_DIAG_BY_FAMILY, netlink.DUMP, query)
             ):

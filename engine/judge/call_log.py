@@ -7,12 +7,17 @@ from typing import Any, TypedDict
 
 import numpy as np
 
+from engine.clock import NS
+from engine.faults import Fault
+from engine.faults._link import _LinkFault
 from engine.proxy.meter import Outcome
 
 FILE_NAME = "calls.jsonl"
 CALL = np.dtype([("began", "<i8"), ("ended", "<i8"), ("outcome", "<i8")])  # monotonic ns, and an Outcome
 Calls = np.ndarray[Any, np.dtype[np.void]]
 UNTIMED = (Outcome.SHARED, Outcome.UNTIMED)  # how long these waited says nothing of a timeout
+GIVEN_UP = (Outcome.GAVE_UP, Outcome.GAVE_UP_CONNECTING)
+IN_FLIGHT = NS  # an open call that is older than this when a hang begins may wait on purpose
 
 
 class Line(TypedDict):
@@ -45,13 +50,35 @@ class Metered:
     waiting: str = ""
     opened: list[tuple[int, int]] = field(default_factory=list)  # when, on its clock, and how many
     gaps: list[tuple[int, int]] = field(default_factory=list)  # in which calls were missed
+    connecting: list[tuple[int, Calls]] = field(default_factory=list)  # each reading's time and open attempts
 
     def calls(self) -> Calls:
         """On our clock. Those that still wait end with the latest reading."""
-        calls: Calls = np.concatenate([*self.ended, unpack(self.waiting)])
+        return self._on_our_clock([*self.ended, unpack(self.waiting)])
+
+    def unsettled(self) -> Calls:
+        """Those that still wait, or that were given up so lately that their process may yet exit."""
+        return self._on_our_clock([unpack(self.waiting)])
+
+    def settled(self) -> Calls:
+        return self._on_our_clock(self.ended)
+
+    def connecting_at(self, moment: int) -> Calls:
+        """The attempts to connect that the last reading before `moment` shows, unless they ended in between."""
+        attempts = self._on_our_clock([own for at, own in self.connecting if at + self.offset <= moment][-1:])
+        calls = self.calls()
+        found: Calls = attempts[~np.isin(attempts["began"], calls["began"][calls["ended"] < moment])]
+        return found
+
+    def _on_our_clock(self, parts: list[Calls]) -> Calls:
+        calls: Calls = np.concatenate([np.empty(0, CALL), *parts])
         calls["began"] += self.offset
         calls["ended"] += self.offset
         return calls
+
+    def silent_since(self) -> int:
+        """When its latest call began, or else when it was first read."""
+        return int(self.calls()["began"].max(initial=self.connecting[0][0] + self.offset))
 
     def connections(self, start: int, end: int) -> int:
         return sum(count for at, count in self.opened if start <= at + self.offset < end)
@@ -62,6 +89,7 @@ class Metered:
     def forget(self, before: int) -> None:
         """Drops what ended before that time on our clock."""
         self.ended = [calls for calls in self.ended if calls["ended"].max() + self.offset >= before]
+        self.connecting = [(at, calls) for at, calls in self.connecting if at + self.offset >= before]
         self.opened = [(at, count) for at, count in self.opened if at + self.offset >= before]
 
 
@@ -80,6 +108,8 @@ class CallLog:
                 meter.opened.append((line["now"], line["opened"]))
             if line["missed"]:
                 meter.gaps.append((meter.until, line["now"]))
+            waiting = unpack(line["waiting"])
+            meter.connecting.append((line["now"], waiting[waiting["outcome"] == Outcome.CONNECTING]))
             meter.offset, meter.until, meter.waiting = min(meter.offset, offset), line["now"], line["waiting"]
 
     def to(self, destination: str) -> list[Metered]:
@@ -93,3 +123,13 @@ def calls_of(meters: Iterable[Metered]) -> Calls:
 def begun(calls: Calls, start: int, end: int) -> Calls:
     found: Calls = calls[(calls["began"] >= start) & (calls["began"] < end)]
     return found
+
+
+def hangs_at(fault: Fault) -> str:
+    """read or connect; "" for a fault that is no hang."""
+    return fault.how().get("hang", "") if isinstance(fault, _LinkFault) and fault.to else ""
+
+
+def met(calls: Calls, start: int, end: int, fault: Fault) -> Calls:
+    """The calls that met a fault. A hang also holds those that are under way when it begins."""
+    return begun(calls[calls["ended"] >= start], start - IN_FLIGHT * bool(hangs_at(fault)), end)

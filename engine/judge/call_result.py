@@ -37,3 +37,11 @@ class CallsUnderFault(JsonObject):
         float | None, "the same on connections that calls share, where giving up can't be seen"
     ] = None
     journeys: tuple[CallsOfJourney, ...] = ()
+    read_timeout: Annotated[float | None, "as gave_up_after, of calls on established connections"] = None
+    connect_timeout: Annotated[float | None, "the same of attempts to connect, with TLS and login"] = None
+    connecting_for: Annotated[float | None, "how long the oldest such attempt had waited at the rollback"] = (
+        None
+    )
+    died: Annotated[int, "calls that ended because their process exited; they did not give up"] = 0
+    died_after: Annotated[float | None, "the longest wait of these"] = None
+    first_at: Annotated[float | None, "when the first call met the fault, in seconds of the run"] = None

@@ -8,7 +8,7 @@ import numpy as np
 
 from engine import text
 from engine.clock import NS
-from engine.experiment import Expect
+from engine.experiment import Expect, Step
 from engine.judge import call_log
 from engine.judge.call_log import CallLog, Calls, begun, calls_of
 from engine.judge.call_result import CallsOfJourney, CallsUnderFault
@@ -54,10 +54,15 @@ def judged(run: Recording) -> tuple[list[CallsUnderFault], list[Judgement]]:
 
 
 def _destination(run: Recording, fault: Fault) -> str:
+    step = _step(run, fault)
+    return to.name if step and (to := step.fault.destination) else ""
+
+
+def _step(run: Recording, fault: Fault) -> Step | None:
     """The id of a fault has the number of its step: see `engine.experiment.plan.times`."""
     number = fault.id.removeprefix("f").partition(".")[0]
     steps = run.experiment.faults[int(number) :] if number.isdecimal() else ()
-    return to.name if steps and (to := steps[0].fault.destination) else ""
+    return steps[0] if steps else None
 
 
 def _measure(run: Recording, log: CallLog, fault: Fault, to: str) -> tuple[CallsUnderFault, _Load | None]:
@@ -72,8 +77,14 @@ def _measure(run: Recording, log: CallLog, fault: Fault, to: str) -> tuple[Calls
         connections=sum(meter.connections(start, end) for meter in meters),
         passes=sum(run.passes_begun(start, end).values()),
     )
-    figures = _with_waits(
-        figures, begun(calls_of(m for m in meters if m.node in fault.nodes), start, end), end
+    step, own = _step(run, fault), [meter for meter in meters if meter.node in fault.nodes]
+    assert step
+    met = call_log.met(calls_of(own), start, end, step.fault)
+    attempts = [began for meter in own for began in begun(meter.connecting_at(end), start, end)["began"]]
+    figures = replace(
+        _with_waits(figures, met, end),
+        first_at=round((max(start, int(met["began"].min())) - run.ns(0)) / NS, 6) if len(met) else None,
+        connecting_for=_most((end - np.array(attempts)) / NS),
     )
     if not meters or any(meter.has_gap(start, end) for meter in meters):
         return figures, None
@@ -116,11 +127,18 @@ def _with_waits(figures: CallsUnderFault, calls: Calls, end: int) -> CallsUnderF
     waits, outcomes = (np.minimum(calls["ended"], end) - calls["began"]) / NS, calls["outcome"]
     timed = ~np.isin(outcomes, call_log.UNTIMED)
     waiting = timed & (calls["ended"] >= end)
-    gave_up = waits[(outcomes == Outcome.GAVE_UP) & ~waiting]
+    reads, connects, died = (
+        waits[(outcomes == how) & ~waiting] for how in (*call_log.GIVEN_UP, Outcome.DIED)
+    )
+    gave_up = np.concatenate((reads, connects))
     return replace(
         figures,
         gave_up=len(gave_up),
-        gave_up_after=_timeout(gave_up) if len(gave_up) else None,
+        gave_up_after=_timeout(gave_up),
+        read_timeout=_timeout(reads),
+        connect_timeout=_timeout(connects),
+        died=len(died),
+        died_after=_most(died),
         waiting=int(waiting.sum()),
         waiting_for=_most(waits[waiting]),
         longest_wait=_most(waits[timed]),
@@ -128,8 +146,10 @@ def _with_waits(figures: CallsUnderFault, calls: Calls, end: int) -> CallsUnderF
     )
 
 
-def _timeout(waits: "np.typing.NDArray[np.float64]") -> float:
+def _timeout(waits: "np.typing.NDArray[np.float64]") -> float | None:
     """The median, or the shortest of scattered waits: some clients leave the closing to the garbage collector."""
+    if not len(waits):
+        return None
     median = float(np.median(waits))
     agree = np.abs(waits - median) <= SAME_WAIT * median
     return round(median if agree.mean() >= MIN_AGREEING else float(waits.min()), 6)
@@ -166,7 +186,7 @@ def _retry_pause(calls: Calls, load: _Load, usual: _Load) -> float | None:
     The next call after a failed one may belong to another pass. And a pass need not wait for all retries.
     """
     retries = load.per_pass - usual.per_pass
-    failed = np.sort(calls[np.isin(calls["outcome"], (Outcome.FAILED, Outcome.GAVE_UP))], order="ended")
+    failed = np.sort(calls[np.isin(calls["outcome"], (Outcome.FAILED, *call_log.GIVEN_UP))], order="ended")
     if not usual.calls or load.per_pass < usual.per_pass * MIN_RETRIES or not len(failed):
         return None
     starts = np.sort(calls["began"])
@@ -224,6 +244,8 @@ def _gives_up(measured: Sequence[CallsUnderFault], limit: float) -> Judgement:
 def _why_unseen(figures: CallsUnderFault, limit: float) -> str:
     if (figures.longest_shared_wait or 0) > limit:
         return f"calls to {figures.to} share a connection"
+    if figures.died and not figures.gave_up:
+        return f"the caller exited after a wait of {text.seconds(figures.died_after)}"
     if (
         not figures.gave_up
         and figures.waiting_for == figures.longest_wait

@@ -24,6 +24,10 @@ _REDIS_BLOCKING = re.compile(rb"B[LRZ]M?(POP|MOVE)|XREAD|WAIT|[PS]?SUBSCRIBE", r
 _POSTGRES_START = re.compile(rb"\0\0..(?:\0\x03\0.|\x04\xd2\x16.)", re.DOTALL)  # also of TLS, or to cancel
 _FAREWELLS = (b"X\0\0\0\x04", b"\x01\0\0\0\x01")  # of PostgreSQL and MySQL
 _MYSQL_TLS_REQUEST = 36  # bytes, which the handshake follows without a turn
+_POSTGRES_TLS_REQUEST = b"\0\0\0\x08\x04\xd2\x16\x2f"
+_POSTGRES_LOGIN_TURNS = 3  # with SCRAM
+_POSTGRES_WELCOME = 200  # bytes: its settings, which end a login, are longer, and its challenges are shorter
+_MYSQL_SCRAMBLES = (46, 53, 58, 65)  # bytes of the answer to another login method, in TLS 1.3 or 1.2
 
 
 class Calls:
@@ -32,6 +36,12 @@ class Calls:
         self._reader: http1.Requests | _Commands | None = None
         self._spoke: int | None = None  # when the caller last sent in its turn; None: it is not its turn
         self._counted = False  # this turn is a call already
+        self._login: _Login | None = None
+
+    @property
+    def logs_in(self) -> bool:
+        """Whether a login inside TLS is under way."""
+        return self._login is not None
 
     @property
     def is_known(self) -> bool:
@@ -48,6 +58,10 @@ class Calls:
         if self._reader is not None:
             return self._read(self._reader, data)
         is_call = self.tls.sent(data) if self.tls else not _is_setup(data)
+        if is_call and self._login:
+            if self.tls and self._login.includes(data):
+                return []
+            self._login = None
         if self._counted or not is_call:
             return []
         self._counted = True
@@ -58,9 +72,14 @@ class Calls:
         if isinstance(self._reader, http1.Requests) and _INTERIM.match(data):
             return False
         self._spoke = None
-        return self.tls.received() if self.tls else True
+        is_answer = self.tls.received() if self.tls else True
+        if is_answer and self._login and self._login.ends_with(data):
+            self._login = None
+        return is_answer
 
     def _recognize(self, data: bytes) -> None:
+        if data == _POSTGRES_TLS_REQUEST or data.startswith(b"\x20\0\0\x01"):
+            self._login = _Login(postgres=data == _POSTGRES_TLS_REQUEST)
         if http1.begins(data):
             self._reader = http1.Requests()
         elif _COMMAND.match(data):
@@ -89,6 +108,23 @@ def _is_setup(data: bytes) -> bool:
         return True
     is_mysql_login = size > 4 and int.from_bytes(data[:3], "little") == size - 4 and data[3] > 0
     return is_mysql_login or data in _FAREWELLS
+
+
+class _Login:
+    """A login of PostgreSQL or MySQL inside TLS, known by the number and the sizes of its turns."""
+
+    def __init__(self, *, postgres: bool) -> None:
+        self._postgres = postgres
+        self._turns = 0
+
+    def includes(self, sent: bytes) -> bool:
+        self._turns += 1
+        if self._postgres:
+            return self._turns <= _POSTGRES_LOGIN_TURNS
+        return self._turns == 1 or (self._turns == 2 and len(sent) in _MYSQL_SCRAMBLES)
+
+    def ends_with(self, received: bytes) -> bool:
+        return self._postgres and self._turns > 0 and len(received) >= _POSTGRES_WELCOME
 
 
 class _Commands:

@@ -43,6 +43,7 @@ class Connection:
         "loop",
         "node",
         "opener",
+        "pid",
         "tap",
         "unparsed",
         "up",
@@ -62,6 +63,7 @@ class Connection:
         self.closed = False
         self.hit_by: tuple[Hits, ...] = ()
         self.opener: str | None = None  # None until it is looked up
+        self.pid = 0  # of the process that opened it, where the opener is known
         self._other_addresses: list[Address] = []  # of the node, still to be tried
         self.began = loop.now  # monotonic nanoseconds
         client.setblocking(False)

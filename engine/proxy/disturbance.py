@@ -57,6 +57,8 @@ def toxics(mark: str, how: Mapping[str, Any], until: float, protocol: str = "tcp
         for type in _REQUEST_TOXICS
         if type in options
     ]
+    if at := options.pop("hang", None):
+        toxics.append(_toxic(mark, "hang", "downstream", {"connect": at == "connect"}, until))
     if options:
         raise ValueError(f"unknown: {', '.join(options)}")
     return toxics

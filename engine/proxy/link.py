@@ -6,16 +6,18 @@ import socket
 import time
 from collections.abc import Container, Iterable
 
+from engine.clock import NS
 from engine.errors import Refused
-from engine.proxy import Order, file_limit, succession
+from engine.proxy import Order, _handshakes, file_limit, succession
 from engine.proxy.connection import Connection
 from engine.proxy.interfaces import AnyConnection
 from engine.proxy.listening import listen_on, name_of
-from engine.proxy.loop import Loop
+from engine.proxy.loop import IN_OR_OVER, Loop
 from engine.proxy.measurement import Measurement
-from engine.proxy.openers import NOBODY, Members, openers, refuse
+from engine.proxy.openers import NOBODY, Members, owners, owners_of_connections, refuse
 from engine.proxy.side import Side
 from engine.proxy.toxics import Toxic
+from engine.proxy.toxics._reset import GRACE
 from engine.proxy.upstream import Resolver
 
 MAX_BATCH = 64  # connections to accept or to update in a row, before other events have their turn
@@ -38,6 +40,7 @@ class Link:
         self._resolver = resolver
         self._waiting: list[Connection] = []  # new ones, for the end of a cut
         self._listener: socket.socket | None = None
+        self._handshakes: _handshakes.Handshakes | None = None  # while a toxic holds them
         self._updating = False
         self._requested = listen  # where it was asked to listen, as on port 0
         self.members: Members = {}  # see `tell_apart`
@@ -59,6 +62,7 @@ class Link:
         self.began = time.monotonic_ns()
         self._loop.priority.update(self, bool(self.toxics()))
         self._loop.watch(listener.fileno(), self._accept)
+        self._hold_handshakes()
 
     def _open(self) -> socket.socket:
         return listen_on(self.listen)
@@ -73,6 +77,7 @@ class Link:
             return
         self._loop.priority.update(self, False)
         self._loop.forget(self._listener.fileno())
+        self._release_handshakes()
         self._listener.close()
         self._listener = None
         for connection in [*self.connections, *self._waiting]:
@@ -96,6 +101,8 @@ class Link:
                     self._loop.after(file_limit.RETRY_INTERVAL, self._accept)
                     return
                 continue  # the client has left already
+            if self._handshakes:  # it has inherited the listener's option
+                _handshakes.ignore_packets(client, on=False)
             self._begin(Connection(self, client, self._loop))
         self._loop.soon(self._accept)
 
@@ -109,11 +116,74 @@ class Link:
             for toxic in self.up.cuts(connection.opener):
                 toxic.hits.add(connection)
             self._waiting.append(connection)
-            return
-        self._connect(connection)
+        elif resets := self.up.resets(connection.opener):
+            self._reset(connection, min(resets, key=lambda toxic: toxic.attributes["timeout"]))
+        else:
+            self._connect(connection)
+
+    def _reset(self, connection: Connection, toxic: Toxic) -> None:
+        """Resets a new connection without connecting to the node: MySQL bans a host for broken handshakes."""
+        wait = int(toxic.attributes["timeout"] * NS / 1000)
+
+        def reset() -> None:
+            if connection.closed or (
+                wait and (connection not in self._waiting or toxic not in self.up.toxics)
+            ):
+                return
+            if wait:
+                self._waiting.remove(connection)
+            toxic.hits.add(connection)
+            connection.abort()
+
+        self._loop.at(connection.began + GRACE + wait, reset)
+        if wait:
+            self._waiting.append(connection)  # it reaches the node if the toxic ends first
+        else:
+            self._loop.forget(connection.client.fileno())
+            self._loop.watch(connection.client.fileno(), lambda mask: reset() if mask & IN_OR_OVER else None)
 
     def _connect(self, connection: Connection) -> None:
         self._resolver.find(self.upstream, connection.connect)
+
+    # Handshakes
+
+    def _hold_handshakes(self) -> None:
+        if self.down.handshake_toxics:
+            if self._listener:
+                _handshakes.ignore_packets(self._listener)
+            if not self._handshakes:
+                self._handshakes = _handshakes.Handshakes(self)
+                self._poll_handshakes(self._handshakes)
+
+    def _poll_handshakes(self, handshakes: _handshakes.Handshakes) -> None:
+        if handshakes is self._handshakes:
+            self._update_handshakes(handshakes)
+            self._loop.after(_handshakes.POLL_INTERVAL, lambda: self._poll_handshakes(handshakes))
+
+    def _update_handshakes(self, handshakes: _handshakes.Handshakes) -> None:
+        now = self._loop.instant()
+        new = handshakes.update(now, self._listener)
+        for (inode, ends), owner in zip(new.items(), owners(list(new), self.members), strict=True):
+            handshakes.add(_handshakes.Handshake(ends, inode, *owner, now, self._answer))
+        if not self.down.handshake_toxics:
+            self._release_handshakes()
+
+    def _answer(self, handshake: _handshakes.Handshake) -> None:
+        if self._listener and (client := _handshakes.accept(self._listener, handshake.ends)):
+            connection = Connection(self, client, self._loop)
+            connection.began, connection.opener, connection.pid = (
+                handshake.began,
+                handshake.opener,
+                handshake.pid,
+            )
+            self._begin(connection)
+
+    def _release_handshakes(self) -> None:
+        if self._handshakes:
+            self._handshakes.close()
+            self._handshakes = None
+            if self._listener:
+                _handshakes.ignore_packets(self._listener, on=False)
 
     # Succession
 
@@ -179,9 +249,13 @@ class Link:
             for connection in connections
             if isinstance(connection, Connection) and connection.opener is None
         ]
-        names = openers([connection.client for connection in unknown], self.members) if unknown else []
-        for connection, name in zip(unknown, names, strict=True):
-            connection.opener = name
+        found = (
+            owners_of_connections([connection.client for connection in unknown], self.members)
+            if unknown
+            else []
+        )
+        for connection, owner in zip(unknown, found, strict=True):
+            connection.opener, connection.pid = owner
 
     def measure(self, mark: str, openers: Container[str | None] | None) -> Measurement:
         """Begins or goes on to measure the calls of `openers`, or of all; also on open connections."""
@@ -228,6 +302,7 @@ class Link:
     def _changed(self) -> None:
         """Updates all flows soon. One that receives data before then updates itself."""
         self._loop.priority.update(self, bool(self.toxics()))
+        self._hold_handshakes()
         if not self._updating:
             self._updating = True
             self._loop.soon(self._update_flows)
@@ -235,6 +310,8 @@ class Link:
     def _update_flows(self) -> None:
         """Updates first the flows that hold data back, and then the others in batches."""
         self._updating = False
+        if self._handshakes:
+            self._update_handshakes(self._handshakes)
         waiting, self._waiting = self._waiting, []
         for connection in waiting:
             if not connection.closed:

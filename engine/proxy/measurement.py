@@ -25,7 +25,9 @@ class Measurement:
             return
         tap = connection.tap or Tap(connection)
         if self.meter not in tap.conversations:
-            conversation = tap.conversations[self.meter] = self.meter.opened(connection.began, midstream)
+            conversation = tap.conversations[self.meter] = self.meter.opened(
+                connection.began, midstream, connection.pid
+            )
             conversation.connected(connection.loop.now)
 
     def end(self, connections: Iterable[AnyConnection]) -> None:

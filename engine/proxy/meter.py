@@ -7,9 +7,13 @@ import os
 import re
 from array import array
 from base64 import b64encode
+from collections import deque
 from enum import IntEnum
 from typing import TypedDict
 
+from engine.clock import NS
+from engine.host.processes import Identity
+from engine.proxy._exits import GRACE, Exits
 from engine.proxy.calls import BLOCKING, MAX_GAP, TURN, Calls
 from engine.proxy.http2 import heads
 
@@ -28,6 +32,9 @@ class Outcome(IntEnum):
     WAITING = 3
     SHARED = 4  # later calls followed on its connection, so the caller may have given up unseen
     UNTIMED = 5  # it waits on purpose, as BRPOP does, or its connection came too late to be used
+    CONNECTING = 6  # it still waits to connect, to shake hands or to log in
+    GAVE_UP_CONNECTING = 7
+    DIED = 8  # the process of the caller exited while it waited
 
 
 class Reading(TypedDict):
@@ -40,7 +47,7 @@ class Reading(TypedDict):
     tls: bool
     first: int  # the number of the first call in `ended`
     ended: str  # FIELDS integers of 64 bits for each call, in base64
-    waiting: str  # likewise, up to `now`
+    waiting: str  # likewise, up to `now`; and calls that were just given up, whose process may yet exit
 
 
 class Meter:
@@ -52,11 +59,13 @@ class Meter:
         self._count = 0  # of calls that have ended
         self._new = array("q")
         self._old = array("q")  # in the last reading
+        self._exits = Exits()
+        self._given_up: deque[tuple[int, int, Outcome, Identity]] = deque()  # within the last GRACE
 
-    def opened(self, now: int, midstream: bool = False) -> "Conversation":
+    def opened(self, now: int, midstream: bool = False, pid: int = 0) -> "Conversation":
         """For each attempt to connect, and with `midstream` for a connection from before the meter."""
         self._connections += not midstream
-        conversation = Conversation(self, now, midstream)
+        conversation = Conversation(self, now, midstream, self._exits.owner(pid))
         self.open.add(conversation)
         return conversation
 
@@ -66,10 +75,35 @@ class Meter:
         self._count += 1
         self._new.extend((began, ended, outcome))
 
+    def give_up(self, began: int, ended: int, outcome: Outcome, owner: Identity) -> None:
+        """As `add`, once it is known whether the process `owner` lives on."""
+        self._given_up.append((began, ended, outcome, owner))
+        if len(self._given_up) > MAX_CALLS:
+            self.add(*self._given_up.popleft()[:3])
+
+    def _settle(self, now: int) -> None:
+        calls, self._given_up = self._given_up, deque()
+        died: dict[int, bool] = {}  # by pid
+        for began, ended, outcome, owner in calls:
+            if owner["pid"] not in died:
+                died[owner["pid"]] = self._exits.has_died(owner, (now - began) / NS)
+            if died[owner["pid"]]:
+                self.add(began, ended, Outcome.DIED)
+            elif now - ended >= GRACE:
+                self.add(began, ended, outcome)
+            else:
+                self._given_up.append((began, ended, outcome, owner))
+
+    def withdraw(self, conversation: "Conversation") -> None:
+        self.open.discard(conversation)
+        self._connections -= 1
+
     def reading(self, now: int) -> Reading:
+        self._settle(now)
         ended, self._old, self._new = self._old + self._new, self._new, array("q")
         waits = sorted(wait for conversation in self.open for wait in conversation.waits())[:MAX_CALLS]
         waiting = array("q", [value for began, outcome in waits for value in (began, now, outcome)])
+        waiting.extend(value for call in self._given_up for value in call[:3])
         return {
             "meter": self._id,
             "now": now,
@@ -88,7 +122,8 @@ class Conversation:
     An attempt that fails before its first call, as in a handshake, counts as one call.
     """
 
-    def __init__(self, meter: Meter, now: int, midstream: bool) -> None:
+    def __init__(self, meter: Meter, now: int, midstream: bool, owner: Identity | None = None) -> None:
+        self._owner = owner
         self._meter: Meter | None = meter
         self._calls = Calls()
         self._frames: tuple[heads.Heads, heads.Heads] | None = None  # of HTTP/2: sent and received
@@ -109,11 +144,24 @@ class Conversation:
         """0 if the caller does not wait."""
         return next(iter(self._waiting.values()), self._since if self._sets_up else 0)
 
+    @property
+    def is_fresh(self) -> bool:
+        """Whether the connection has had no call yet."""
+        return self._fresh
+
+    def withdraw(self) -> None:
+        """Forgets an attempt to connect that goes on as another conversation."""
+        if self._meter is not None:
+            self._meter.withdraw(self)
+            self._meter = None
+
     def waits(self) -> list[tuple[int, Outcome]]:
         if self._unused:
             return [(self._since, Outcome.UNTIMED)]
+        if self._sets_up:
+            return [(self._since, Outcome.CONNECTING)]
         outcome = Outcome.SHARED if self._shared else Outcome.WAITING
-        return [(began, outcome) for began in self._waiting.values() or [self._since] * self._sets_up]
+        return [(began, outcome) for began in self._waiting.values()]
 
     def connected(self, now: int) -> None:
         self._unused = self._sets_up and now - self._since > SLOW_CONNECT
@@ -135,7 +183,7 @@ class Conversation:
         if calls and self._waiting and now - self.waiting_since > MAX_GAP:
             self._shared = True
         self._spoke = now if calls == [TURN] or (self._fresh and not calls) else self._spoke
-        self._sets_up = self._fresh and (tls is None or tls.shakes)
+        self._sets_up = self._fresh and (tls is None or tls.shakes or self._calls.logs_in)
         for call in calls:
             self._begin(self._latest + 1)
             if call is BLOCKING:
@@ -165,6 +213,7 @@ class Conversation:
         if self._meter is None:
             return
         self._count_unused(used=False)
+        gave_up = Outcome.GAVE_UP_CONNECTING if self._sets_up else Outcome.GAVE_UP
         if self._sets_up or (self._fresh and reset and not by_caller and now - self._heard <= MAX_GAP):
             self._begin(self._latest + 1)
         if by_caller and self._spoke and now - self._spoke < MIN_WAIT and self._waiting:
@@ -173,7 +222,7 @@ class Conversation:
             self._end(next(iter(self._waiting)), now, Outcome.GAVE_UP)
             self._end_all(now, Outcome.FAILED)
         lost = Outcome.SHARED if self._shared else Outcome.FAILED
-        self._end_all(now, Outcome.GAVE_UP if by_caller else lost)
+        self._end_all(now, gave_up if by_caller else lost)
         self._meter.open.discard(self)
         self._meter = None
 
@@ -187,7 +236,11 @@ class Conversation:
         self._fresh = self._sets_up = False
 
     def _end(self, key: int, now: int, outcome: Outcome) -> None:
-        if (began := self._waiting.pop(key, None)) is not None and self._meter is not None:
+        if (began := self._waiting.pop(key, None)) is None or self._meter is None:
+            return
+        if self._owner and outcome in (Outcome.GAVE_UP, Outcome.GAVE_UP_CONNECTING):
+            self._meter.give_up(began, now, outcome, self._owner)
+        else:
             self._meter.add(began, now, outcome)
 
     def _end_all(self, now: int, outcome: Outcome) -> None:

@@ -29,13 +29,22 @@ _ANY_COOKIE = b"\xff" * 8
 
 def openers(accepted: Sequence[socket.socket], members: Members) -> list[str]:
     """For each accepted connection the name of the member that has its other end open, or else NOBODY."""
-    inodes = [_inode_of_other_end(connection) for connection in accepted]
+    return [name for name, _ in owners_of_connections(accepted, members)]
+
+
+def owners_of_connections(accepted: Sequence[socket.socket], members: Members) -> list[tuple[str, int]]:
+    """As `owners`, of the other end of each accepted connection."""
+    return owners([_inode_of_other_end(connection) for connection in accepted], members)
+
+
+def owners(inodes: Sequence[int], members: Members) -> list[tuple[str, int]]:
+    """For each socket the member and the pid that have it open, or else NOBODY and 0."""
     wanted = {f"socket:[{inode}]" for inode in inodes if inode}
-    names: dict[str, str] = {}  # by the socket
+    names: dict[str, tuple[str, int]] = {}  # by the socket
     for name, processes in members.items():
         for pid in _pids(processes) if wanted - names.keys() else ():
-            names |= dict.fromkeys(_open_in(pid, wanted - names.keys()), name)
-    return [names.get(f"socket:[{inode}]", NOBODY) for inode in inodes]
+            names |= dict.fromkeys(_open_in(pid, wanted - names.keys()), (name, pid))
+    return [names.get(f"socket:[{inode}]", (NOBODY, 0)) for inode in inodes]
 
 
 def refuse(listener: socket.socket, members: Members) -> None:

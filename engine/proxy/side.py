@@ -39,3 +39,15 @@ class Side:
     def cuts(self, opener: str | None) -> list[Toxic]:
         """The toxics that cut all connections of `opener`."""
         return [t for t in self.toxics if t.type == "cut" and t.toxicity >= 1 and t.applies_to(opener)]
+
+    def resets(self, opener: str | None) -> list[Toxic]:
+        """The toxics of faults that reset all connections of `opener`. Those of the API act as Toxiproxy's do."""
+        return [t for t in self.toxics if t.type == "reset_peer" and t.mark and t.applies_to(opener)]
+
+    @property
+    def handshake_toxics(self) -> list[Toxic]:
+        return [t for t in self.toxics if t.type == "hang" and t.attributes["connect"] and t.toxicity >= 1]
+
+    def holding_handshakes(self, opener: str | None) -> list[Toxic]:
+        """The toxics that leave the attempts of `opener` to connect unanswered."""
+        return [toxic for toxic in self.handshake_toxics if toxic.applies_to(opener)]

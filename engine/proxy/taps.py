@@ -34,6 +34,7 @@ class Tap:
         if connection.flows():
             self.enter()
         else:
+            connection.loop.forget(connection.client.fileno())  # a connection that is to be reset is watched
             connection.loop.watch(connection.client.fileno(), lambda mask: self.peek())
 
     def enter(self) -> None:

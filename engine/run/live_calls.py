@@ -15,7 +15,6 @@ from engine.events import CallsInterval, IntervalFigures
 from engine.json_object import Json
 from engine.judge import call_log
 from engine.judge.call_log import CallLog, Line, Metered, begun, calls_of
-from engine.proxy.meter import Outcome
 
 MAX_DELAY = 2 * NS  # for which an interval waits for the readings
 AVERAGED = 2 * NS  # over which calls per pass are averaged: one interval has too few passes
@@ -84,7 +83,7 @@ class LiveCalls:
 def _figures(to: str, meters: list[Metered], start: int, end: int) -> CallsInterval:
     calls = calls_of(meters)
     timed = calls[~np.isin(calls["outcome"], call_log.UNTIMED) & (calls["ended"] >= start)]
-    gave_up = timed[(timed["outcome"] == Outcome.GAVE_UP) & (timed["ended"] < end)]
+    gave_up = timed[np.isin(timed["outcome"], call_log.GIVEN_UP) & (timed["ended"] < end)]
     waits = np.minimum(timed["ended"], end) - timed["began"]
     return {
         "to": to,

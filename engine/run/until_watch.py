@@ -1,14 +1,16 @@
 """Tells from the files of a run whether the conditions in a fault's `until` hold."""
 
+from collections.abc import Callable
 from pathlib import Path
 
 import numpy as np
 
 from engine import samples
 from engine.clock import NS, now_ns
+from engine.experiment.until import Until
 from engine.journeys import recorded
 from engine.judge import call_log
-from engine.judge.call_log import CallLog, begun, calls_of
+from engine.judge.call_log import CallLog, Calls, Metered
 from engine.judge.leadership import leaders
 from engine.judge.readings import readings
 from engine.judge.result import LeaderView
@@ -19,6 +21,14 @@ from engine.samples import LineTail, Samples, Status, Tail
 
 LOOK_INTERVAL = NS // 4
 QUIET = 10.0  # seconds for which a fault waits for its first hit, and for timeouts while no call waits
+UNUSED = 40.0  # seconds without any call after which a fault with `at most` no longer waits for one
+NO_ATTEMPT = 3.0  # seconds for which a hang at connect waits for a caller that neither connects nor waits
+# By the `at` of a hang: the calls that count as timeouts, and those that keep the fault active
+_TIMEOUTS: dict[str, tuple[tuple[Outcome, ...], tuple[Outcome, ...]]] = {
+    "": (call_log.GIVEN_UP, (Outcome.WAITING, Outcome.CONNECTING)),
+    "read": ((Outcome.GAVE_UP,), (Outcome.WAITING, Outcome.CONNECTING)),
+    "connect": ((Outcome.GAVE_UP_CONNECTING,), (Outcome.CONNECTING,)),
+}
 
 
 class UntilWatch:
@@ -27,6 +37,7 @@ class UntilWatch:
     def __init__(self, window: FaultWindow, metrics: LiveMetrics, directory: Path) -> None:
         self._window, self._metrics, self._directory = window, metrics, directory
         self._began = self._looked_at = now_ns()
+        self._first_hit: int | None = None  # only with `calls` or `at most`
         self._pass_file, self._check_file = Tail(directory / recorded.PASSES), Tail(directory / "samples.bin")
         self._passes: Samples = np.zeros(0, samples.DTYPE)
         self._checks = self._passes
@@ -39,19 +50,62 @@ class UntilWatch:
         until, now = self._window.step.until, now_ns()
         if until is None or now - self._looked_at < LOOK_INTERVAL:
             return False
-        self._looked_at, lasted = now, (now - self._began) / NS
+        before, self._looked_at, lasted = self._looked_at, now, (now - self._began) / NS
+        self._calls.add(self._call_file.read())
+        if until.calls or until.at_most:
+            has_enough = self._has_hit(until.calls, before)
+            if self._first_hit is None:
+                return bool(until.at_most) and lasted >= until.seconds and self._is_unused(now)
+            if until.at_most and now - self._first_hit >= until.at_most * NS:
+                return True
+            if not has_enough or until == Until(at_most=until.at_most):
+                return False
         if lasted < until.seconds or (lasted < QUIET and not self._window.has_effect):
             return False
         passes = self._ended_passes()
         return (
             (not until.passes or self._fewest(passes) >= until.passes)
-            and (not until.timeouts or self._has_given_up(until.timeouts, is_quiet=lasted >= QUIET))
+            and (
+                not until.timeouts
+                or self._has_given_up(until.timeouts, lasted=(now - (self._first_hit or self._began)) / NS)
+            )
             and (not until.detected or self._is_detected(passes))
             and (not until.steady or self._is_steady())
             and (not until.new_leader or self._has_new_leader())
         )
 
+    def _meters(self) -> list[Metered]:
+        to = self._window.step.fault.destination
+        return [m for m in self._calls.to(to.name if to else "") if m.node in self._window.nodes]
+
+    def _met(self, which: Callable[[Metered], Calls]) -> Calls:
+        calls = np.concatenate([np.empty(0, call_log.CALL), *map(which, self._meters())])
+        return call_log.met(calls, self._window.injected_at or self._began, now_ns(), self._window.step.fault)
+
+    def _has_hit(self, times: int, last_look: int) -> bool:
+        """Without a meter, one hit is enough: a single connection may carry all calls."""
+        if self._window.hits is None:
+            if self._window.effect or now_ns() - self._began >= QUIET * NS:  # it counts no hits
+                self._first_hit = self._began
+            return True
+        if not self._window.hits:
+            return False
+        if not self._meters():
+            self._first_hit = self._first_hit or last_look
+            return True
+        calls = self._met(Metered.calls)
+        calls = calls[calls["ended"] >= self._began]  # the others may have passed before the fault worked
+        if len(calls):
+            self._first_hit = max(self._began, int(calls["began"].min()))
+        return len(calls) >= times
+
+    def _is_unused(self, now: int) -> bool:
+        return (
+            now - max((meter.silent_since() for meter in self._meters()), default=self._began) >= UNUSED * NS
+        )
+
     def _since_begin(self, known: Samples, new: Samples) -> Samples:
+        new = new[new["scheduled"] + new["latency"] >= (self._first_hit or 0)]
         return np.concatenate((known, new[new["scheduled"] >= self._began]))
 
     def _ended_passes(self) -> Samples:
@@ -74,16 +128,23 @@ class UntilWatch:
         checks, probes = self._ended_checks(), self._metrics.experiment.steady_state
         return min(len(readings(checks, i).scheduled) for i in range(len(probes)))
 
-    def _has_given_up(self, times: int, *, is_quiet: bool) -> bool:
-        """A call that waits longer than all that were given up may have no timeout, as on another connection."""
-        self._calls.add(self._call_file.read())
-        to = self._window.step.fault.destination
-        meters = (m for m in self._calls.to(to.name if to else "") if m.node in self._window.nodes)
-        calls = begun(calls_of(meters), self._began, now_ns())
-        waits = calls["ended"] - calls["began"]
-        given_up, waiting = (waits[calls["outcome"] == kind] for kind in (Outcome.GAVE_UP, Outcome.WAITING))
-        is_enough = len(given_up) >= times or is_quiet or to is None
-        return is_enough and bool(waiting.max(initial=0) <= given_up.max(initial=0))
+    def _has_given_up(self, times: int, *, lasted: float) -> bool:
+        """A call may have no timeout if it waits longer than all that were given up, or began before them.
+
+        Under a hang at connect, only attempts to connect count. Under another hang, only established calls do.
+        """
+        fault = self._window.step.fault
+        ended, unsettled = self._met(Metered.settled), self._met(Metered.unsettled)
+        counted, watched = _TIMEOUTS[at := call_log.hangs_at(fault)]
+        given_up = np.sort(ended[np.isin(ended["outcome"], counted)], order="began")
+        waiting = unsettled[np.isin(unsettled["outcome"], watched)]
+        is_idle = at == "connect" and not len(unsettled)
+        if len(given_up) < times and fault.destination and lasted < (NO_ATTEMPT if is_idle else QUIET):
+            return False
+        if not len(given_up):
+            return not np.isin(unsettled["outcome"], (*counted, *watched)).any()
+        is_longer = waiting["ended"] - waiting["began"] > (given_up["ended"] - given_up["began"]).max()
+        return not (is_longer | (waiting["began"] < given_up["began"][:times][-1])).any()
 
     def _is_detected(self, passes: Samples) -> bool:
         failed = np.unique(passes["probe"][passes["status"] != Status.OK]).tolist()

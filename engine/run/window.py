@@ -69,6 +69,11 @@ class FaultWindow:
         return bool(self.effect) and not self.shortfall and not any(s.never_held for s in self.samplers)
 
     @property
+    def hits(self) -> int | None:
+        """Of a fault that counts requests, connections or packets; None for any other."""
+        return self._total.hits
+
+    @property
     def samplers(self) -> list[Sampler]:
         return [self.looks[record.id] for record in self.records if record.id in self.looks]
 

@@ -12,6 +12,7 @@ class LinkDisturbance(TypedDict, total=False):
 
     direction: str  # both (the default), to-node or from-node
     cut: bool  # holds all data back, and loses none; datagrams are lost
+    hang: str  # read: holds responses back, but not those of logins; connect: also ignores handshakes
     answer: str  # of a cut of outgoing calls, as in PacketDisturbance; only the kernel can
     delay: float  # each way
     jitter: float

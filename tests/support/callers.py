@@ -85,6 +85,7 @@ class Callee:
     port: int = 0
     clients: list[int] = field(default_factory=list)  # the client's port of each request
     closed: list[int] = field(default_factory=list)  # the same of each connection that has ended
+    accepted: int = 0
 
 
 @contextmanager
@@ -111,6 +112,10 @@ def callee(host: str = "127.0.0.1", place: str = "", port: int = 0) -> Iterator[
 
     class Server(ThreadingHTTPServer):
         address_family = socket.AF_INET6 if ":" in host else socket.AF_INET
+
+        def verify_request(self, *args: Any) -> bool:
+            seen.accepted += 1
+            return True
 
         def server_bind(self) -> None:  # without the lookup of its own name
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

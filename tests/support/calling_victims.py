@@ -38,6 +38,7 @@ http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_
 FAULTS: Faults = {
     "latency": {"delay": "300ms"},
     "partition": {},
+    "hang": {},
     "reset": {},
     "loss": {"share": "100%"},
     "http-abort": {},

@@ -81,6 +81,7 @@ SCENES = {
     "slow-close": Scene("link", _hit("connection"), {"delay": "100ms"}),
     "http-abort": Scene("link", _hit("request")),
     "http-delay": Scene("link", _hit("request")),
+    "hang": Scene("link", _hit("connection")),
     "lose-response": Scene("link", _hit("request")),
     "grpc-abort": Scene("grpc", _hit("request")),
     "isolate": Scene("container", r"."),

@@ -12,20 +12,17 @@ import os
 import re
 import select
 import socket
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from typing import Protocol
 
 from engine.host import seccomp, under_exec
+from engine.host.segments import Ends
 from engine.proxy import file_limit
+from engine.proxy._handshakes import ignore_packets
 from engine.proxy.loop import OUT, Loop
 
-_MIN_HOPS = {  # IP_MINTTL and IPV6_MINHOPCOUNT: a socket filter needs root on new kernels
-    socket.AF_INET: (socket.IPPROTO_IP, 21),
-    socket.AF_INET6: (socket.IPPROTO_IPV6, 73),
-}
-_UNREACHABLE = 255  # hops that a packet must have left; they start with 64
 _CLOSED = b"\x07"  # the first byte of TCP_INFO
 _MAPPED = "::ffff:"
 _ANY = {"0.0.0.0": "127.0.0.1", "::": "::1"}
@@ -47,6 +44,14 @@ class Attempt:
 
 class Carrier(Protocol):
     def is_cut(self, attempt: Attempt) -> bool: ...
+    def admit(
+        self,
+        attempt: Attempt,
+        ends: Ends,
+        inode: int,
+        answer: Callable[[], None],
+        abandon: Callable[[], None],
+    ) -> None: ...
     def carry(self, attempt: Attempt, client: socket.socket, node: socket.socket | None) -> None: ...
     def failed(self, attempt: Attempt) -> None: ...
 
@@ -117,7 +122,11 @@ class _Opening:
         except OSError:
             self._undo.close()
             raise
-        if self._node is None or _is_writable(self._node):
+        if self._node is None:
+            source, gate = (socket.inet_pton(attempt.family, host) for host in (self._theirs[0], own))
+            ends = Ends(source, self._theirs[1], gate, gate_port)
+            self._carrier.admit(attempt, ends, self._inode, self._finish, self._undo.close)
+        elif _is_writable(self._node):
             self._finish()
         else:
             self._loop.watch(self._node.fileno(), lambda mask: self._finish() if mask & OUT else None)
@@ -136,7 +145,7 @@ class _Opening:
     def _call_gate(self, theirs: socket.socket, host: str, port: int) -> bool:
         """Whether their socket blocks. It is not kept: the command's close must be the last one."""
         self._gate = self._undo.enter_context(self._at(host, port))
-        self._gate.setsockopt(*_MIN_HOPS[self._attempt.family], _UNREACHABLE)
+        ignore_packets(self._gate)
         self._gate.listen()
         self._client = self._undo.enter_context(self._at(host, port))
         flags = fcntl.fcntl(theirs, fcntl.F_GETFL)

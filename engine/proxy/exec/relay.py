@@ -13,8 +13,10 @@ from functools import partial
 from typing import Any
 
 from engine.host import seccomp
+from engine.host.segments import Ends
 from engine.proxy import Answer, Order, file_limit, marks
 from engine.proxy import exec as orders
+from engine.proxy._handshakes import Handshake
 from engine.proxy.connection import Connection
 from engine.proxy.exec.connects import Attempt, Connects
 from engine.proxy.link import Link
@@ -45,6 +47,11 @@ class _Connection(Connection):
     address: Address
     early: socket.socket | None  # to the destination, connected before the command's socket
 
+    def close(self) -> None:
+        if self.early:
+            self.early.close()
+        super().close()
+
 
 class Relay(Link):
     def __init__(self, loop: Loop, listener: seccomp.Listener) -> None:
@@ -63,12 +70,32 @@ class Relay(Link):
     # Connections
 
     def is_cut(self, attempt: Attempt) -> bool:
-        return self.up.is_cut(self._opener(attempt))
+        """Whether a fault keeps the attempt from its destination."""
+        opener = self._opener(attempt)
+        return bool(self.up.cuts(opener) or self.up.resets(opener) or self.down.holding_handshakes(opener))
+
+    def admit(
+        self,
+        attempt: Attempt,
+        ends: Ends,
+        inode: int,
+        answer: Callable[[], None],
+        abandon: Callable[[], None],
+    ) -> None:
+        """Calls `answer` as soon as no fault holds the handshake, or `abandon` if its caller gives up first."""
+        if self._handshakes:
+            opener, pid = self._opener(attempt), attempt.processes[0]
+            self._handshakes.add(
+                Handshake(ends, inode, opener, pid, attempt.began, lambda _: answer(), abandon)
+            )
+        else:
+            answer()
 
     def carry(self, attempt: Attempt, client: socket.socket, node: socket.socket | None) -> None:
         connection = _Connection(self, client, self._loop)
         connection.began, connection.opener = attempt.began, self._opener(attempt)
         connection.address, connection.early = (attempt.family, (attempt.host, attempt.port)), node
+        connection.pid = attempt.processes[0]
         self._begin(connection)
         label = _label(attempt.host, attempt.port)
         for name, addresses in list(self._names.items()):  # the name may have a new address

@@ -25,8 +25,13 @@ class Caller:
 
     def owned(self, inodes: Collection[int]) -> set[int]:
         """Those of the sockets that are the node's. Those of a link are not: two links would redirect each other."""
+        return set(self.owners(inodes))
+
+    def owners(self, inodes: Collection[int]) -> dict[int, int]:
+        """As `owned`, each with the pid that has it open; 0 for another process in the network, such as a sidecar."""
         if self.whole:
-            return {*inodes} - _held(in_container.link_pids(), inodes)
+            own = {*inodes} - _held(in_container.link_pids(), inodes).keys()
+            return dict.fromkeys(own, 0) | _held(self._family(), own)
         return _held(self._family(), inodes)
 
     def _family(self) -> Iterator[int]:
@@ -53,16 +58,18 @@ class Caller:
         return sorted(matches)
 
 
-def _held(pids: Iterator[int], inodes: Collection[int]) -> set[int]:
+def _held(pids: Iterator[int], inodes: Collection[int]) -> dict[int, int]:
+    held: dict[int, int] = {}
     wanted = {f"socket:[{inode}]": inode for inode in inodes}
     for pid in pids:
         with contextlib.suppress(OSError):
             for file in reversed(os.listdir(folder := f"/proc/{pid}/fd")):  # the newest are mostly last
                 with contextlib.suppress(OSError):
-                    wanted.pop(os.readlink(f"{folder}/{file}"), None)
+                    if inode := wanted.pop(os.readlink(f"{folder}/{file}"), None):
+                        held[inode] = pid
                 if not wanted:
-                    return {*inodes}
-    return {*inodes} - {*wanted.values()}
+                    return held
+    return held
 
 
 def _group(pid: int) -> str:

@@ -36,11 +36,13 @@ class Stream:
 class Call:
     """A connection that the node has opened. `ends` has the node as its source."""
 
-    def __init__(self, ends: Ends, inode: int, meter: Meter, now: int, *, midstream: bool) -> None:
+    def __init__(
+        self, ends: Ends, inode: int, meter: Meter, now: int, *, midstream: bool, pid: int = 0
+    ) -> None:
         self.ends = ends
         self.inode = inode
         self.began = now  # monotonic ns
-        self.metered = meter.opened(now, midstream)
+        self.metered = meter.opened(now, midstream, pid)
         self.streams = Stream(), Stream()  # what arrives, and what leaves
         self.connected = midstream
         self.closed = False
@@ -60,10 +62,10 @@ class Calls:
         self._meter = meter
         self._catch_up = catch_up
 
-    def add(self, ends: Ends, inode: int, *, midstream: bool = False) -> Call:
+    def add(self, ends: Ends, inode: int, *, midstream: bool = False, pid: int = 0) -> Call:
         if before := self.all.get(ends):
             self._close(before, by_caller=True)
-        call = self.all[ends] = Call(ends, inode, self._meter, self._loop.now, midstream=midstream)
+        call = self.all[ends] = Call(ends, inode, self._meter, self._loop.now, midstream=midstream, pid=pid)
         self._poll_later(call)
         return call
 

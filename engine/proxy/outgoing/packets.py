@@ -16,8 +16,8 @@ from engine.proxy.outgoing.calls import Call, Stream
 from engine.target.disturbances import LinkDisturbance
 
 KEYS = frozenset({
-    "answer", "behind", "cut", "delay", "direction", "distribution", "duplicate", "jitter", "loss", "rate", "reorder",
-    "reset",
+    "answer", "behind", "cut", "delay", "direction", "distribution", "duplicate", "hang", "jitter", "loss", "rate",
+    "reorder", "reset",
 })  # fmt: skip
 _SPARED = {"to-node": False, "from-node": True}  # by direction: whether it spares packets that leave
 
@@ -40,10 +40,11 @@ class Disturbance:
     began: int  # monotonic ns
     hits: int = 0
     paces: "WeakKeyDictionary[Call, tuple[_Pace, _Pace]]" = field(default_factory=WeakKeyDictionary)
+    hung: "WeakSet[Call]" = field(default_factory=WeakSet)  # the calls that a hang has counted
 
     @property
     def unit(self) -> str:
-        return "connection" if "reset" in self.how else "packet"
+        return "connection" if "reset" in self.how or "hang" in self.how else "packet"
 
     def drops(self) -> bool:
         return bool(self.how.get("cut")) or random.random() < self.how.get("loss", 0.0)

@@ -12,6 +12,7 @@ from engine.proxy.in_container import LEASE
 from engine.proxy.loop import Loop
 from engine.proxy.meter import Meter
 from engine.proxy.outgoing import rules
+from engine.proxy.outgoing._hanging import Hanging
 from engine.proxy.outgoing.addresses import Addresses
 from engine.proxy.outgoing.caller import Caller
 from engine.proxy.outgoing.calls import Call, Calls
@@ -42,6 +43,7 @@ class Tap:
         self._queue, self._log = packet_queue.Queue(), packet_log.Log()
         self.calls = Calls(loop, meter, lambda: self._read_log(MAX_BACKLOG))
         self.packets = Packets(loop, self._queue, mark, active)
+        self._hanging = Hanging(self._queue, active)
         self._queues_all = False
         nft.make(mark, {"inet": rules.table(mark, self._log.number, proxy_port)})
         self._queue.attach(mark)
@@ -70,8 +72,10 @@ class Tap:
             for ends, found in self.calls.sockets.open_to(self._to.ports)
             if found.inode and ends not in self.calls.all and self._to.has(*ends[2:])
         }
-        owned = self._caller.owned(unknown) if unknown else ()
-        calls = [self.calls.add(unknown[inode], inode, midstream=True) for inode in owned]
+        owned = self._caller.owners(unknown) if unknown else {}
+        calls = [
+            self.calls.add(unknown[inode], inode, midstream=True, pid=pid) for inode, pid in owned.items()
+        ]
         if calls:
             self._session.order(rules.elements(self._mark, "add", [call.ends for call in calls]))
         for call in calls:
@@ -102,19 +106,30 @@ class Tap:
 
     def _read_queue(self, most: int) -> None:
         for packet in self._queue.receive(most):
-            segment, leaves = segments.read(packet.data), packet.hook != packet_queue.INPUT
-            if segment and leaves and segment.flags & (SYN | ACK) == SYN:
-                self._open(packet, segment)
-            elif segment and (
-                call := self.calls.all.get(segment.ends if leaves else segment.ends.reversed())
-            ):
+            self._judge(packet)
+
+    def release(self) -> None:
+        """To be called when a disturbance has ended. Passes on the packets that no hang holds any more."""
+        for packet in self._hanging.take():
+            self._judge(packet)
+
+    def _judge(self, packet: Packet) -> None:
+        segment, leaves = segments.read(packet.data), packet.hook != packet_queue.INPUT
+        if segment and leaves and segment.flags & (SYN | ACK) == SYN:
+            self._open(packet, segment)
+        elif segment and (call := self.calls.all.get(segment.ends if leaves else segment.ends.reversed())):
+            if segment.size and not leaves and call.metered.is_fresh:
+                self._read_log(MAX_BACKLOG)  # it may hold the request that this packet answers
+            if not self._hanging.holds(call, packet, segment, leaves=leaves):
                 self.packets.judge(call, packet, segment, leaves=leaves)
-            else:
-                self._queue.accept(packet)
+        else:
+            self._queue.accept(packet)
 
     def _open(self, packet: Packet, segment: Segment) -> None:
         if not self._is_call(segment):
             self._queue.accept(packet)
+        elif self._hanging.holds(self.calls.all[segment.ends], packet, segment, leaves=True):
+            return
         elif self.packets.blocks(packet, segment, leaves=True):
             self._choose(segment)  # so that an answer in the destination's place is measured
         elif packet.mark:  # the caller's own, which must stay
@@ -138,9 +153,9 @@ class Tap:
             return False
         if (known := self.calls.all.get(ends)) and known.inode == found.inode:
             return True
-        if not self._caller.owned([found.inode]):
+        if not (owners := self._caller.owners([found.inode])):
             return False
-        self._opened(self.calls.add(ends, found.inode))
+        self._opened(self.calls.add(ends, found.inode, pid=owners[found.inode]))
         return True
 
     def close(self) -> None:
@@ -148,7 +163,7 @@ class Tap:
         with contextlib.suppress(EngineError), contextlib.closing(self._session):
             self._queue.detach(self._mark)
         self.packets.close()
-        for packet in self._queue.receive(packet_queue.MAX_PACKETS):
+        for packet in (*self._hanging.take(), *self._queue.receive(packet_queue.MAX_PACKETS)):
             self._queue.accept(packet)
         self.calls.close()
         for source in (self._queue.socket, self._log.socket):

@@ -153,6 +153,8 @@ class Work:
             self._ends.pop(mark).cancel()
             if self.tap and not self._active:
                 self.tap.packets.doomed.clear()
+            if self.tap:
+                self.tap.release()
             self._update()
 
     def _update(self) -> None:

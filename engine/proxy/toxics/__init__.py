@@ -28,7 +28,7 @@ class Stage:
     last: ClassVar[bool] = False  # comes after all other stages
     fixed: ClassVar[bool] = False  # part of the connection, not of a toxic
     place: ClassVar[int] = 0  # of a fixed stage: -1 is before all others, 1 after them
-    holds: ClassVar[bool] = False  # the flow neither reads nor writes
+    holds: bool = False  # the flow neither reads nor writes
     unit: ClassVar[str] = "connection"  # what it hits on a TCP link
     max_pending: int = MAX_PENDING  # bytes, above which the flow reads no more
 

@@ -8,7 +8,7 @@ class Cut(Stage):
     """Holds all data back until the toxic is removed. Datagrams are lost."""
 
     last: ClassVar[bool] = True
-    holds: ClassVar[bool] = True
+    holds = True
 
     def start(self, before: Stage | None) -> None:
         self._waiting: deque[bytes | None] = deque()

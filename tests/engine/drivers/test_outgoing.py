@@ -11,6 +11,7 @@ from base64 import b64decode
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -121,13 +122,13 @@ class TestWithoutProxy:
     ) -> None:
         run.api.call(FAR, pooled="gives up")
         with run.faults.during("partition", to=DB) as id:
-            for how in ({"pooled": "gives up"}, {}):
-                run.ended(Outcome.GAVE_UP)
+            for how, outcome in (({"pooled": "gives up"}, Outcome.GAVE_UP), ({}, Outcome.GAVE_UP_CONNECTING)):
+                run.ended(outcome)
                 run.api.begin(FAR, **how)
                 until(lambda: run.faults.effect(run.mark)["calls"][0]["waiting"])
                 assert run.api.give_up()["error"] == "TimeoutError"
-                assert until(lambda: run.ended(Outcome.GAVE_UP))[-1] > 0
-                run.ended(Outcome.GAVE_UP)
+                assert until(partial(run.ended, outcome))[-1] > 0
+                run.ended(outcome)
             assert scene.other.call(FAR)["status"] == 200
             assert run.faults.effect(id)["hits"] >= 2
         assert run.api.call(FAR, pooled=f"old {FAR}")["status"] == 200
@@ -178,6 +179,7 @@ class TestWithoutProxy:
             (reading,) = run.faults.effect(run.mark)["calls"]
             return int(reading["first"]) + len(b64decode(reading["ended"])) // (8 * FIELDS)
 
+        until(lambda: not run.faults.effect(run.mark)["calls"][0]["waiting"])
         before = count()
         with run.faults.during("latency", to=DB, delay="300ms"):  # so that TCP sends it again
             run.api.call(FAR, pooled=f"old {FAR}")
@@ -292,7 +294,9 @@ def test_a_connection_goes_on_while_the_process_that_holds_its_packet_hangs(scen
         assert api.call(FAR, timeout=DEADLINE)["status"] == 200
 
 
-@pytest.mark.parametrize(("fault", "params"), [("partition", {}), ("http-delay", {"delay": NEVER})])
+@pytest.mark.parametrize(
+    ("fault", "params"), [("partition", {}), ("hang", {"at": "connect"}), ("http-delay", {"delay": NEVER})]
+)
 def test_calls_pass_again_when_all_of_chaosboard_is_killed(
     scene: Scene, tmp_path: Path, fault: str, params: dict[str, Any]
 ) -> None:
@@ -302,12 +306,16 @@ def test_calls_pass_again_when_all_of_chaosboard_is_killed(
         id = faults.inject(fault, to=FAR, **params)
         assert api.call(FAR, timeout=0.2)["error"] == "TimeoutError"
         assert faults.effect(id)["holds"]
+        if fault == "hang":
+            api.begin(FAR, pooled="kept")
+            until(lambda: faults.effect(id)["hits"] == 2)
         far.process.kill()
         far.close()
         end_warden(far.state)
         for pid in marked(id):
             os.kill(pid, signal.SIGKILL)
         until(lambda: not marked(id))
+        assert fault != "hang" or api.outcome()["status"] == 200
         assert api.call(FAR)["status"] == 200
         assert fault != "partition" or api.call(FAR, pooled="kept")["status"] == 200
         until(lambda: not any(map(nft.is_live, networks.inside(scene.place, lambda: nft.read(id)))))

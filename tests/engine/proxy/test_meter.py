@@ -18,7 +18,7 @@ from tests.support.deadline import DEADLINE, until
 from tests.support.proxies import Proxy
 
 MS = 1_000_000
-ANSWERED, FAILED, GAVE_UP, WAITING, SHARED, UNTIMED = Outcome
+ANSWERED, FAILED, GAVE_UP, WAITING, SHARED, UNTIMED, CONNECTING, GAVE_UP_CONNECTING, DIED = Outcome
 GET = b"*2\r\n$3\r\nGET\r\n$1\r\nk\r\n"
 HELLO, FINISHED = (
     b"\x16\x03\x01\x02\x00" + bytes(512),
@@ -61,7 +61,7 @@ SCRIPTS = {
     ),
     "a timeout": ([(1, ">", POST), (2000, ">", b"")], [(0, 2000, GAVE_UP)]),
     "a reset before the request": ([(10, "<", b"")], [(0, 10, FAILED)]),
-    "a handshake that hangs": ([(1, ">", HELLO), (1000, ">", b"")], [(0, 1000, GAVE_UP)]),
+    "a handshake that hangs": ([(1, ">", HELLO), (1000, ">", b"")], [(0, 1000, GAVE_UP_CONNECTING)]),
     "a slow handshake counts to the wait": (
         [
             (1, ">", HELLO),
@@ -133,7 +133,14 @@ def port(proxy: Proxy) -> Iterator[int]:
 
 
 @pytest.mark.parametrize(
-    "how", [{"cut": True}, {"delay": 60}, {"lose_response": {}}, {"http_delay": {"delay": 600_000}}]
+    "how",
+    [
+        {"cut": True},
+        {"hang": "read"},
+        {"delay": 60},
+        {"lose_response": {}},
+        {"http_delay": {"delay": 600_000}},
+    ],
 )
 def test_callers_are_seen_to_give_up_on_open_and_new_connections(
     proxy: Proxy, port: int, how: dict[str, Any]

@@ -31,11 +31,15 @@ class Scene:
         self.passes = Writer(folder / recorded.PASSES, folder / recorded.ERRORS)
         self.checks = Writer(folder / "samples.bin", folder / "strings.jsonl")
         self.has_effect = True
+        self.hits: int | None = 0
+        self.fault: dict[str, Any] = {"partition": {"to": "db"}}
+        patch.setattr(FaultWindow, "hits", property(lambda _: self.hits))
+        patch.setattr(FaultWindow, "effect", "measured")
         patch.setattr(until_watch, "now_ns", lambda: self.now)
         patch.setattr(FaultWindow, "has_effect", property(lambda _: self.has_effect))
 
     def begin(self, until: str, nodes: tuple[str, ...] = ("api1",), *, stored_journeys: bool = True) -> None:
-        fault = {"for": "60s", "until": until, "partition": {"to": "db"}}
+        fault = {"for": "60s", "until": until, **self.fault}
         document = {"name": "x", "target": "api", "steady_state": [{"probe": "http"}], "faults": [fault]}
         experiment = Experiment.from_dict({**document, "stored_journeys": stored_journeys})
         experiment = journeys.with_all_journeys(experiment, [shop()["api"]])
@@ -52,13 +56,18 @@ class Scene:
         with (self.folder / file).open("a") as lines:
             lines.write(f"{json.dumps(line)}\n")
 
-    def calls(self, gave_up: list[tuple[float, float]], waiting: list[tuple[float, float]]) -> None:
+    def calls(
+        self,
+        gave_up: list[tuple[float, float]],
+        waiting: list[tuple[float, float]],
+        outcomes: tuple[Outcome, Outcome] = (Outcome.GAVE_UP, Outcome.WAITING),
+    ) -> None:
         def packed(calls: list[tuple[float, float]], outcome: Outcome) -> str:
             rows = [(BEGIN + int(a * NS), BEGIN + int(b * NS), outcome) for a, b in calls]
             return b64encode(np.array(rows, CALL).tobytes()).decode()
 
         line = {"node": "api1", "to": "db", "meter": "m", "at": 0, "now": 0, "opened": 0, "missed": 0}
-        ends = {"ended": packed(gave_up, Outcome.GAVE_UP), "waiting": packed(waiting, Outcome.WAITING)}
+        ends = {"ended": packed(gave_up, outcomes[0]), "waiting": packed(waiting, outcomes[1])}
         self.write("calls.jsonl", line | ends)
 
     def holds(self, at: float) -> bool:
@@ -102,6 +111,64 @@ def test_timeouts_are_no_answer_while_another_call_waits_longer(scene: Scene) ->
     assert not scene.holds(12)
     scene.calls([], [(12, 13)])
     assert scene.holds(13)
+
+
+def test_timeouts_are_no_answer_while_an_older_call_waits(scene: Scene) -> None:
+    scene.begin("2 timeouts")
+    scene.calls([(0.1, 5.1), (3, 4)], [(2, 5.5)])
+    assert not scene.holds(5.5)
+
+
+@pytest.mark.parametrize(
+    ("at", "ended", "waiting", "holds"),
+    [
+        ("read", Outcome.DIED, Outcome.UNTIMED, False),
+        ("read", Outcome.GAVE_UP_CONNECTING, Outcome.UNTIMED, False),
+        ("read", Outcome.GAVE_UP, Outcome.UNTIMED, True),
+        ("connect", Outcome.GAVE_UP, Outcome.WAITING, False),
+        ("connect", Outcome.GAVE_UP_CONNECTING, Outcome.WAITING, True),
+        ("connect", Outcome.GAVE_UP_CONNECTING, Outcome.CONNECTING, False),
+    ],
+)
+def test_a_hang_waits_for_its_own_timeout(
+    scene: Scene, at: str, ended: Outcome, waiting: Outcome, holds: bool
+) -> None:
+    scene.fault = {"hang": {"to": "db", "at": at}}
+    scene.begin("1 timeout")
+    scene.calls([(1, 2)], [(0.5, 4)], (ended, waiting))
+    assert scene.holds(4) == holds
+
+
+def test_a_fault_waits_for_a_call_and_counts_passes_from_it(scene: Scene) -> None:
+    scene.begin("1 call, 2 passes")
+    scene.hits = 1  # an idle connection
+    scene.calls([(-2, -1)], [])
+    scene.add(scene.passes, [1, 2, 3], complete=4)
+    assert not scene.holds(45)
+    scene.calls([(50, 51)], [])
+    assert not scene.holds(51)
+    scene.add(scene.passes, [50, 51], complete=52)
+    assert scene.holds(52)
+
+
+def test_at_most_counts_from_the_first_hit(scene: Scene) -> None:
+    scene.begin("3 calls, at most 10s")
+    scene.hits = 1
+    scene.calls([(20, 21)], [])
+    assert [scene.holds(29), scene.holds(30)] == [False, True]
+
+
+def test_with_at_most_an_unused_dependency_is_not_waited_for(scene: Scene) -> None:
+    scene.begin("1 call, at most 10s")
+    scene.calls([(-25, -24)], [])
+    assert [scene.holds(14), scene.holds(15)] == [False, True]
+
+
+@pytest.mark.parametrize(("hits", "holds"), [(0, False), (1, True), (None, True)])
+def test_without_a_meter_any_effect_stands_in_for_calls(scene: Scene, hits: int | None, holds: bool) -> None:
+    scene.begin("3 calls")
+    scene.hits = hits
+    assert scene.holds(1) == holds
 
 
 def test_a_failing_journey_waits_for_its_probe(scene: Scene) -> None:

@@ -1,0 +1,27 @@
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from engine.faults._link import _LinkFault
+from engine.parameters import param
+from engine.target.disturbances import LinkDisturbance
+
+
+@dataclass(frozen=True)
+class Hang(_LinkFault):
+    """Accept connections and requests, and hold all responses until the rollback.
+
+    TLS handshakes and logins succeed, so a connect timeout does not end the wait.
+    """
+
+    at: str = param(
+        "read",
+        help="With connect, new connections get no answer either, which tests connect timeouts.",
+        choices=("read", "connect"),
+    )
+
+    def line(self, nodes: Sequence[str]) -> str:
+        what = "calls and attempts to connect" if self.at == "connect" else "calls"
+        return f"let {what} {self.whom(nodes)} hang"
+
+    def how(self) -> LinkDisturbance:
+        return {"hang": self.at}

@@ -1,0 +1,74 @@
+from typing import ClassVar
+
+from engine.proxy import chain
+from engine.proxy.calls import Calls
+from engine.proxy.connection import Connection
+from engine.proxy.flow import Flow
+from engine.proxy.http2 import heads
+from engine.proxy.toxics import Attributes, Stage, cut
+
+
+class Hang(cut.Cut):
+    """Holds what the node sends, from the client's first call on. With `connect`, the link answers no handshake."""
+
+    attributes: ClassVar[Attributes] = {"connect": False}
+    protocols: ClassVar[tuple[str, ...]] = ("tcp",)
+    streams: ClassVar[tuple[str, ...]] = ("downstream",)
+    holds = False
+    flow: Flow
+
+    def start(self, before: Stage | None) -> None:
+        super().start(before)
+        connection = self.flow.connection
+        assert isinstance(connection, Connection)
+        self.calls = Calls()
+        self._watcher: _FirstCall | None = None
+        if connection.begun:
+            self.hold()
+        else:
+            self._watcher = _FirstCall(connection.flows()[0], self)
+            chain.insert(self._watcher.flow, self._watcher)
+
+    def hold(self) -> None:
+        self.holds = self.flow.held = True
+
+    def take(self, data: bytes) -> None:
+        if self.holds:
+            return super().take(data)
+        self.calls.received(data)
+        return self.next.take(data)
+
+    def end(self) -> None:
+        return super().end() if self.holds else self.next.end()
+
+    def release(self) -> None:
+        if self._watcher:
+            chain.remove(self._watcher.flow, self._watcher)
+        super().release()
+        self.stop()
+
+    def stop(self) -> None:
+        super().stop()
+        self._watcher = None  # leaves no reference cycle
+
+
+class _FirstCall(Stage):
+    """Watches what the client of a new connection sends, and starts the hang when its login is over."""
+
+    fixed: ClassVar[bool] = True
+    flow: Flow
+
+    def __init__(self, flow: Flow, hang: Hang) -> None:
+        super().__init__(flow, hang.toxic)
+        self._hang = hang
+        self._frames = heads.Heads()
+
+    def take(self, data: bytes) -> None:
+        if not self._hang.holds and self._is_call(data):
+            self._hang.hold()
+        self.next.take(data)
+
+    def _is_call(self, data: bytes) -> bool:
+        if self.flow.connection.http2:
+            return any(head.stream for head in self._frames.read(data))
+        return bool(self._hang.calls.sent(data, self.flow.loop.now))
