@@ -4,7 +4,7 @@ import re
 import shutil
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from functools import cached_property
 from pathlib import Path
 
@@ -38,6 +38,13 @@ Dir::Cache::archives "archives";
 Dir::Cache::pkgcache "pkgcache.bin";
 Dir::Cache::srcpkgcache "srcpkgcache.bin";
 """
+VARIABLES = {
+    "DEBIAN_FRONTEND": "noninteractive",
+    "CHAOSBOARD_INSTALLS": "1",
+    "NEEDRESTART_SUSPEND": "1",  # or Ubuntu restarts unrelated services that use outdated libraries
+}
+UNIT_LINKS = Path("/etc/systemd/system")
+ENABLED_BY_PACKAGES = Path("/var/lib/systemd/deb-systemd-helper-enabled")  # has a file for each such link
 POLICY_FILE = Path("/usr/sbin/policy-rc.d")
 POLICY = """\
 #!/bin/sh
@@ -117,10 +124,12 @@ class Apt:
     def _get(self, *arguments: str, cwd: Path = Path("/"), finish: bool = False) -> str:
         """Runs apt-get, again while a lock is held: DPkg::Lock::Timeout is silent, and covers only dpkg's locks."""
         waiting = False
-        variables = {"DEBIAN_FRONTEND": "noninteractive", "CHAOSBOARD_INSTALLS": "1"}
         while True:
             try:
-                return self.commands.run("apt-get", *arguments, cwd=cwd, finish=finish, variables=variables)
+                with _not_at_boot() if finish else nullcontext():
+                    return self.commands.run(
+                        "apt-get", *arguments, cwd=cwd, finish=finish, variables=VARIABLES
+                    )
             except Failed as failed:
                 held = re.search(r"Could not get lock (\S+?)\.? (?:It is held by (.*))?", failed.output)
                 if not held:
@@ -148,3 +157,15 @@ def _no_services() -> Iterator[None]:
         yield
     finally:
         POLICY_FILE.unlink(missing_ok=True)
+
+
+@contextmanager
+def _not_at_boot() -> Iterator[None]:
+    """Disables the units that packages enable meanwhile. Debian's records stay, so an upgrade leaves them disabled."""
+    before = set(ENABLED_BY_PACKAGES.glob("*/*"))
+    try:
+        yield
+    finally:
+        for record in set(ENABLED_BY_PACKAGES.glob("*/*")) - before:
+            if (link := UNIT_LINKS / record.relative_to(ENABLED_BY_PACKAGES)).is_symlink():
+                link.unlink()

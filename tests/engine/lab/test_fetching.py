@@ -185,3 +185,24 @@ def test_root_waits_for_each_lock_of_apt(source: Source, held) -> None:
 def test_root_does_not_wait_for_ever(source: Source, held, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(apt, "LOCK_TIMEOUT", 0.1)
     assert "still holds apt's lock" in fetch([TOY], programs.folder(), print)[TOY]
+
+
+@needs_root
+def test_root_leaves_no_unit_enabled_and_restarts_nothing(
+    source: Source, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """dpkg's stand-in enables a unit with Debian's own helper, below another root."""
+    units = tmp_path / "lib/systemd/system"
+    units.mkdir(parents=True)
+    for name in ("toy", "own"):
+        (units / f"{name}.service").write_text("[Install]\nWantedBy=multi-user.target\n")
+    enable = f"DPKG_ROOT={tmp_path} DPKG_MAINTSCRIPT_PACKAGE=toy deb-systemd-helper enable"
+    subprocess.run(["sh", "-c", f"{enable} own.service"], check=True)
+    configure = f'{enable} toy.service && echo "$NEEDRESTART_SUSPEND" > "$0.suspend"'
+    (source.folder / "dpkg").write_text(f'#!/bin/sh\ncase "$*" in *--configure*) {configure};; esac\n')
+    for name in ("UNIT_LINKS", "ENABLED_BY_PACKAGES"):
+        monkeypatch.setattr(apt, name, tmp_path / getattr(apt, name).relative_to("/"))
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    assert fetch([TOY], programs.folder(), print) == {}
+    assert os.listdir(apt.UNIT_LINKS / "multi-user.target.wants") == ["own.service"]
+    assert (source.folder / "dpkg.suspend").read_text() == "1\n"
