@@ -8,11 +8,13 @@ import errno
 import fcntl
 import mmap
 import os
+import shutil
 import struct
 from typing import NamedTuple
 
 # By machine: the kernel's name for its calling convention, and the numbers of connect and seccomp
 MACHINES = {"x86_64": (0xC000003E, 42, 317), "aarch64": (0xC00000B7, 203, 277)}
+SNAP_FOLDERS = ("/snap/bin", "/var/lib/snapd/snap/bin")
 
 _PIDFD_GETFD = 438
 _NO_NEW_PRIVS = 38
@@ -54,7 +56,33 @@ def why_not_available() -> str:
     except OSError as error:
         if error.errno != errno.EBADF:
             return "exec needs Linux 5.6 or later, outside a container."
+    from concurrent.futures import ThreadPoolExecutor  # not above: exec itself must start quickly
+
+    try:
+        with ThreadPoolExecutor(1) as thread:  # the filter ends with the thread that has set it
+            os.close(thread.submit(intercept_connect).result())
+    except OSError as error:
+        return f"exec can't intercept connections: {explain(error)}"
     return ""
+
+
+def explain(error: OSError) -> str:
+    """Cause and remedy of a failure to intercept. A process can have only one listener."""
+    if error.errno != errno.EBUSY:
+        return f"{error.strerror}. Use Linux 5.6 or later outside a container, or use a link."
+    if "microsoft" in os.uname().release.lower():
+        return "WSL's mirrored networking or another exec does so. Set networkingMode=nat in .wslconfig, or use a link."
+    return "exec or a sandbox intercepts them already. Use exec only once, or use a link."
+
+
+def why_not_started(program: str) -> str:
+    """Cause and remedy if the program is a snap: its launcher needs rights that a filtered process can't gain."""
+    path = shutil.which(program)
+    if not path or os.geteuid() == 0:
+        return ""
+    if os.path.dirname(path) not in SNAP_FOLDERS and os.path.basename(os.path.realpath(path)) != "snap":
+        return ""
+    return "a snap doesn't start under exec. Run its program in /snap/NAME/current/bin, or use a link."
 
 
 def intercept_connect() -> int:

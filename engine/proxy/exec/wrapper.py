@@ -4,7 +4,6 @@ Wrapper and relay talk over a pair of sockets: the wrapper sends signals to pass
 """
 
 import contextlib
-import errno
 import fcntl
 import os
 import resource
@@ -42,6 +41,9 @@ def main(arguments: Sequence[str]) -> int:
         asked = arguments[:1] in (["-h"], ["--help"])
         print(f"usage: {ENGINE} exec -- COMMAND [ARGUMENT ...]\n\n{HELP}", file=None if asked else sys.stderr)
         return 0 if asked else BAD_INPUT
+    if why := seccomp.why_not_started(command[0]):
+        print(f"error: Can't run {command[0]}: {why}", file=sys.stderr)
+        return CANNOT_RUN
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, PASSED_ON | {signal.SIGCHLD})
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     listener = seccomp.Listener()
@@ -121,11 +123,7 @@ def _tie(command: int, lifeline: tuple[int, int]) -> None:
 
 
 def _refuse(error: OSError) -> None:
-    if error.errno == errno.EBUSY:
-        text = "exec or a sandbox intercepts them already. Use exec only once."
-    else:
-        text = f"{error.strerror}. Use Linux 5.6 or later outside a container, or use a link."
-    print(f"error: Can't intercept connections: {text}", file=sys.stderr, flush=True)
+    print(f"error: Can't intercept connections: {seccomp.explain(error)}", file=sys.stderr, flush=True)
 
 
 def _catch_signals() -> int:
