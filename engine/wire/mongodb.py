@@ -20,7 +20,7 @@ from engine.wire.mongodb_login import X509, Login, log_in
 OP_MSG = 2013
 HEADER = struct.Struct("<iiiiIB")  # length, request, response to, operation, flags, kind of the first section
 MAX_MESSAGE = 48_000_000  # bytes, as the server limits them
-UNAUTHORIZED, AUTHENTICATION_FAILED, COMMAND_NOT_FOUND = 13, 18, 59
+UNAUTHORIZED, AUTHENTICATION_FAILED, COMMAND_NOT_FOUND, NO_MECHANISM = 13, 18, 59, 334
 DATABASE = "chaosboard"  # for a connection that names none
 NOT_MONGODB = "not the answer of a MongoDB server"
 
@@ -255,7 +255,8 @@ class Mongodb:
             elif hello.role != "arbiter":
                 self.login = await log_in(line.ask, self._hello, user, password, sources, mechanism)
         except ServerError as error:
-            if error.code == AUTHENTICATION_FAILED:
+            # A server without SHA-1 gives the second error for a user that it does not have.
+            if error.code == AUTHENTICATION_FAILED or (error.code == NO_MECHANISM and not mechanism):
                 raise ServerError(WRONG_PASSWORD.quoting(str(error).rstrip(".")), error.code) from None
             raise
         line.logged_in = self._login_works = True

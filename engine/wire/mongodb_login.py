@@ -9,7 +9,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from engine.json_object import Json
-from engine.wire import Diagnosis, Lost, NotConnected
+from engine.wire import Diagnosis, Lost, NotConnected, WireError
 
 X509, PLAIN, EXTERNAL = "MONGODB-X509", "PLAIN", "$external"
 DIGESTS = {"SCRAM-SHA-256": "sha256", "SCRAM-SHA-1": "sha1"}  # the preferred one first
@@ -39,13 +39,20 @@ async def log_in(
     for source in sources:
         reply = await ask({hello: 1, "saslSupportedMechs": f"{source}.{user}"}, "admin")
         if offered := [name for name in DIGESTS if name in reply.get("saslSupportedMechs", ())]:
-            break
-    login = Login(source, mechanism or next(iter(offered or DIGESTS)))
-    await _scram(ask, login, user, password)
-    return login
+            return await _scram(ask, Login(source, mechanism or offered[0]), user, password)
+    # A server that names no mechanism does not tell where the user is. The specification then asks for SHA-1.
+    *first, last = (Login(source, mechanism or "SCRAM-SHA-1") for source in sources)
+    for login in first:
+        try:
+            return await _scram(ask, login, user, password)
+        except Lost:
+            raise
+        except WireError:  # the server has refused it
+            continue
+    return await _scram(ask, last, user, password)
 
 
-async def _scram(ask: Ask, login: Login, user: str, password: str) -> None:
+async def _scram(ask: Ask, login: Login, user: str, password: str) -> Login:
     digest, nonce = DIGESTS[login.mechanism], secrets.token_urlsafe(24)
     first = f"n={user.replace('=', '=3D').replace(',', '=2C')},r={nonce}"
     start = {"saslStart": 1, "mechanism": login.mechanism, "options": {"skipEmptyExchange": True}}
@@ -67,6 +74,7 @@ async def _scram(ask: Ask, login: Login, user: str, password: str) -> None:
         raise Lost("it accepts the login, but does not know the password")
     if not reply["done"]:  # before 4.4
         await ask({**step, "payload": b""}, login.source)
+    return login
 
 
 @lru_cache(maxsize=256)  # it is slow on purpose, and each new connection needs it

@@ -16,6 +16,7 @@ from engine.inspection.checks import ask
 from engine.journeys.sending import Failure
 from engine.probes.mongodb import Mongodb
 from engine.target import Target
+from engine.wire import mongodb as wire
 from tests.engine.journeys.application import Application
 from tests.engine.journeys.test_effects import FOUND, LISTED, read
 from tests.support.deadline import DEADLINE, until
@@ -129,3 +130,20 @@ async def test_effects_are_read_from_documents(server: Server, app: Application)
                    database="mails", mongodb="sent")  # fmt: skip
     with pytest.raises(Refused, match="one of kind mongodb"):
         await read(app, mongodb="sent")
+
+
+@pytest.mark.parametrize(("user", "source"), [("old", "shop"), ("root", "admin")])
+async def test_a_server_that_names_no_mechanism_gets_sha_1_at_each_source(
+    server: Server, user: str, source: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    checked = wire.refuse_errors
+
+    def as_a_gateway(reply: dict[str, Any]) -> dict[str, Any]:
+        reply.pop("saslSupportedMechs", None)
+        return checked(reply)
+
+    monkeypatch.setattr(wire, "refuse_errors", as_a_gateway)
+    (node,) = Target.from_dict(server.service(user=user, database="shop")).nodes
+    with wire.Mongodb(node.host, node.port, node.connection) as client:
+        await client.hello()
+        assert client.login == (source, "SCRAM-SHA-1")
