@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 
-from engine import kinds
+from engine import kinds, probes
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.protocols import Spoken
 
@@ -16,17 +16,48 @@ def services_of(nodes: Mapping[Member, Ports]) -> dict[Member, str]:
     in_group: dict[str, set[str]] = {}
     for (group, _), cluster in told.items():
         in_group.setdefault(group, set()).add(cluster)
-    services = {}
+    services, guessed = {}, _guessed(nodes)
     for member, ports in nodes.items():
         alike = in_group.get(member[0], set())
         is_silent = len(alike) == 1 and not ports[0][1].well  # such as a member that is starting
-        services[member] = told.get(member) or (min(alike) if is_silent else member[0])
+        services[member] = told.get(member) or (min(alike) if is_silent else guessed[member])
     clusters = set(told.values())
     for pair in _connected(nodes):
         kept, merged = sorted((services[member] for member in pair), key=lambda name: name not in clusters)
         if merged not in clusters:
             services = {member: kept if name == merged else name for member, name in services.items()}
     return services
+
+
+def _guessed(nodes: Mapping[Member, Ports]) -> dict[Member, str]:
+    """The group of each node. Stores that only look alike hold different data, so they must also be connected.
+
+    Two are connected if one calls the other, or both call a third. Replicas of one compose service stay together.
+    """
+    groups = {member: member[0] for member in nodes}
+    first_at: dict[tuple[str, str], Member] = {}
+    for member, ((endpoint, spoken), *_) in nodes.items():
+        if endpoint.sockets is None or not _is_store(endpoint, spoken):
+            continue
+        groups[member] = " ".join(member)
+        addresses = filter(None, (*_telling(endpoint.sockets, spoken.kind), endpoint.alias))
+        joined = {groups[first_at.setdefault((member[0], address), member)] for address in addresses}
+        groups = {other: groups[member] if name in joined else name for other, name in groups.items()}
+    return groups
+
+
+def _telling(sockets: frozenset[str], kind: str) -> list[str]:
+    """Unrelated nodes may share a helper, such as a port mapper. `_connected` covers these ports of a meshed kind."""
+    facts = kinds.of(kind)
+    shared = tuple(f":{port}" for port in facts.auxiliary_ports.get("", ()) if facts.meshed)
+    return [address for address in sockets if not address.endswith(shared)]
+
+
+def _is_store(endpoint: Endpoint, spoken: Spoken) -> bool:
+    facts = kinds.of(spoken.kind)
+    if endpoint.balances or endpoint.program in facts.poolers:
+        return False
+    return probes.REGISTRY.get(probes.usual_for(spoken.kind)).leads
 
 
 def _software(endpoint: Endpoint, spoken: Spoken) -> str:

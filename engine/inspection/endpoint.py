@@ -44,6 +44,8 @@ class Endpoint:
     known_at: tuple[str, ...] = ()
     route: Route | None = None  # of a balancer or pooler whose configuration was read
     node: str = ""  # its name in its cluster, if that tells one
+    # Where its node listens and is connected to. None if that can't be seen, or if its `group` is more than a guess.
+    sockets: frozenset[str] | None = None
 
     @property
     def key(self) -> str:

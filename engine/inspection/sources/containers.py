@@ -101,7 +101,12 @@ def _endpoints(container: Any, reach: Reach) -> Iterator[Endpoint]:
     if kinds.of(kind).meshed:
         member = replace(member, calls=member.calls | _calls(container))
     own = [network.get("IPAddress") for network in container["NetworkSettings"]["Networks"].values()]
-    for address, port in _addresses(container, reach):
+    addresses = _addresses(container, reach)
+    if "Calls" in container and not name_in_swarm:
+        listens = [f"{host}:{port}" for host in own if host for port in container["Listens"]]
+        published = [address for address, _ in addresses]
+        member = replace(member, sockets=frozenset((*listens, *published, *_calls(container))))
+    for address, port in addresses:
         yield replace(
             member,
             address=address,

@@ -88,6 +88,7 @@ def _endpoints(server: Server, unit: Unit | None) -> Iterator[Endpoint]:
     folder, environment = _surroundings(server.pid)
     name = _unit_name(unit) or service_name(server.program, server.words, folder, environment)
     named, routes = port_names(server.words, environment), routes_of(server.pid) if server.pid else {}
+    sockets = _sockets(server) if server.pid else None
     for address in server.listens:
         port = split_address(address)[1]
         if may_ask(port):
@@ -106,7 +107,16 @@ def _endpoints(server: Server, unit: Unit | None) -> Iterator[Endpoint]:
                 software=f"{server.program} {name}",
                 logins=logins(environment),
                 route=routes.get(port),
+                sockets=sockets,
             )
+
+
+def _sockets(server: Server) -> frozenset[str]:
+    """A server that listens on all interfaces is known by 127.0.0.1, whichever local address was called."""
+    ends = [split_address(call) for call in server.calls]
+    local = set(filter(processes.is_local, {host for host, _ in ends}))
+    aliases = (f"127.0.0.1:{port}" for host, port in ends if host in local)
+    return frozenset((*server.listens, *server.calls, *aliases))
 
 
 def _may_be_worker(caller: Server) -> bool:

@@ -2,18 +2,24 @@
 
 import socket
 from collections.abc import Iterator
+from contextlib import ExitStack
+from pathlib import Path
 from threading import Event, Thread
 from typing import Any
 
 import pytest
 
 from engine import inspection
+from engine.host import ports as free_ports
+from engine.inspection.clusters import services_of
 from engine.inspection.discovery import _by_kind
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.protocols import Spoken
 from engine.inspection.sources import REGISTRY, Source, search
 from engine.inspection.sources.processes import PORTS, Processes
 from engine.lab.cluster import Cluster
+from tests.engine.probes.test_redis_clusters import say
+from tests.engine.probes.test_redis_clusters import server as redis_server
 from tests.support.deadline import until
 from tests.support.systems import visit
 
@@ -117,3 +123,32 @@ def test_a_node_that_does_not_answer_belongs_to_the_others() -> None:
         ("http", {"path": "/health"}, True),
         ("http", {"path": "/health"}, False),
     ]
+
+
+@pytest.mark.systems
+def test_only_servers_that_replicate_are_one_service(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """They want a password, so only their sockets tell."""
+    shop, replica, blog = numbers = free_ports.choose(3)
+    monkeypatch.setenv(PORTS, ",".join(map(str, numbers)))
+    with ExitStack() as stack:
+        for port in numbers:
+            stack.enter_context(redis_server(tmp_path, port, "--repl-diskless-sync-delay", "0"))
+        say(replica, "REPLICAOF", "127.0.0.1", shop)
+        until(lambda: say(replica, "ROLE")[3] == "connected")
+        found = [{node.port for node in one.service.nodes} for one in inspection.discover().services]
+    assert sorted(found, key=len) == [{blog}, {shop, replica}]
+
+
+@pytest.mark.parametrize("kind", ["postgres", "mysql", "etcd", "nats", "zookeeper", "rabbitmq", "http"])
+@pytest.mark.parametrize("alias", ["", "shop/db"])
+def test_stores_that_only_look_alike_stay_apart(kind: str, alias: str) -> None:
+    sockets = {"a": {"a:1"}, "b": {"b:1"}, "c": {"c:1", "a:1", "b:1"}, "d": {"d:1"}}
+    if kind == "rabbitmq":  # each node of a host is connected to its epmd
+        sockets = {name: {*own, "127.0.0.1:4369"} for name, own in sockets.items()}
+    nodes = {
+        ("db", name): [(Endpoint("db", f"{name}:1", "db", alias=alias, sockets=frozenset(own)), Spoken(kind))]
+        for name, own in sockets.items()
+    }
+    a, b, c, d = services_of(nodes).values()
+    assert a == b == c
+    assert (d == a) == (kind == "http" or bool(alias))
