@@ -379,6 +379,7 @@ class Process(FoundProcess):
         answer = _restarts.back(node.name, captured, pid) if pid else _restarts.down(node.name, captured)
         if answer.gone and not self._has_pid_file(captured):
             answer = ReadBack(False, f"{short(pid)} runs, but has not written its pid file", returning=True)
+        answer = _former_leaders.read_back(captured, answer)
         answer = dependents.read_back(captured.get("dependents"), answer)
         return replace(answer, own_wait=captured.get("own_wait", 0.0))
 
