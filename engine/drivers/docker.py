@@ -182,8 +182,7 @@ class Docker(Driver):
 
     def capture_limits(self, node: Node) -> Captured:
         with self._found() as (_, attrs):
-            groups = group_limits.capture(attrs["Id"])
-            return {**self._capture(attrs), "limits": limits.of(attrs), "groups": groups}
+            return {**self._capture(attrs), "limits": limits.of(attrs), "groups": _writable_groups(attrs)}
 
     def capture_networks(self, node: Node) -> Captured:
         with self._found() as (api, attrs):
@@ -276,6 +275,15 @@ class Docker(Driver):
 
     # Limit
 
+    def why_not_limit(self, cpu: float | None, memory: int | None) -> str:
+        try:
+            with self._found() as (_, attrs):
+                if not _writable_groups(attrs):
+                    limits.lower(limits.of(attrs), cpu, memory)
+        except EngineError as error:
+            return str(error)
+        return ""
+
     def limit(self, captured: Captured, mark: str, cpu: float | None, memory: int | None) -> None:
         info, _ = containers.about(captured["engine"])
         for wish, group, what in ((cpu, "CpuCfsQuota", "computing time"), (memory, "MemoryLimit", "memory")):
@@ -363,6 +371,12 @@ def _there(captured: Captured) -> Iterator[tuple[Any, containers.Attrs]]:
         if attrs is None:
             raise Unreachable(f"Container {captured['name']} was removed in this moment.")
         yield api, attrs
+
+
+def _writable_groups(attrs: containers.Attrs) -> Captured:
+    """Empty where only the engine can change the limits: on another host, or for a mere member of the group docker."""
+    groups = group_limits.capture(group_limits.name_of(attrs["Id"], attrs["State"]["Pid"]))
+    return groups if group_limits.are_writable(groups) else {}
 
 
 def _is_left_to_us(attrs: containers.Attrs) -> bool:

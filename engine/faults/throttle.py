@@ -1,6 +1,6 @@
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Protocol, runtime_checkable
 
 from engine import units
 from engine.drivers import Driver
@@ -15,6 +15,13 @@ from engine.text import count, join, seconds
 DEFAULT_CPU = 0.1  # processors
 ROUNDING = 0.005  # processors by which a quota may differ from the one that was set
 FULL = 0.9  # of a memory limit, from which on it counts as reached
+
+
+@runtime_checkable
+class _ChecksLimits(Protocol):
+    """A driver that can set only some limits, and tells before the run."""
+
+    def why_not_limit(self, cpu: float | None, memory: int | None) -> str: ...
 
 
 @dataclass(frozen=True)
@@ -48,7 +55,10 @@ class Throttle(Fault):
         return f"throttle {join(nodes)} to {join(parts)}"
 
     def why_not_inject(self, driver: Driver, node: Node) -> str:
-        return super().why_not_inject(driver, node) or self._why_not_risk(driver, node)
+        why = super().why_not_inject(driver, node) or self._why_not_risk(driver, node)
+        if why or not isinstance(driver, _ChecksLimits):
+            return why
+        return driver.why_not_limit(self.cpu, None if self.memory is None else int(self.memory))
 
     def _why_not_risk(self, driver: Driver, node: Node) -> str:
         why = "" if self.memory is None else driver.why_not_restart(node)

@@ -1,7 +1,9 @@
 """Limits of an existing control group on processor time and memory, lowered in place and put back exactly, v1 and v2."""
 
 import os
+import re
 from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
 
 from engine import units
@@ -19,6 +21,21 @@ COUNTERS = (
 MIN_QUOTA = 1_000  # microseconds; the kernel takes no less
 MIN_MEMORY = 6 * 2**20  # bytes, with which a container can start
 UNLIMITED = 2**62  # bytes; v1 writes no limit as the largest number of pages
+# Groups that have a container's ID in their names, but not its processes: its monitor, mounts and health checks
+BESIDE = re.compile(r"conmon|\.(mount|service)$")
+
+
+def name_of(id: str, pid: int) -> str:
+    """The name of the group of the container whose first process is `pid`; its `id` where that can't be seen."""
+    with suppress(EngineError):
+        for path in hierarchies.paths(hierarchies.read(Path(f"/proc/{pid}/cgroup"))).values():
+            if name := next((part for part in path.split("/") if id in part), ""):
+                return name
+    return id
+
+
+def are_writable(limits: Captured) -> bool:
+    return all(os.access(limit["file"], os.W_OK, effective_ids=True) for limit in limits.values())
 
 
 def capture(word: str) -> Captured:
@@ -26,7 +43,7 @@ def capture(word: str) -> Captured:
     limits: Captured = {}
     for mount in hierarchies.mounted():
         for path, names, _ in os.walk(mount.at):
-            for group in (Path(path, name) for name in names if word in name):
+            for group in (Path(path, name) for name in names if word in name and not BESIDE.search(name)):
                 for controller, files in FILES.items():
                     if file := next((group / name for name in files if (group / name).exists()), None):
                         limits.setdefault(controller, {"file": str(file), "text": hierarchies.read(file)})

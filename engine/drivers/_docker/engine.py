@@ -32,7 +32,7 @@ MANAGERS = {  # that replace a container of theirs, by one of its labels
     "com.hashicorp.nomad.alloc_id": "Nomad",
     "com.amazonaws.ecs.task-arn": "Amazon ECS",
 }
-INITS = ("docker-init", "tini", "dumb-init")
+INITS = ("docker-init", "tini", "dumb-init", "podman-init", "catatonit")
 SERVICES = ("REDIS_URL", "DATABASE_URL")
 Attrs = Mapping[str, Any]
 
@@ -196,15 +196,23 @@ def heeds(api: Any, attrs: Attrs, signal: int) -> bool:
     """
     if signal == SIGKILL or attrs["HostConfig"].get("PidMode"):
         return True
-    masks = _ps(api, attrs, "caught,blocked").get(attrs["State"]["Pid"], [])
+    rows = _ps(api, attrs, "caught,blocked")
+    masks = rows.get(_first(rows, attrs), [])
     return not masks or any(int(mask[-8:], 16) >> (signal - 1) & 1 for mask in masks)
 
 
 def program(api: Any, attrs: Attrs) -> str:
     """The name of the first process, or of its child where that is an init; "" where `ps` can't tell."""
-    rows, first = _ps(api, attrs, "ppid,comm"), attrs["State"]["Pid"]
+    rows = _ps(api, attrs, "ppid,comm")
+    first = _first(rows, attrs)
     name = rows.get(first, [""])[-1]
     return next((row[-1] for row in rows.values() if row[0] == str(first)), "") if name in INITS else name
+
+
+def _first(rows: dict[int, list[str]], attrs: Attrs) -> int:
+    """The pid of the container's first process in `rows`. Podman runs `ps` in the container's pid namespace."""
+    is_shared = attrs["HostConfig"].get("PidMode") not in (None, "", "private")
+    return 1 if 1 in rows and not is_shared else int(attrs["State"]["Pid"])
 
 
 def _ps(api: Any, attrs: Attrs, columns: str) -> dict[int, list[str]]:

@@ -34,7 +34,7 @@ def lower(old: Limits, cpu: float | None, memory: int | None) -> Limits:
         raise Refused(
             "Docker can't remove a limit again, and this container has none.",
             container_flags.remedy((container_flags.GROUP_FILES,))
-            or "Use the ssh driver with `local: {docker: …}`.",
+            or "Run as root on its host, or use the ssh driver with `local: {docker: …}`.",
         )
     wanted: Limits = {}
     if cpu is not None and old["NanoCpus"]:

@@ -336,6 +336,28 @@ def test_an_engine_elsewhere_is_given_no_limit_that_it_could_not_remove(
         driver.limit(driver.capture_limits(NODE), "mark", 0.1, None)
 
 
+def test_without_the_right_to_write_the_group_the_engine_throttles_or_the_run_is_refused(
+    engine: DockerEngine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    are_writable = group_limits.are_writable
+
+    def for_nobody(limits: Any) -> bool:
+        os.seteuid(65534)
+        try:
+            return are_writable(limits)
+        finally:
+            os.seteuid(0)
+
+    monkeypatch.setattr(group_limits, "are_writable", for_nobody)
+    container = engine.run("web-1", nano_cpus=10**9)
+    driver, throttle = driver_of(engine, "web-1"), FAULTS.get("throttle")
+    assert "Run as root" in throttle(memory=32 * MIB).why_not_inject(driver, NODE)
+    assert throttle(cpu=0.5).why_not_inject(driver, NODE) == ""
+    driver.limit(driver.capture_limits(NODE), "", 0.5, None)
+    container.reload()
+    assert container.attrs["HostConfig"]["NanoCpus"] == 10**9 // 2
+
+
 def test_a_throttle_that_would_give_more_is_refused(engine: DockerEngine) -> None:
     container = engine.run("web-1", nano_cpus=500_000_000, mem_limit=64 * MIB)
     driver = driver_of(engine, "web-1")

@@ -1,0 +1,29 @@
+"""Where Podman differs from Docker, on answers and folders that are written here."""
+
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from engine.drivers._docker import engine as containers
+from engine.host import group_limits, hierarchies
+
+ID = "c0ffee" * 10
+
+
+@pytest.mark.parametrize("rows", [["1 0 postgres", "9 0 ps"], ["1 0 podman-init", "2 1 postgres"]])
+def test_the_program_is_found_among_the_pids_of_the_container(rows: list[str]) -> None:
+    api = SimpleNamespace(top=lambda id, ps_args: {"Processes": [row.split() for row in rows]})
+    attrs = {"Id": ID, "State": {"Pid": 4711}, "HostConfig": {"PidMode": "private"}}
+    assert containers.program(api, attrs) == "postgres"
+
+
+def test_the_group_of_the_monitor_is_not_throttled(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    own = tmp_path / "machine.slice" / f"libpod-{ID}.scope"
+    for group in (tmp_path / f"libpod-conmon-{ID}.scope", own):  # the monitor is found first
+        group.mkdir(parents=True)
+        (group / "cpu.max").write_text("max 100000")
+    monkeypatch.setattr(hierarchies, "mounted", lambda: [SimpleNamespace(at=tmp_path)])
+    assert group_limits.capture(group_limits.name_of(ID, 0))["cpu"]["file"] == str(own / "cpu.max")
+    monkeypatch.setattr(hierarchies, "read", lambda file: f"0::/machine.slice/{own.name}/container")
+    assert group_limits.name_of(ID, 4711) == own.name
