@@ -52,6 +52,7 @@ _MAX_STRINGS = 65_000  # their numbers have 16 bits
 _MAX_STRING_LENGTH = 300  # characters
 COMPLETE = ".complete"  # ending of the file that says before which time no sample is missing
 UNTESTED_FILE = "untested.jsonl"  # beside the samples: the checks that chaosboard could not make
+SAMPLED_FILE = "sampled.jsonl"  # likewise: when the stored measurements that a probe read were taken
 
 
 @cache

@@ -63,6 +63,7 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     lacking = untested.lacking(run)
     stated, restored = untested.excused(stated, lacking), untested.excused(restored, lacking)
     coverage = [*([measured(run.gaps, run.at(run.end))] if run.gaps else []), *lacking.values()]
+    coverage += untested.not_scraped(run)
     expected = [
         *stated,
         *restored[:-1],

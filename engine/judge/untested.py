@@ -8,8 +8,9 @@ import numpy as np
 
 from engine import text
 from engine.clock import NS
+from engine.judge.during_faults import steps
 from engine.judge.recording import Recording
-from engine.samples import UNTESTED_FILE, LineTail
+from engine.samples import SAMPLED_FILE, UNTESTED_FILE, LineTail
 from engine.verdict import Judgement, Verdict
 
 NAME = "checks made"
@@ -38,6 +39,23 @@ def lacking(run: Recording) -> dict[str, Judgement]:
             measured = f"{len(made):,} of {text.count(len(made) + len(missed), 'check')} made"
             headline = f"Probe {state.name} not tested: {why}"
             found.setdefault(state.service, Judgement(NAME, Verdict.UNKNOWN, headline, EXPECTED, measured))
+    return found
+
+
+def not_scraped(run: Recording) -> list[Judgement]:
+    """For each probe that stayed good on stored measurements, of which none was taken during some fault."""
+    lines, found = LineTail(run.directory / SAMPLED_FILE).read(), []
+    windows = dict(zip((fault.id for fault in run.faults), run.windows, strict=True))
+    for i, state in enumerate(run.experiment.steady_state):
+        taken = [line["at"] for line in lines if line["probe"] == i]
+        readings = run.readings[state.name]
+        for step in steps(run.faults) if taken else ():
+            periods = [windows[fault.id] for fault in step]
+            scraped = any(start <= at < (end or run.end) for start, end in periods for at in taken)
+            if not scraped and readings.good[readings.scheduled >= periods[0][0]].all():
+                why = f"Probe {state.name} not tested: no scrape during {step[0].name}, so let it last longer"
+                found.append(Judgement(NAME, Verdict.UNKNOWN, why, "a scrape during each fault", "no scrape"))
+                break
     return found
 
 

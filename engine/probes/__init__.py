@@ -74,6 +74,10 @@ class Session(ABC):
         """The reading of a failed check, with its cause where the session knows more."""
         return reading
 
+    def sampled_at(self) -> int | None:
+        """Where checks read stored measurements: when those of the last check were taken, in monotonic ns."""
+        return None
+
     async def version(self) -> str:
         """Product and version, as in `Valkey 9.1.2`; "" if the node does not tell. Raises WireError."""
         return ""

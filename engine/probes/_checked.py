@@ -108,6 +108,9 @@ class CheckedSession(Session):
             return reading._replace(error=WANTS_CERTIFICATE.within(f"{error}; perhaps "))
         return reading
 
+    def sampled_at(self) -> int | None:
+        return self.session.sampled_at() if self.session else None
+
     def _is_in_doubt(self) -> bool:
         """Whether TLS may be set wrongly. A node that has answered by TLS has another problem."""
         if not self._connects or self._node.upstream.startswith(UDP):

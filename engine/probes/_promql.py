@@ -26,6 +26,14 @@ _MATCHING = re.compile(
     re.IGNORECASE,
 )
 _NUMBER = re.compile(r"[-+]?(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?")
+_NAME = r"[A-Za-z_:][\w:]*+"
+_SELECTOR = re.compile(
+    r"(?i:by|without|on|ignoring|group_left|group_right)\s*\([^)]*\)"  # names of labels
+    r"|(?i:and|or|unless|atan2|bool|offset|inf|nan|group_left|group_right)(?![\w:])"
+    rf"|\[[^\]]*\]|[\d.][\w.]*|{_NAME}(?=\s*(?i:by|without)?\s*\()"  # ranges, numbers, functions
+    rf"|(?P<selector>(?:{_NAME}\s*)?\{{[^}}]*\}}|{_NAME})"
+)
+_AGE = "max(min by (job, instance) (time() - timestamp({})))"
 
 
 class Condition(NamedTuple):
@@ -61,11 +69,28 @@ def condition(text: str) -> Condition:
     return Condition(f"({left}) - {matching[0]} ({right[matching.end() :]})", sign[0], 0.0)
 
 
+def selectors(query: str) -> list[str]:
+    """The series that a query reads, without ranges and offsets."""
+    found = (token for token in _SELECTOR.finditer(_masked(query)) if token["selector"])
+    return list(dict.fromkeys(query[token.start() : token.end()] for token in found))
+
+
+def age_query(query: str) -> str:
+    """A query for the seconds within which each target of `query` was scraped. While it has no series, all count."""
+    ages = [
+        f'label_replace({_AGE.format(one)}, "n", "{n}", "", "")' for n, one in enumerate(selectors(query))
+    ]
+    return f"max({' or '.join(ages)}) or {_AGE.format('up')}" if ages else ""
+
+
+def _masked(text: str) -> str:
+    return _TEXT_OR_COMMENT.sub(lambda found: " " * len(found[0]), text)
+
+
 def _outermost(text: str) -> list[re.Match[str]]:
     """The comparisons and set operators outside all brackets and quotes."""
-    masked = _TEXT_OR_COMMENT.sub(lambda found: " " * len(found[0]), text)
     found, depth = [], 0
-    for token in _TOKEN.finditer(masked):
+    for token in _TOKEN.finditer(_masked(text)):
         if token[0] in "([{":
             depth += 1
         elif token[0] in ")]}":

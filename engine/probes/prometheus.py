@@ -1,20 +1,23 @@
 import math
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 from urllib.parse import urlencode
 
 import orjson
 
+from engine.clock import NS, now_ns
 from engine.errors import Refused
 from engine.parameters import build, param
 from engine.probes import GOOD, ODD_ANSWER, Probe, Reading, Session, untested
-from engine.probes._promql import EXAMPLE, condition
+from engine.probes._promql import EXAMPLE, age_query, condition
 from engine.samples import Status
 from engine.target import Node
 from engine.target.clients import http_pool
 from engine.target.connection import Connection, from_url, sealed
 from engine.text import shorten
 from engine.wire import WireError
+from engine.wire.http import Response
 
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 MAX_QUERY = 10_000  # characters
@@ -79,23 +82,45 @@ class _Session(Session):
     def __init__(self, probe: Prometheus) -> None:
         self._no_data, self._condition, self._server = probe.no_data, condition(probe.query), probe.server()
         self._path = f"{self._server.connection.path.rstrip('/')}/api/v1/query"
-        self._body = urlencode({"query": self._condition.query}).encode()
+        self._age_query = age_query(self._condition.query)
+        self._sampled_at: int | None = None
         self._pool = http_pool(self._server, CONNECTIONS)
 
     async def look(self) -> Reading:
         try:
-            headers = {**FORM, **self._server.connection.request_headers()}
-            answer = await self._pool.request("POST", self._path, self._body, headers)
+            scraped = await self._scraped_at()  # first, so that the values are at least as new
+            answer = await self._ask(self._condition.query)
         except (WireError, OSError, Refused) as error:
             return untested(f"Prometheus at {self._server.address}: {error}")
         try:
             body = orjson.loads(answer.body)
             if body["status"] != "success":
                 return untested(f"Prometheus refused the query: {body['error']}")
-            return self._judged(body["data"])
+            reading = self._judged(body["data"])
+            if (why := _why_partial(body)) and (reading.ok or not body["data"]["result"]):
+                return untested(f"the answer may lack series: {why}")
+            self._sampled_at = scraped
+            return reading
         except ODD_ANSWER:
             what = "no query result" if answer.status == 200 else f"status {answer.status}"
             return untested(f"Prometheus at {self._server.address}: {what}")
+
+    async def _ask(self, query: str) -> Response:
+        """With `partial_response`, Thanos fails instead of leaving out a store that is down."""
+        body = urlencode({"query": query, "partial_response": "false"}).encode()
+        headers = {**FORM, **self._server.connection.request_headers()}
+        return await self._pool.request("POST", self._path, body, headers)
+
+    async def _scraped_at(self) -> int | None:
+        """An instant query repeats the last scrape. The age is by the server's clock, which may differ from ours."""
+        if self._age_query:
+            asked, answer = now_ns(), await self._ask(self._age_query)
+            with suppress(*ODD_ANSWER):
+                return asked - round(float(orjson.loads(answer.body)["data"]["result"][0]["value"][1]) * NS)
+        return None
+
+    def sampled_at(self) -> int | None:
+        return self._sampled_at
 
     def _judged(self, data: Any) -> Reading:
         if data["resultType"] not in ("scalar", "vector"):
@@ -119,6 +144,12 @@ class _Session(Session):
 
     async def close(self) -> None:
         await self._pool.close()
+
+
+def _why_partial(body: Any) -> str:
+    """The warning of a store that did not answer. Prometheus' remarks on the query itself begin with `PromQL`."""
+    warnings = (warning for warning in body.get("warnings") or () if not warning.startswith("PromQL "))
+    return next(warnings, "it is marked as partial" if body.get("isPartial") else "")
 
 
 def _place(labels: dict[str, str]) -> str:

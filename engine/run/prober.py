@@ -2,8 +2,8 @@
 
     python -m engine.run.prober     (its spec is the first line of its standard input)
 
-It writes samples.bin, strings.jsonl, leaders.jsonl, stalls.jsonl and untested.jsonl into the spec's directory, says
-`ready` after the first answers and `done` at the end. `stop` ends it after the open checks; the end
+It writes samples.bin, strings.jsonl, leaders.jsonl, stalls.jsonl, sampled.jsonl and untested.jsonl into the spec's
+directory, says `ready` after the first answers and `done` at the end. `stop` ends it after the open checks; the end
 of its input ends it at once.
 
 Checks are due at random moments in the first part of each interval. At equal distances they would always
@@ -34,7 +34,7 @@ from engine.run.leader_watch import LeaderWatch
 from engine.run.observer_specs import ProberSpec
 from engine.run.parent_pipe import ParentPipe, say
 from engine.run.ticker import LEAD_IN_NS, Ticker
-from engine.samples import AT_ENTRY, Writer
+from engine.samples import AT_ENTRY, SAMPLED_FILE, Writer
 from engine.target import Node, Target, TargetDocument
 from engine.target.clients import refuse_forbidden
 
@@ -63,6 +63,8 @@ class Prober:
         self.watch: LeaderWatch | None = None
         self.balance: BalanceWatch | None = None
         self._stalls = (directory / "stalls.jsonl").open("ab", buffering=0)
+        self._sampled_file = directory / SAMPLED_FILE
+        self._sampled: dict[Lane, int] = {}
         # A stall that is a little shorter than the timeout of a check also makes it late.
         shortest = min([MAX_STALL, *(0.9 * float(row["timeout"]) for row in spec["probes"])])
         self.max_stall = max(shortest, MIN_STALL)  # seconds
@@ -119,6 +121,7 @@ class Prober:
             if woke - slept_since > self.max_stall * NS:
                 self._leave_out(slept_since, woke)
             self.writer.flush(self._all_answered_before())
+            self._note_sampled()
             if not ready and all(lane.answered for lane in self.lanes):
                 ready = True
                 say("ready")
@@ -132,6 +135,14 @@ class Prober:
         for watch in (self.watch, self.balance):
             if watch:
                 watch.close()
+
+    def _note_sampled(self) -> None:
+        for lane, probe, _, _ in self._places:
+            at = None if probe.per_node else lane.session.sampled_at()
+            if at is not None and at != self._sampled.get(lane):
+                self._sampled[lane] = at
+                with self._sampled_file.open("ab") as file:
+                    file.write(orjson.dumps({"probe": lane.probe, "at": at}) + b"\n")
 
     def _all_answered_before(self) -> int:
         """Every check that was due before this time (monotonic ns) has been answered."""

@@ -160,6 +160,14 @@ def test_a_host_that_mysql_still_blocks_is_not_as_before(tmp_path, says, down_un
         assert ("mysqladmin flush-hosts" in shown) == blocked
 
 
+@pytest.mark.parametrize(("scrapes", "verdict"), [((-30, 30), "unknown"), ((-45, 15), "held")])
+def test_a_probe_on_stored_metrics_needs_a_scrape_during_the_fault(tmp_path, scrapes, verdict):
+    lines = (json.dumps({"probe": 0, "at": S + at * S}) + "\n" for at in scrapes)
+    (tmp_path / "sampled.jsonl").write_text("".join(lines))
+    result = judged(tmp_path)
+    assert (result.verdict, "no scrape during kill" in result.headline) == (verdict, verdict == "unknown")
+
+
 def flow(good, failed):
     flags = np.array([True] * good + [False] * failed, dtype=bool)
     return Flow(np.arange(len(flags)), flags, np.zeros(len(flags), np.int64))

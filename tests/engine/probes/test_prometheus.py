@@ -3,21 +3,28 @@
 import asyncio
 import subprocess
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
+from engine.clock import now_ns
 from engine.errors import BadInput
 from engine.host import ports
 from engine.parameters import build
 from engine.probes import REGISTRY, Reading
-from engine.probes._promql import condition
-from engine.samples import Status
+from engine.probes._promql import condition, selectors
+from engine.run.prober import Prober
+from engine.samples import SAMPLED_FILE, LineTail, Status
 from engine.target import Node
-from tests.support.deadline import until
+from tests.support.deadline import DEADLINE, until, until_async
+from tests.support.logins import service
 
 PROMETHEUS = REGISTRY.get("prometheus")
 SCRAPES_ITSELF = (
     "scrape_configs: [{{job_name: own, scrape_interval: 1s, static_configs: [{{targets: ['{}']}}]}}]"
+)
+BROKEN_STORE = (
+    "\nremote_read: [{{url: 'http://{}/none', read_recent: true, required_matchers: {{store: far}}}}]"
 )
 
 
@@ -67,7 +74,7 @@ def test_a_prometheus_that_is_down_tests_nothing() -> None:
 @pytest.fixture(scope="module")
 def url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     folder, address = tmp_path_factory.mktemp("prometheus"), f"127.0.0.1:{ports.choose(1)[0]}"
-    (folder / "prometheus.yml").write_text(SCRAPES_ITSELF.format(address))
+    (folder / "prometheus.yml").write_text(SCRAPES_ITSELF.format(address) + BROKEN_STORE.format(address))
     flags = ["--config.file=prometheus.yml", "--storage.tsdb.path=data", f"--web.listen-address={address}"]
     server = subprocess.Popen(["prometheus", *flags], cwd=folder, stderr=subprocess.DEVNULL)
     try:
@@ -89,6 +96,7 @@ def url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         ("vector(1) / 0 < 2", "good", Status.BAD, "inf is not < 2"),
         ("misspelled < 2", "untested", Status.UNTESTED, "the query returned no data"),
         ("misspelled < 2", "bad", Status.BAD, "the query returned no data"),
+        ('(up or up{store="far"}) < 2', "good", Status.UNTESTED, "the answer may lack series"),
         ("ALERTS == 0", "good", Status.OK, ""),
         ("vector(0) / 0 != 1", "untested", Status.UNTESTED, "the query returned NaN"),
         ("up[1m] < 2", "good", Status.UNTESTED, "the query returns a matrix"),
@@ -103,3 +111,23 @@ def test_each_answer_of_prometheus(url: str, query: str, no_data: str, status: S
 @pytest.mark.systems
 def test_another_page_is_no_answer(url: str) -> None:
     assert look(f"{url}/elsewhere", "up < 2").error.endswith("status 404")
+
+
+def test_the_series_of_a_query_are_found() -> None:
+    query = 'sum by (le) (rate(a:b{c="}"}[5m:1s] offset 1h)) / on(job) group_left orders * 1e3 or {job="x"}'
+    assert selectors(query) == ['a:b{c="}"}', "orders", '{job="x"}']
+
+
+@pytest.mark.systems
+@pytest.mark.parametrize("query", ["sum(up) + sum(go_goroutines) > 0", "ALERTS == 0"])
+async def test_the_prober_records_the_times_of_the_scrapes(url: str, query: str, tmp_path: Path) -> None:
+    probe = {"kind": "prometheus", "params": {"url": url, "query": query}, "every": 0.1, "timeout": DEADLINE}
+    prober = Prober({"target": service("tcp", 1), "directory": str(tmp_path), "probes": [probe]})
+    await prober.lanes[0].session.look()
+    began, ending, lines = now_ns(), asyncio.Future(), LineTail(tmp_path / SAMPLED_FILE)
+    assert prober.lanes[0].session.sampled_at() < began
+    running = asyncio.create_task(prober.run(ending))
+    await until_async(lambda: any(line["at"] > began for line in lines.read()))
+    ending.set_result("stop")
+    await running
+    await prober.lanes[0].session.close()
