@@ -105,7 +105,9 @@ def _endpoints(container: Any, reach: Reach) -> Iterator[Endpoint]:
     if "Calls" in container and not name_in_swarm:
         listens = [f"{host}:{port}" for host in own if host for port in container["Listens"]]
         published = [address for address, _ in addresses]
-        member = replace(member, sockets=frozenset((*listens, *published, *_calls(container))))
+        outward = [call for call in container["Calls"] if not call.startswith(("127.", "[::1]"))]
+        calls = frozenset(_calls(container | {"Calls": outward}))
+        member = replace(member, sockets=calls.union(listens, published))
     for address, port in addresses:
         yield replace(
             member,
