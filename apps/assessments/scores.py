@@ -35,7 +35,10 @@ def store(assessment: Assessment, plan: Plan, tries: Sequence[Try]) -> None:
                 if any(rules.named(row.shown.kind).category == rules.DATA for row in own)
                 else _data(name, tries)
             )
-            Outcome.objects.filter(target=target, assessed__in=by_kind).delete()
+            # An earlier assessment may have asked `hanging` with a partition. That outcome ends with its findings.
+            is_replaced = "hang" in by_kind and all(row.fault != "partition" for row in own)
+            replaced = [*by_kind, "partition"] if is_replaced else by_kind
+            Outcome.objects.filter(target=target, assessed__in=replaced).delete()
             outcomes.add(
                 [_outcome(target, name, kind, faults, own, data) for kind, faults in by_kind.items()]
             )

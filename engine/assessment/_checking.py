@@ -5,8 +5,9 @@ from typing import NamedTuple
 
 from engine import text
 from engine.assessment import sign
+from engine.assessment.kinds import NO_TIMEOUT
 from engine.assessment.observations import Observation
-from engine.assessment.questions import Trait
+from engine.assessment.questions import MIN_CALLS, Trait
 from engine.assessment.result import DEFECT, RISK, Cleared
 from engine.assessment.rules import REGISTRY, Clear, Found, History, NotMeasured, Outcome
 from engine.assessment.sign import Sign
@@ -50,6 +51,12 @@ def check(observation: Observation, history: History, *kinds: str) -> Checked:
                 raise
             reason = text.shorten(f"Rule {kind} of {entry.package} failed: {error!r}", 200)
             gaps.append(NotMeasured(reason, "Update or uninstall that package.", is_inconclusive=True))
+    if observation.calls and observation.is_hardly_hit and not signs:
+        calls, name = observation.calls, observation.dependency
+        remedy = f"Add a journey that calls {name} in each pass, past any cache."
+        gaps.append(NotMeasured(f"The fault hit fewer than {MIN_CALLS} calls", remedy))
+        # One call that was given up does show a timeout.
+        clear = {scope: [NO_TIMEOUT] for scope, own in clear.items() if NO_TIMEOUT in own and calls.gave_up}
     cleared = [
         Cleared(observation.again, tuple(own), *scope, observation.cut_after) for scope, own in clear.items()
     ]

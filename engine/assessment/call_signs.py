@@ -12,11 +12,24 @@ AGREEING = 0.1  # share by which the figures of two runs may differ
 FIRST_CALL = 1.0  # seconds of a fault before the first call meets it, beyond the time between two passes
 
 
+def read_timeout(observation: Observation) -> float | None:
+    """Results of format 3 have one timeout for connecting and reading."""
+    if not (calls := observation.calls):
+        return None
+    return calls.read_timeout or (None if calls.connect_timeout else calls.gave_up_after)
+
+
+def unfinished_wait(observation: Observation) -> float | None:
+    """Returns the longest wait that the caller did not give up: the rollback ended it, or the death of its process."""
+    calls = observation.calls
+    return max(filter(None, (calls.waiting_for, calls.died_after)), default=None) if calls else None
+
+
 def endless_wait(seen: Observation) -> float | None:
     """How long a call had waited at the rollback, if that is too long. Where calls don't show it, a pass may."""
     calls = seen.calls
-    if calls and (calls.waiting_for or 0.0) >= NO_TIMEOUT:
-        return calls.waiting_for
+    if (waited := unfinished_wait(seen) or 0.0) >= NO_TIMEOUT:
+        return waited
     if calls and (calls.longest_shared_wait or 0.0) < NO_TIMEOUT:
         return None
     rates = {journey.name: journey.rate for journey in seen.plan.journeys}
@@ -37,9 +50,15 @@ def why_no_wait_is_known(seen: Observation) -> str:
     calls = seen.calls
     longest = max((journey.under.longest or 0.0 for journey in seen.journeys), default=0.0)
     if calls and calls.gave_up and (calls.waiting_for or 0.0) < NO_TIMEOUT:
-        return ""
+        return (
+            ""
+            if read_timeout(seen)
+            else f"Calls to {seen.dependency} gave up connecting, so none waited for an answer"
+        )
     if not calls:
         return f"Calls to {seen.dependency} were not seen, since the fault was on its own nodes"
+    if calls.died:
+        return f"A process of {seen.step.service} ended after its call had waited {text.seconds(calls.died_after)}"
     if calls.longest_shared_wait:
         return (
             f"Calls to {seen.dependency} share a connection, and users waited up to {text.seconds(longest)}"

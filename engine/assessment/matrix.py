@@ -2,14 +2,16 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
-from engine.assessment import _checking, call_signs, kinds, paths, questions
-from engine.assessment import plan_parts as asks
-from engine.assessment.observations import CHECKS, Observation, Seen, latest_of
+from engine.assessment import _checking, call_signs, kinds, paths, questions, rules
+from engine.assessment._checking import Checked
+from engine.assessment.observations import CHECKS, Observation, Seen
 from engine.assessment.plan_parts import Plan
 from engine.assessment.questions import Trait
-from engine.assessment.result import HARD, OPTIONAL, Answer, Arrow, Cell
-from engine.judge.journey_result import FAILED, SLOWER, UNAFFECTED, UNTESTED
+from engine.assessment.result import HARD, OPTIONAL, Answer, Arrow, Cell, Finding
+from engine.assessment.rules import _effects
+from engine.judge.journey_result import DUPLICATED, FAILED, LOST, SLOWER, UNAFFECTED, UNTESTED
 
 IMPACTS = (UNTESTED, UNAFFECTED, SLOWER, FAILED)  # the worst last
 QUEUED = 0.5  # seconds more for the median pass, from which on it queues behind other journeys
@@ -18,11 +20,42 @@ WHOLE = 0.1  # share by which counted calls may miss a whole number, since passe
 
 def cells(plan: Plan, every: Sequence[Observation]) -> Iterator[Cell]:
     """For each journey and each call that a step tests, or that could not be tested."""
-    latest = latest_of(every)
+    checks = [
+        checked for checked in _checking.check_all(every) if not questions.is_search(checked.observation.step)
+    ]
+    columns = _columns(plan)
+    # No service calls a worker or the entry service. Where its own end harms data, it gets a column for that.
+    harming = (checked.observation.dependency for checked in checks if _of_data(checked))
+    columns += [(name, name) for name in dict.fromkeys(harming) if all(name != call[1] for call in columns)]
     for name, service in [(j.name, j.service) for j in plan.journeys] or [(CHECKS, plan.entry)]:
-        for call in _columns(plan):
-            own = [(s, j) for s in latest for j in s.journeys if j.name == name and _meets(s, j, call)]
-            yield replace(_cell(name, call, own), affected=service)
+        for call in columns:
+            yield replace(_cell(name, call, list(_trials(checks, name, call))), affected=service)
+
+
+class _Trial(NamedTuple):
+    """One journey under one fault."""
+
+    checked: Checked
+    journey: Seen
+    harms_data: bool
+
+    @property
+    def observation(self) -> Observation:
+        return self.checked.observation
+
+
+def _trials(checks: Sequence[Checked], name: str, call: paths.Call) -> Iterator[_Trial]:
+    for checked in (checked for checked in checks if checked.observation.dependency == call[1]):
+        observation = checked.observation
+        harms_data = any(name in found.journeys and found.service in call for found in _of_data(checked))
+        for journey in (journey for journey in observation.journeys if journey.name == name):
+            if harms_data or (_meets(observation, journey, call) and not observation.is_hardly_hit):
+                yield _Trial(checked, journey, harms_data)
+
+
+def _of_data(checked: Checked) -> list[Finding]:
+    """Returns the findings about effects that the fault caused."""
+    return [sign.finding for sign in checked.signs if sign.finding.effect and sign.finding.dependency]
 
 
 def _columns(plan: Plan) -> list[paths.Call]:
@@ -49,12 +82,13 @@ def _impact(seen: Observation, journey: Seen) -> str:
     return UNAFFECTED if under.impact == SLOWER and is_unrelated and is_slight else under.impact
 
 
-def _answer(seen: Observation, journey: Seen) -> Answer:
+def _answer(trial: _Trial) -> Answer:
+    seen, journey = trial.observation, trial.journey
     under = journey.under
     recovery = under.time_to_recover_from_healed if under.recovered else None
     return Answer(
         seen.question,
-        _impact(seen, journey),
+        FAILED if trial.harms_data else _impact(seen, journey),
         under.availability,
         under.p50,
         recovery,
@@ -62,76 +96,124 @@ def _answer(seen: Observation, journey: Seen) -> Answer:
         seen.fault.id,
         lasting=seen.is_lasting(journey),
         step=seen.again,
+        lost=_wrong_passes(trial, LOST),
+        duplicated=_wrong_passes(trial, DUPLICATED),
     )
 
 
-def _cell(name: str, call: paths.Call, own: list[tuple[Observation, Seen]]) -> Cell:
-    answers = sorted((_answer(*pair) for pair in own), key=lambda a: questions.named(a.question).order)
+def _wrong_passes(trial: _Trial, kind: str) -> int:
+    wrong = _effects.during_fault(trial.observation, kind) if trial.harms_data else []
+    return max((each.number for each in wrong if each.journey.name == trial.journey.name), default=0)
+
+
+def _cell(name: str, call: paths.Call, trials: list[_Trial]) -> Cell:
+    """The last run of each question counts, unless an earlier one harmed data: that finding stands."""
+    latest = list(
+        {trial.observation.again: trial for trial in sorted(trials, key=lambda t: t.harms_data)}.values()
+    )
+    own = [(trial.observation, trial.journey) for trial in latest]
+    answers = sorted(map(_answer, latest), key=lambda a: questions.named(a.question).order)
     if not any(answer.has(Trait.UNAVAILABLE) or answer.impact == FAILED for answer in answers):
         return Cell(name, *call, UNTESTED, answers=tuple(answers))
     worst = max(answers, key=_severity)
-    recovered = all(journey.under.recovered for _, journey in own)
-    times = [a.recovery for a in answers if a.impact == FAILED and a.recovery is not None]
+    of_data = (found for trial in latest if trial.harms_data for found in _of_data(trial.checked))
+    has_stopped = any(rules.named(found.kind).category == rules.RECOVERY for found in of_data)
+    recovered = all(journey.under.recovered for _, journey in own) and not has_stopped
+    times = [
+        a.recovery
+        for a in answers
+        if a.impact == FAILED and a.recovery is not None and (a.recovery or a.availability != 1)
+    ]
     calls, usual = _calls(own)
     is_felt = any(
         _impact(seen, other) != UNAFFECTED for seen, _ in own if not seen.on_nodes for other in seen.journeys
     )
     is_user = usual or worst.impact != UNAFFECTED or (usual is None and not is_felt)
-    timeout, waited = _waits([seen for seen, _ in own]) if is_user else (None, None)
-    return Cell(
+    cell = Cell(
         name,
         *call,
         worst.impact,
-        timeout=timeout,
         calls=calls,
         recovery=max(times) if times and recovered else None,
         run=worst.run,
         question=worst.question,
         availability=worst.availability,
-        waited=waited,
         usual_calls=usual,
         recovered=recovered,
         answers=tuple(answers),
+        lost=sum(answer.lost for answer in answers),
+        duplicated=sum(answer.duplicated for answer in answers),
+        ranges={"calls": counts} if (counts := _range_of_calls(trials, calls)) else {},
+    )
+    return (
+        _with_waits(cell, [t.checked for t in trials if t.observation.has(Trait.SILENT)]) if is_user else cell
     )
 
 
 def _severity(answer: Answer) -> tuple[float, ...]:
     slowness = (answer.p50 or 0.0) if answer.impact == SLOWER else 0.0
     share = round(answer.availability or 0.0, 1)
-    return IMPACTS.index(answer.impact), answer.lasting, slowness, answer.has(Trait.REFUSES), -share
+    return (
+        IMPACTS.index(answer.impact),
+        answer.lost + answer.duplicated,
+        answer.lasting,
+        slowness,
+        answer.has(Trait.REFUSES),
+        -share,
+    )
 
 
 def _calls(own: list[tuple[Observation, Seen]]) -> tuple[float | None, float | None]:
     """Of a pass while the dependency failed, and usually. Of refused and failed calls, the more count."""
-    counted = {
-        seen.question: found
+    counted = [
+        (seen.has(Trait.SILENT), found)
         for seen, journey in own
-        if (found := call_signs.calls_of(seen, journey)) and found.calls is not None
-    }
-    quick = [counted[question] for question in (asks.DOWN, asks.ERRORS) if question in counted]
-    hung = counted.get(asks.HANGING)
-    if hung and (hung.calls or 0.0) < (hung.usual or 0.0):
-        hung = None  # passes queued before they could call
-    most = max(quick, key=lambda found: found.calls or 0.0, default=hung)
+        if seen.has(Trait.UNAVAILABLE)
+        and (found := call_signs.calls_of(seen, journey))
+        and found.calls is not None
+    ]
+    quick = [found for is_silent, found in counted if not is_silent]
+    # Fewer calls than usual during a hang mean that passes queued before they could call.
+    hung = [found for _, found in counted if (found.calls or 0.0) >= (found.usual or 0.0)]
+    most = max(quick or hung[:1], key=lambda found: found.calls or 0.0, default=None)
     return (_whole(most.calls), _whole(most.usual)) if most else (None, None)
+
+
+def _range_of_calls(trials: list[_Trial], shown: float | None) -> list[float]:
+    """Compares all runs of the questions that counted the calls of the cell."""
+    counts = [(t.observation.again, _calls([(t.observation, t.journey)])[0]) for t in trials]
+    steps = {step for step, count in counts if count == shown}
+    return call_signs.spread(count for step, count in counts if step in steps)
 
 
 def _whole(calls: float | None) -> float | None:
     return float(round(calls)) if calls and abs(calls - round(calls)) <= WHOLE * calls else calls
 
 
-def _waits(own: list[Observation]) -> tuple[float | None, float | None]:
-    """The caller's timeout, or else how long it still waited when the hang ended."""
-    for seen in own:
-        if seen.has(Trait.SILENT):
-            if _checking.check(seen, own, kinds.NO_TIMEOUT).signs and (
-                endless := call_signs.endless_wait(seen)
-            ):
-                return None, round(endless, 3)
-            if seen.calls and seen.calls.gave_up_after is not None:
-                return round(seen.calls.gave_up_after, 3), None
-            return None, seen.calls.waiting_for if seen.calls else None
-    return None, None
+def _with_waits(cell: Cell, hangs: list[Checked]) -> Cell:
+    """Adds the caller's timeouts, or else how long it still waited when the hang ended."""
+    calls = [checked.observation.calls for checked in hangs if checked.observation.calls]
+    reading = [checked for checked in hangs if not checked.observation.has(Trait.BLOCKS_CONNECTS)]
+    timeouts = {
+        "timeout": [call_signs.read_timeout(checked.observation) for checked in reading],
+        "connect_timeout": [each.connect_timeout for each in calls],
+    }
+    if reading:
+        observation = reading[-1].observation
+        if any(sign.finding.kind == kinds.NO_TIMEOUT for sign in reading[-1].signs):
+            timeouts["timeout"] = []  # some calls may have a timeout, but not all
+        if not any(timeouts["timeout"]):
+            waited = call_signs.endless_wait(observation) or call_signs.unfinished_wait(observation)
+            cell = replace(cell, waited=waited and round(waited, 3))
+    known = {name: [round(time, 3) for time in times if time is not None] for name, times in timeouts.items()}
+    return replace(
+        cell,
+        timeout=next(reversed(known["timeout"]), None),
+        is_read_timeout=bool(known["timeout"]) and any(each.read_timeout for each in calls),
+        connect_timeout=next(reversed(known["connect_timeout"]), None),
+        ranges=cell.ranges
+        | {name: both for name, times in known.items() if (both := call_signs.spread(times))},
+    )
 
 
 def arrows(plan: Plan, matrix: Sequence[Cell]) -> Iterator[Arrow]:

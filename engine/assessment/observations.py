@@ -22,6 +22,7 @@ CHECKS = "health check"  # the row of the matrix where there is no journey
 MIN_FAILED = 3  # passes; fewer may be those that were under way when the fault began
 MIN_FAILED_SHARE = 0.1
 LAST_PART = 1 / 3  # of a fault, in which a journey that has found a way around it no longer fails
+SELDOM = 0.25  # calls for each pass
 LAST_LOOK = 0.25  # seconds before its limit, from which on a fault counts as ended by that
 
 
@@ -128,6 +129,23 @@ class Observation:
     def calls(self) -> CallsUnderFault | None:
         return next((calls for calls in self.result.calls if calls.fault == self.fault.id), None)
 
+    @property
+    def is_hardly_hit(self) -> bool:
+        """Whether a dependency that is seldom called got too few calls to say that the journeys do without it."""
+        calls = self.calls
+        return bool(
+            calls
+            and calls.calls < min(questions.MIN_CALLS, SELDOM * calls.passes)
+            and calls.usual_calls_per_pass is not None
+            and calls.usual_calls_per_pass < SELDOM
+            and all(journey.under.impact != FAILED for journey in self.journeys)
+        )
+
+    @property
+    def _hit_for(self) -> float:
+        """Seconds from the first call that the fault hit to its rollback."""
+        return self.end - self.calls.first_at if self.calls and self.calls.first_at else self.duration
+
     def exits(self, service: str) -> list[Json]:
         """Returns the exits of the service's nodes, from the injection until the next fault."""
         start = self.fault.injected_at
@@ -149,11 +167,11 @@ class Observation:
 
     def is_lasting(self, journey: Seen) -> bool:
         """Whether the journey failed until the rollback, and not only until a breaker opened or a failover ended."""
-        late = self.end - LAST_PART * self.duration
+        late = self.end - LAST_PART * self._hit_for
         return (
             journey.under.impact == FAILED
             and journey.failed >= min(MIN_FAILED, journey.under.passes)
-            and journey.failed_share >= MIN_FAILED_SHARE
+            and journey.failed_share * self.duration >= MIN_FAILED_SHARE * self._hit_for
             and any(o.start < self.end and (o.end is None or o.end > late) for o in journey.outages)
         )
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Annotated
 
 from engine import units
+from engine.experiment.until import Until
 from engine.json_object import Json, JsonObject
 from engine.judge.result import Result
 from engine.text import capitalize, join
@@ -20,8 +21,9 @@ ENDS_NODES = {"kill": "kills", "stop": "stops", "restart": "restarts", "rolling-
 
 
 def active_limit(fault: Json) -> float:
-    """Returns the seconds for which a planned fault can be active."""
-    return units.parse(fault["for"], "duration")
+    """Returns the seconds for which a planned fault can be active, without its wait for the first call."""
+    at_most = Until.read(fault["until"]).at_most if "until" in fault else 0.0
+    return at_most or units.parse(fault["for"], "duration")
 
 
 @dataclass(frozen=True)

@@ -129,5 +129,8 @@ def test_the_command_resumes_an_assessment_and_reads_its_baseline(
     assert [finding["key"] for finding in written["findings"]] == [KEY]
 
     python(ROOT, environment(ROOT, state), *assess, "--resume", "--json", new, status=1)
+    written["headline"] = written["headline"].replace(
+        "finding", "defect"
+    )  # the report is made anew from the runs
     assert sorted(set(differences(written, json.loads(new.read_text())))) == []
     python(ROOT, environment(ROOT, state), *assess, "--resume", "--baseline", old, status=0)

@@ -254,6 +254,15 @@ def tried(plan: Plan, key: str, changes: Changes, run: str) -> Try:
     return Try(key, run, result(planned, taken))
 
 
+def with_effects(run: Try, only: str = "", **changes: object) -> Try:
+    """Changes fields of all effects of the run, or of the one with that name."""
+    journeys = tuple(
+        replace(j, effects=tuple(replace(e, **changes) if only in ("", e.name) else e for e in j.effects))
+        for j in run.result.journeys
+    )
+    return replace(run, result=replace(run.result, journeys=journeys))
+
+
 def assessed(
     changes: Changes, plan: Plan | None = None, runs: Iterable[object] = ()
 ) -> tuple[Plan, list[Try]]:

@@ -5,7 +5,7 @@ A fault's `for` is only reached by an application that does not answer, such as 
 
 import math
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Flag, auto
 from typing import ClassVar, NamedTuple
 
@@ -20,6 +20,8 @@ LONGEST_WAIT = 33.0  # seconds of `hanging`: the first calls have then waited mo
 FAILOVER = 30.0  # seconds that a service gets at least to do without a node
 LEAST = 2.0  # seconds that each fault lasts
 MIN_PASSES = 3
+MIN_CALLS = 3
+FIRST_CALL = 35.0  # seconds for which a fault waits for a call, as behind a cache or an open circuit breaker
 SPEAKS_HTTP = ("http", "grpc")
 NO_EFFECTS = "Add an effect to a journey that changes data."
 
@@ -31,6 +33,7 @@ class Trait(Flag):
     WAITS = auto()  # a journey may fail only because it waits
     UNAVAILABLE = auto()  # the dependency is of no use
     SILENT = auto()  # calls get no answer at all
+    BLOCKS_CONNECTS = auto()  # nor do attempts to connect
     REFUSES = auto()  # connections fail at once
     LOSES_RESPONSES = auto()  # requests arrive, and chance picks the responses that don't
     ENDS_NODE = auto()  # a node of the dependency ends, gracefully or not
@@ -62,10 +65,14 @@ class Asking(NamedTuple):
     pulse: str = ""
 
     def entry(self, limit: float = math.inf) -> Json:
-        """As in the `faults` of an experiment, for at most `limit` seconds."""
-        timing = {"until": self.until and self.until.text(), "pulse": self.pulse}
+        """As in the `faults` of an experiment, for at most `limit` seconds. A fault with `to` waits for a call."""
+        until, longest = self.until, self.longest
+        if until and "to" in self.parameters and limit > longest:
+            until = replace(until, calls=1 if until.timeouts else MIN_CALLS, at_most=longest)
+            longest += FIRST_CALL
+        timing = {"until": until and until.text(), "pulse": self.pulse}
         given = {key: text for key, text in timing.items() if text}
-        return {"for": shown(min(self.longest, limit)), **given, self.kind: self.parameters}
+        return {"for": shown(min(longest, limit)), **given, self.kind: self.parameters}
 
 
 Scenario = Sequence[Asking]  # faults that ask one question in turn

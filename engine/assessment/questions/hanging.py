@@ -7,12 +7,13 @@ from engine.assessment.questions import (
 
 
 class Hanging(Question):
-    """Calls get no answer."""
+    """Connections are accepted, and calls get no answer."""
 
     circumstance = "while {dependency} hung"
     order = 30
     traits = Trait.WAITS | Trait.UNAVAILABLE | Trait.SILENT
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
-        kinds = ["partition"] if subject.at_caller else ["pause", "partition"]
+        # A partition is for guard rails and drivers that lack `hang`. It may show only the connect timeout.
+        kinds = ["hang", "partition"] if subject.at_caller else ["pause", "hang", "partition"]
         return [[subject.timing.until_timeout(kind, subject.calls)] for kind in kinds]

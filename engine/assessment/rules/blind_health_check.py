@@ -20,7 +20,7 @@ BLIND_TIME = 2.0  # seconds that a health check gets to notice, after the first 
 class BlindHealthCheck(Rule):
     """The page in `connection.path` stays healthy while a required dependency fails 90% of a journey's passes.
 
-    Liveness pages, such as `/livez`, are exempt.
+    This is a risk. Liveness pages, such as `/livez`, are exempt.
     """
 
     title = "Blind health check"

@@ -1,15 +1,20 @@
 from engine import text
 from engine.assessment import kinds, paths
-from engine.assessment.call_signs import endless_wait, why_no_wait_is_known
+from engine.assessment.call_signs import NO_TIMEOUT, endless_wait, why_no_wait_is_known
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
 from engine.assessment.rules import OUTAGE, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.sign import worst_first
 from engine.judge.journey_result import FAILED
 
+KILLED_AFTER = 25.0  # seconds
+
 
 class NoTimeout(Rule):
-    """A call still waits after 30 s, and so do users or a worker. A shorter timeout is only shown in the matrix."""
+    """A call still waits after 30 s, and so do users or a worker.
+
+    A wait of 25 s counts too if the death of the process ended it. A shorter timeout is only shown in the matrix.
+    """
 
     title = "No timeout"
     harm = 40
@@ -20,23 +25,47 @@ class NoTimeout(Rule):
     def check(self, observation: Observation, history: History) -> Outcome | None:
         if not observation.has(Trait.SILENT):
             return None
-        if (waited := endless_wait(observation)) is not None:
+        if (waited := endless_wait(observation) or _wait_until_death(observation)) is not None:
             journeys = worst_first([j for j in observation.journeys if _waits(observation, j, waited)])
             is_worker = not observation.on_nodes and paths.in_background(
                 observation.plan, observation.step.service
             )
             if journeys or (is_worker and not _gave_up(observation)):
-                caller = observation.caller(journeys[0]) if journeys else observation.step.service
-                sentence = f"{caller} waited more than {int(waited)} s for {observation.dependency}"
-                return Found(
-                    caller,
-                    sentence,
-                    journeys,
-                    chart="" if observation.calls else kinds.LATENCY,
-                    is_certain=True,
-                )
+                return _found(observation, journeys, waited)
+        if observation.has(Trait.BLOCKS_CONNECTS):
+            if observation.calls and observation.calls.connect_timeout:
+                return Clear()
+            return NotMeasured("Connect timeout: the caller was not seen to give up a new connection")
         why = why_no_wait_is_known(observation)
         return NotMeasured(f"Timeout: {text.uncapitalize(why)}") if why else Clear()
+
+
+def _wait_until_death(observation: Observation) -> float | None:
+    """A supervisor that kills a stuck process, as gunicorn does after 30 s, is no timeout of the call."""
+    calls = observation.calls
+    return (
+        calls.died_after
+        if calls and not calls.gave_up and (calls.died_after or 0.0) >= KILLED_AFTER
+        else None
+    )
+
+
+def _found(observation: Observation, journeys: list[Seen], waited: float) -> Found:
+    calls, name = observation.calls, observation.dependency
+    caller = observation.caller(journeys[0]) if journeys else observation.step.service
+    is_connecting = calls and (calls.connecting_for or 0.0) >= NO_TIMEOUT
+    sentence = (
+        f"{caller} waited more than {int(waited)} s {'to connect to' if is_connecting else 'for'} {name}"
+    )
+    sentence += ", until its process ended" if calls and calls.died_after == waited else ""
+    return Found(
+        caller,
+        sentence,
+        journeys,
+        chart="" if calls else kinds.LATENCY,
+        is_certain=True,
+        directness=not observation.has(Trait.BLOCKS_CONNECTS),
+    )
 
 
 def _waits(observation: Observation, journey: Seen, waited: float) -> bool:

@@ -16,7 +16,10 @@ LAST_PASSES = 1.0  # seconds before the rollback
 
 
 class SinglePoint(Rule):
-    """Journeys fail without the only node of a required service, or keep failing without one of several."""
+    """Journeys fail without the only node of a required service, which is a risk.
+
+    With several nodes it is a defect: journeys keep failing without one, for longer than a failover may take and at least 15 s.
+    """
 
     title = "Single point of failure"
     harm = 20

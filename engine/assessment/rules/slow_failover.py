@@ -2,14 +2,15 @@ from engine import text
 from engine.assessment import paths
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.rules import Clear, Found, History, Outcome, Rule
+from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules.single_point import can_tell_failover
 from engine.assessment.sign import named, worst_first
 
 SLOW = 25.0  # seconds
 
 
 class SlowFailover(Rule):
-    """Another node takes over, but journeys fail for 25 s or more until then."""
+    """Another node takes over, but journeys fail for 25 s or more until then. This is a risk."""
 
     title = "Slow failover"
     harm = 15
@@ -23,7 +24,11 @@ class SlowFailover(Rule):
         outages = {j.name: j.under.time_to_recover_from_injected or 0.0 for j in observation.journeys}
         longest = max(outages.values())
         if longest >= observation.duration:  # the rollback ended the outage, and not a failover
-            return None
+            return (
+                NotMeasured("Failover time: journeys failed until the node was back")
+                if can_tell_failover(observation)
+                else None
+            )
         if longest < SLOW:
             return Clear()
         journeys = worst_first([journey for journey in observation.journeys if outages[journey.name] >= SLOW])

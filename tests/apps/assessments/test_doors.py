@@ -10,12 +10,13 @@ from xml.etree import ElementTree
 import pytest
 from django.core.management import call_command, load_command_class
 from django.test import Client
+from django.urls import reverse
 
 from apps.assessments.models import Assessment
 from apps.targets.models import Environment, Target
 from chaosboard import command
 from chaosboard.management.commands import assess
-from tests.support.assessed import Changes
+from tests.support.assessed import BOTH, Changes, Taken
 from tests.support.stored_assessments import BROKEN, HARD, perform
 
 pytestmark = pytest.mark.systems
@@ -61,6 +62,23 @@ def test_from_the_start_to_a_closed_finding(shop: Target, admin_client: Client) 
     assert [one["key"] for one in report(f"json?baseline={first}", second).json()["fixed"]] == [
         finding["key"]
     ]
+
+
+def test_risks_pass_from_the_form_and_where_the_api_asks_for_that(shop: Target, admin_client: Client) -> None:
+    def verdict() -> str:
+        return perform(Assessment.objects.first(), {"shop": Taken(failing=BOTH)}).verdict
+
+    shop.nodes.exclude(pk=shop.nodes.first().pk).delete()
+    address = f"/services/{shop.pk}/assess"
+    assert post(admin_client, address, fail_on="risks").json()["problems"][0]["where"] == "fail_on"
+    post(admin_client, address, only=["shop#"])
+    assert verdict() == "violated"
+    post(admin_client, address, only=["shop#"], fail_on="defects")
+    assert verdict() == "held"
+    page = admin_client.post(reverse("assessments:plan", args=[shop.pk]), {"only": "shop#"}).url
+    assert verdict() == "held"
+    assert "<summary><b>1 risk</b>" in admin_client.get(page).text
+    assert [one["class"] for one in admin_client.get("/api/v1/findings").json()["findings"]] == ["risk"]
 
 
 def test_the_api_names_mistakes_and_the_missing_approval(shop: Target, admin_client: Client) -> None:

@@ -53,8 +53,8 @@ def test_a_journey_that_has_begun_to_fail_is_new(before: Changes, now: Changes, 
 
 def test_one_failed_pass_or_a_symptom_of_a_known_cause_is_not_new() -> None:
     assert not new(compared({}, {"api -> payments#down": Taken(failing=BOTH, share=0.04)}))
-    swallowed = {"api -> queue#down": Taken(lost={"mailed": 9})}
-    assert not new(compared({**swallowed, "queue": Taken(lost={"mailed": 1})}, swallowed))
+    endless, long = Taken(33, BOTH, waiting=32.8), Taken(12, BOTH, timeout=10.0)
+    assert not new(compared({"api -> cache#hanging": endless}, {"api -> cache#hanging": long}))
 
 
 def test_an_unfinished_assessment_neither_passes_nor_fixes() -> None:

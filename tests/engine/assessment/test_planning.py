@@ -27,17 +27,17 @@ def reasons(plan: Plan) -> dict[str, str]:
 
 def test_each_arrow_and_each_service_is_asked_and_stores_come_late() -> None:
     assert list(asked(usual()).items()) == [
-        ("api -> pay", "slow hanging down lost-response"),
-        ("api -> ads", "slow errors hanging down lost-response"),
-        ("ads -> model", "slow errors hanging down lost-response"),
+        ("api -> pay", "slow hanging unreachable down lost-response"),
+        ("api -> ads", "slow errors hanging unreachable down lost-response"),
+        ("ads -> model", "slow errors hanging unreachable down lost-response"),
         ("api", "node-killed"),
         ("ads", "restart node-killed"),
         ("mailer", "node-killed"),
         ("model", "restart node-killed"),
         ("queue", "restart node-killed leader-killed"),
-        ("api -> db", "slow hanging down"),
-        ("api -> queue", "slow hanging down"),
-        ("mailer -> queue", "slow hanging down"),
+        ("api -> db", "slow hanging unreachable down"),
+        ("api -> queue", "slow hanging unreachable down"),
+        ("mailer -> queue", "slow hanging unreachable down"),
         ("api -> db (responses)", "lost-response"),
         ("api -> queue (responses)", "lost-response"),
         ("mailer -> queue (responses)", "lost-response"),
@@ -90,7 +90,7 @@ def test_calls_of_processes_that_are_not_seen_count_as_out_of_reach(monkeypatch:
 def test_without_journeys_the_health_check_judges_and_the_plan_says_so() -> None:
     plan = planned(api={"journeys": (), "depends_on": ("db", "ghost")})
     assert asked(plan) == {
-        "api -> db": "slow hanging down",
+        "api -> db": "slow hanging unreachable down",
         "api": "node-killed",
         "db": "restart node-killed",
     }
@@ -102,7 +102,7 @@ def test_without_journeys_the_health_check_judges_and_the_plan_says_so() -> None
 
 def test_a_host_and_port_is_a_dependency_too() -> None:
     plan = planned(api={"depends_on": ("mail.test:443",)})
-    assert asked(plan)["api -> mail.test:443"] == "slow hanging down lost-response"
+    assert asked(plan)["api -> mail.test:443"] == "slow hanging unreachable down lost-response"
     assert reasons(plan)["api mail.test:443 errors"].startswith("TLS hides")
 
 
@@ -133,6 +133,7 @@ def test_a_guard_rail_is_the_reason_where_it_forbids_the_only_way() -> None:
         (("pay", "model", "hanging"), ["api -> pay#hanging", "ads -> model#hanging"]),
         (("api -> db#down", "api -> db#slow", "mailer"), None),
         (("model#",), ["model"]),
+        (("api#node-killed",), ["api"]),
         (("leader-killed",), ["queue#leader-killed"]),
     ],
 )
@@ -172,3 +173,17 @@ def test_chance_spares_no_response_of_a_journey(dependency: str, rate: float) ->
     assert way.until
     assert (1 - units.parse(way.parameters["share"], "share")) ** way.until.passes < 1e-6
     assert way.until.passes < rate * way.longest
+
+
+def test_a_fault_on_calls_waits_for_one_and_a_kill_for_the_failover() -> None:
+    (hang,), (kill,) = (
+        usual().step(key).document["faults"] for key in ("api -> db#hanging", "queue#leader-killed")
+    )
+    assert (hang["for"], hang["until"].rpartition(", ")[2], "hang" in hang) == ("68s", "at most 33s", True)
+    assert kill["for"] == "50s"
+
+
+def test_the_range_of_the_duration_allows_each_fault_its_limit() -> None:
+    plan = planned(Options(only=("api -> db#hanging",)))
+    assert 0 < plan.shortest < plan.duration
+    assert plan.duration + 33 < plan.steps[0].longest < plan.longest < usual().longest

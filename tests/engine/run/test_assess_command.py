@@ -82,6 +82,7 @@ def test_a_dry_run_plans_for_nodes_that_it_does_not_start(
     ("text", "words", "error"),
     [
         ("[]", [], "Must be a mapping with `targets`, not a list"),
+        ("targets: [{}]\nfail_on: risks", [], "line 2, fail_on: Use findings or defects."),
         ("target: shop", [], "targets: Describe the entry service"),
         (
             "target: shop\ntargets: [{name: web, nodes: [{address: 'a:1'}]}]",
@@ -105,6 +106,19 @@ def test_bad_input_is_refused_before_any_run(
     assert assess(*words) == 3
     assert error in capsys.readouterr().err
     assert not (folder / "runs").exists()
+
+
+def test_the_option_or_else_the_file_says_whether_risks_fail(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    _, tries = driven(small_plan(), {f"{DB}#down": Taken(failing=BOTH, blind=True)})
+    replay(monkeypatch, tries * 3)
+    monkeypatch.setattr(
+        assess_command, "_plan", lambda _, options: replace(small_plan(), fail_on=options.fail_on)
+    )
+    assert (assess(), assess("--resume", "--fail-on", "defects")) == (1, 0)
+    (folder / "app.yaml").write_text(json.dumps({"targets": [SIMULATED], "fail_on": "defects"}))
+    assert (assess(), assess("--fail-on", "findings")) == (0, 1)
 
 
 def test_an_unknown_option_is_bad_input() -> None:

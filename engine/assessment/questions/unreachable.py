@@ -1,0 +1,17 @@
+from engine.assessment.questions import LEAST, Question, Scenario, Subject, Trait
+from engine.experiment.until import Until
+
+
+class Unreachable(Question):
+    """Attempts to connect get no answer either, which shows the connect timeout."""
+
+    circumstance = "while {dependency} was unreachable"
+    order = 35
+    traits = Trait.WAITS | Trait.UNAVAILABLE | Trait.SILENT | Trait.BLOCKS_CONNECTS
+
+    def scenarios(self, subject: Subject) -> list[Scenario]:
+        if not subject.at_caller:  # only the caller's side shows when it gives up
+            return []
+        fault = subject.timing.until_timeout("hang", {**subject.calls, "at": "connect"})
+        # It waits for no passes: those on pooled connections would only show the read timeout again.
+        return [[fault._replace(until=Until(LEAST, timeouts=3))]]

@@ -1,0 +1,159 @@
+"""What every rule must do, and that questions and rules can come from other packages."""
+
+import json
+import re
+import subprocess
+import sys
+from dataclasses import replace
+
+import pytest
+
+from engine import ROOT
+from engine.assessment import _checking, baseline, formats, questions, reading, rules
+from engine.assessment.observations import observations
+from engine.assessment.plan_parts import CHECK, Try
+from engine.assessment.reporting import report
+from engine.assessment.result import Report
+from engine.verdict import Verdict
+from tests.support.assessed import (
+    BOTH,
+    Taken,
+    assessed,
+    example_report,
+    result,
+    shop_plan,
+    step,
+    tried,
+    with_effects,
+)
+from tests.support.plugins import package
+
+
+def unread(plan, run):
+    return plan, with_effects(run, verdict=Verdict.UNKNOWN)
+
+
+def uncounted(plan, run):
+    return plan, replace(run, result=replace(run.result, calls=()))
+
+
+def pageless(plan, run):
+    return replace(plan, services=tuple(replace(s, health_page="") for s in plan.services)), run
+
+
+def not_back(plan, run):
+    faults = tuple(replace(fault, state="unverified") for fault in run.result.faults)
+    return plan, replace(run, result=replace(run.result, faults=faults))
+
+
+def taking(taken):
+    return lambda plan, run: (plan, tried(plan, run.step, {run.step: taken}, "1"))
+
+
+def seldom_called(plan, run):
+    plan, run = taking(Taken())(plan, run)
+    calls = replace(run.result.calls[0], calls=1, usual_calls_per_pass=0.0)
+    return plan, replace(run, result=replace(run.result, calls=(calls,)))
+
+
+# For each rule: a step, how a weak shop takes it, and what keeps a run of the sound shop from measuring.
+CASES = {
+    "blind-health-check": ("api -> db#down", Taken(failing=BOTH, blind=True), pageless),
+    "duplicate-effect": ("api -> payments#lost-response", Taken(duplicated={"charged": 3}), unread),
+    "hard-dependency": ("api -> cache#down", Taken(failing=BOTH), seldom_called),
+    "lost-effect": ("worker", Taken(lost={"mailed": 2}), unread),
+    "lost-writes": ("queue", Taken(lost={"mailed": 2}), unread),
+    "metastable": ("api -> db#hanging", Taken(failing=BOTH, stuck=BOTH, waiting=4.0), seldom_called),
+    "no-reconnect": ("db", Taken(failing=BOTH, stuck=BOTH), not_back),
+    "no-timeout": ("api -> db#hanging", Taken(33, BOTH, waiting=32.8), uncounted),
+    "retry-storm": ("api -> db#down", Taken(calls=16), uncounted),
+    "single-point": ("queue", Taken(30, BOTH), taking(Taken(5, BOTH))),
+    "slow-failover": ("queue", Taken(34, BOTH, until=31), taking(Taken(20, BOTH))),
+}
+
+
+def outcomes(kind, plan, run):
+    history = observations(plan, [run, Try(CHECK, "2", result(plan.step(CHECK), []))])
+    checked = _checking.check(history[0], history, kind)
+    return [name for name in ("signs", "cleared", "gaps") if getattr(checked, name)]
+
+
+@pytest.mark.parametrize("kind", rules.REGISTRY.built_in())
+def test_a_rule_finds_clears_and_says_what_it_could_not_measure(kind):
+    (key, weak, spoil), plan = CASES[kind], shop_plan()
+    sound = tried(plan, key, {}, "1")
+    assert outcomes(kind, plan, tried(plan, key, {key: weak}, "1"))[0] == "signs"
+    assert outcomes(kind, plan, sound) == ["cleared"]
+    assert outcomes(kind, *spoil(plan, sound)) == ["gaps"]
+
+
+@pytest.mark.parametrize(
+    "module", ["planning", "plan_choice", "course", "course_record", "reading", "gaps", "reporting", "sign"]
+)
+def test_a_shared_module_names_no_question_and_no_rule(module):
+    source = (ROOT / "engine" / "assessment" / f"{module}.py").read_text()
+    names = [*rules.REGISTRY.built_in(), *questions.REGISTRY.built_in()]
+    assert not [n for n in names if re.search(rf'"{n}"|\b{n.upper().replace("-", "_")}\b', source)]
+
+
+FLAPPING = """
+from engine.assessment.questions import Question
+
+class Flapping(Question):
+    circumstance = "while {dependency} came and went"
+
+    def scenarios(self, subject):
+        return [[subject.timing.sampled("reset", subject.calls, 5)] * 2]
+
+class Broken(SlowDown):
+    def check(self, observation, history):
+        return 1 / 0
+"""
+ASSESS = """
+from dataclasses import replace
+from engine.__main__ import main
+from engine.assessment import Options, formats, reporting
+from tests.support.applications import planned
+from tests.support.assessed import Taken, assessed, shop_plan
+
+assert main(["list", "plugins"]) == 0
+plan = replace(shop_plan(), steps=planned(Options(only=("api -> db#flapping",))).steps)
+assert plan.steps[0].questions == {"f0": "flapping", "f1": "flapping"}
+print(formats.as_json(reporting.report(*assessed({"api -> db#flapping": Taken(slower=["browse"])}, plan))))
+"""
+
+
+def test_the_rule_of_the_manual_and_a_question_of_another_package_give_a_finding(tmp_path, monkeypatch):
+    manual = (ROOT / "docs" / "plugins.md").read_text()
+    (example,) = (code for code in re.findall(r"(?s)```python\n(.*?)```", manual) if "(Rule)" in code)
+    entries = "slow-down = acme:SlowDown\nbroken = acme:Broken"
+    package(tmp_path, "acme", example + FLAPPING, rules=entries, questions="flapping = acme:Flapping")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    printed = subprocess.check_output([sys.executable, "-c", ASSESS], cwd=ROOT, text=True)
+    found = Report.from_dict(json.loads(printed[printed.index("{") :]))
+    assert [(f.key, f.text, f.severity) for f in found.findings] == [
+        ("slow-down:api:db", "Journey browse took 22 times as long while db came and went.", "medium")
+    ]
+    assert found.not_tested[-1].reason.startswith("Rule broken of acme 1.0 failed: ZeroDivisionError")
+    assert not found.complete
+    assert "slow-down (medium): api → db" in formats.text(found), "this process lacks the package"
+
+
+def test_an_unknown_question_and_an_unknown_kind_are_kept_and_shown():
+    plan = replace(shop_plan(), steps=(step("api", "cache", ["down", "eclipse"]),))
+    found = report(*assessed({"api -> cache#eclipse": Taken(failing=BOTH)}, plan))
+    assert [answer.question for answer in found.matrix[0].answers] == ["down", "eclipse"]
+    old = {"kind": "sunburn", "service": "api", "dependency": "cache", "step": "api -> cache#down"}
+    compared = baseline.compared(found, baseline.parse(json.dumps({"findings": [old]}).encode()))
+    assert not compared.fixed
+    assert "The baseline has sunburn" in formats.text(compared)
+
+
+def test_deleting_an_effect_does_not_fix_its_finding():
+    old, (plan, tries) = baseline.parse(formats.as_json(example_report()).encode()), assessed({})
+    charge, others = old.findings[0], [with_effects(run, name="other") for run in tries]
+    assert charge in baseline.compared(report(plan, tries), old).fixed
+    compared = baseline.compared(report(plan, others), old)
+    assert charge not in compared.fixed
+    assert not reading.passed(charge, plan, others)
+    assert "The baseline has duplicate-effect, and no run could rule it out" in formats.text(compared)
