@@ -3,6 +3,7 @@
 On each of them, all that follows MARK is replaced. They are checked in, so that Sphinx need not import the project.
 """
 
+import inspect
 import os
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -10,6 +11,7 @@ from pathlib import Path
 import django
 
 from engine import ROOT, clients, kinds, probes, workloads
+from engine.assessment import rules
 from engine.experiment.templates import templates
 from engine.inspection import catalogue
 from engine.parameters import parameters
@@ -39,6 +41,15 @@ def _kinds() -> list[str]:
         }
         rows = [f"- **{title}:** {text}" for title, text in facts.items() if text]
         parts += [f"## {name}", f"**{kind.label}.** {catalogue.first(type(kind))}", "\n".join(rows)]
+    return parts
+
+
+def _findings() -> list[str]:
+    parts = []
+    for name in sorted(rules.REGISTRY.built_in(), key=lambda name: -rules.named(name).harm):
+        rule = rules.named(name)
+        fix = rule.fix.format(service="web", dependency="db")
+        parts += [f"## {name}", f"**{rule.title}.** {inspect.getdoc(rule)}", f"Usual fix: {fix}"]
     return parts
 
 
@@ -78,6 +89,7 @@ def _clients() -> list[str]:
 
 ENDS: dict[str, Callable[[], list[str]]] = {
     "kinds": _kinds,
+    "findings": _findings,
     "probes": _probes,
     "workloads": _workloads,
     "clients": _clients,

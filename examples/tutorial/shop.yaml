@@ -1,4 +1,5 @@
 target: shop
+fail_on: defects
 targets:
   - name: shop
     kind: http
