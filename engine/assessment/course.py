@@ -8,7 +8,7 @@ from engine.assessment import reading
 from engine.assessment._stopped import first_stop
 from engine.assessment.course_record import Record, has_begun
 from engine.assessment.plan_parts import CHECK, NotTested, Plan, Step, Try
-from engine.assessment.question_answers import stays_broken
+from engine.assessment.question_answers import left_blocked, stays_broken
 from engine.assessment.questions import is_search, next_search_step
 from engine.judge.result import Result
 
@@ -36,6 +36,8 @@ def next_action(plan: Plan, tries: Sequence[Try]) -> Action:
     record = Record(plan, tries)
     if stuck := _stuck(record):
         return Action(DONE, text=f"Rollback failed: {stuck[0]}. Resolve that, then assess again.")
+    if record.runs and (ban := left_blocked(record.runs[-1][1])):
+        return Action(DONE, text=f"{ban} Then assess again.")
     upcoming, repair = _upcoming(plan, record), _repair(plan, record)
     if repair and repair.kind == WAIT and upcoming.kind == DONE:
         return Action(DONE, text=repair.text, services=repair.services)

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from engine import text
 from engine.assessment._stopped import first_stop
 from engine.assessment.plan_parts import Step
+from engine.judge import _bans
 from engine.judge.journey_result import UNTESTED
 from engine.judge.result import Fault, Result
 from engine.verdict import Verdict
@@ -30,6 +31,8 @@ def _why_spoiled(pulses: Sequence[Fault], result: Result) -> str:
     if result.ending != "finished":
         return f"The run ended early: {text.uncapitalize(result.ending_reason.rstrip('.'))}."
     last = pulses[-1]
+    if last == result.faults[-1] and (ban := left_blocked(result)):
+        return ban
     start, end = pulses[0].injected_at, last.healing_at or last.healed_at or last.injected_at
     if (stop := first_stop(result)) and stop.injected_at < start:
         return "An effect had stopped arriving after an earlier fault."
@@ -64,3 +67,8 @@ def _failing_before(injected: float, result: Result) -> list[str]:
 def stays_broken(result: Result) -> bool:
     """Whether a probe or a journey still failed when the run had waited for its whole recovery timeout."""
     return any(row.name == "recovery" and row.verdict is Verdict.VIOLATED for row in result.evidence)
+
+
+def left_blocked(result: Result) -> str:
+    """Returns a sentence with the remedy if a server has blocked its client's host. No restart of the client helps."""
+    return next((f"{row.headline.rstrip('.')}." for row in result.expectations if row.name == _bans.NAME), "")

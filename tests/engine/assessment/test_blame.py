@@ -4,12 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from engine.assessment import formats
+from engine.assessment import course, formats
 from engine.assessment.plan_parts import CHECK, Try
 from engine.assessment.reporting import report
+from engine.judge import _bans
 from engine.judge.journey_result import WrongMark
 from engine.judge.result import LeaderChange
-from engine.verdict import Verdict
+from engine.verdict import Judgement, Verdict
 from tests.engine.assessment.test_course import (
     CACHE,
     DB,
@@ -238,3 +239,12 @@ def test_a_dependency_that_was_hardly_hit_is_not_called_optional():
     assert {cell.impact for cell in found.matrix} == {"untested"}
     assert {arrow.measured for arrow in found.arrows} == {""}
     assert gaps(found)[-1] == "The fault hit fewer than 3 calls"
+
+
+def test_a_blocked_host_ends_the_assessment_and_is_no_finding():
+    ban = Judgement(_bans.NAME, Verdict.VIOLATED, "Flush the host cache")
+    ran, tries = driven(
+        plan := small_plan(RESTART), STUCK, lambda _, result, n: replace(result, expectations=(ban,))
+    )
+    assert (ran, report(plan, tries).verdict) == ([DB], "unknown")
+    assert course.next_action(plan, tries).text == "Flush the host cache. Then assess again."
