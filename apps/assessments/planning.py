@@ -17,6 +17,7 @@ from apps.targets.services import complete, needed_by
 from engine.assessment import NotTested, Options, Plan, planning
 from engine.errors import Refused
 from engine.experiment import Experiment
+from engine.experiment.from_document import ExperimentReader
 from engine.json_object import Json
 from engine.target import Target as EngineTarget
 
@@ -97,7 +98,8 @@ class _Scope:
         if row.pk not in self._operated:
             raise Refused(f"Faults on {row.name} need the role Operator in its team and environment.", ASK)
         refuse_other_environment(row, self._entry)
-        if refused := guard_rails.problems(Experiment.from_dict(document), row.environment):
+        faults = ExperimentReader({}).steps(document["faults"])  # the planner has checked the whole document
+        if refused := guard_rails.problems(Experiment("", row.name, (), faults), row.environment):
             raise Refused(refused[0].message, "An administrator can change its guard rails.")
         if unlisted := rights.problems(row.privileges(), ""):
             raise Refused(f"{unlisted[0].message}.")

@@ -8,6 +8,7 @@ from engine.assessment.plan_parts import Journey
 from engine.experiment import Experiment, destinations, journeys
 from engine.experiment.reader import shown
 from engine.experiment.templates.aims import Application
+from engine.host import _snapshot
 from engine.json_object import Json
 from engine.probes import usual_for
 from engine.target import WORKER, Node, Target, split_address
@@ -120,6 +121,7 @@ class Scope:
         }
         return state if service.connection.timeout else {**state, "timeout": CHECK_TIMEOUT}
 
+    @_snapshot.once
     def experiment(self, document: Json) -> Experiment:
         """As its run will see it. Raises BadInput."""
         known = list(self.known.values())

@@ -4,6 +4,7 @@ import math
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from dataclasses import replace
 
 from engine.assessment import _duration, plan_choice, questions
 from engine.assessment.plan_parts import (
@@ -27,9 +28,12 @@ from engine.assessment.questions import (
     restart_of,
 )
 from engine.errors import BadInput, EngineError, Refused, Unreachable
+from engine.experiment import Experiment, destinations
 from engine.experiment import Step as ExperimentStep
+from engine.experiment.from_document import ExperimentReader
 from engine.experiment.plan import problems_of
 from engine.experiment.templates.promises import CLUSTER, shape_of
+from engine.host import _snapshot
 from engine.inspection._failover import Failover, failover_of
 from engine.json_object import Json
 from engine.target import WORKER, Target
@@ -38,6 +42,7 @@ Allow = Callable[[Json], object]
 START_AND_END = 7.0  # seconds of a run before its baseline and after its recovery
 
 
+@_snapshot.taken()
 def plan(
     entry: Target,
     services: Sequence[Target],
@@ -246,7 +251,7 @@ class _Planner:
             raise Refused(
                 f"{target.name} has no driver.", "Give its nodes a driver, if they are yours to control."
             )
-        experiment = self._scope.experiment(document)
+        experiment = self._experiment(document)
         if problems := problems_of(experiment, target):
             raise BadInput(problems)
         try:
@@ -255,6 +260,15 @@ class _Planner:
             raise _Forbidden(error) from None
         if self._rehearse and (refusal := self._refusal(target, experiment.faults[0])):
             raise refusal
+
+    def _experiment(self, document: Json) -> Experiment:
+        """Reads only the fault each time: all else is the same for each question about a service. Raises BadInput."""
+        reader = ExperimentReader({})
+        faults = reader.steps(document["faults"])
+        if reader.problems:
+            raise BadInput(reader.problems)
+        experiment = replace(self._scope.experiment(_without_faults(document)), faults=faults)
+        return destinations.bound(experiment, self._scope.known.values())
 
     def _refusal(self, target: Target, step: ExperimentStep) -> EngineError | None:
         """Looking at nodes takes time, and all faults on the calls to one service take the same way."""
@@ -297,7 +311,7 @@ class _Planner:
                 round(duration, 1),
                 title,
                 tuple(callers),
-                journeys=scope.renamed(document),
+                journeys=scope.renamed(_without_faults(document)),
                 longest=round(duration + sum(map(active_limit, faults)), 1),
             ).with_warning()
         )
@@ -320,6 +334,10 @@ class _Planner:
                     ).with_warning()
                 )
         return found
+
+
+def _without_faults(document: Json) -> Json:
+    return {**document, "name": "Assessment", "faults": []}
 
 
 def _why(service: str, dependency: str, question: str, error: EngineError) -> NotTested:

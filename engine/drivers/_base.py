@@ -7,6 +7,7 @@ from typing import ClassVar
 
 from engine import parameters
 from engine.errors import BadInput, EngineError, Problem
+from engine.host import _snapshot
 from engine.parameters import Privilege, build
 from engine.registry import Registry
 from engine.target import Node
@@ -182,6 +183,7 @@ def control(node: Node) -> Driver | None:
     return build(cls, node.control_params, place)
 
 
+@_snapshot.once
 def drivers_of(node: Node) -> list[tuple[str, Driver]]:
     """All drivers that act on `node`: the one that controls it, those of its kind, the proxy on its link."""
     drivers: list[tuple[str, Driver]] = []

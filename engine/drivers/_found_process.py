@@ -13,7 +13,7 @@ from engine.drivers import Driver, _pid_files
 from engine.drivers._heirs import Heirs, heirs
 from engine.drivers._processes import why_not_working
 from engine.errors import Refused, Unreachable
-from engine.host import processes, respawn, successors, under_exec
+from engine.host import _snapshot, processes, respawn, successors, under_exec
 from engine.host.managers import pm2
 from engine.host.processes import Identity, describe, holder, identity, status
 from engine.parameters import param
@@ -62,6 +62,7 @@ class FoundProcess(Driver):
         """The pid of the node's process; raises Unreachable where it does not run."""
         return under_exec.wrapper_of(self._find())
 
+    @_snapshot.once
     def _find(self) -> int:
         if self.pid is not None:
             return self._by_pid(self.pid)

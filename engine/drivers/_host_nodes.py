@@ -54,7 +54,7 @@ class Servers(Selector):
 
     def nodes(self, known: Sequence[Node]) -> tuple[Node, ...]:
         """Each server once, at its first port. It is known by that port, whatever its process id is."""
-        holders = processes.listeners_by_port()
+        holders = processes.holders()
         servers: dict[int, Node] = {}
         for port in sorted(port for port in holders if ports.is_among(port, self.port)):
             eldest = [pid for pid in holders[port] if not holders[port] & set(processes.ancestors(pid))]

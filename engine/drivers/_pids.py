@@ -5,6 +5,7 @@ from collections.abc import Iterable
 
 from engine.drivers._base import control
 from engine.errors import Unreachable
+from engine.host import _snapshot
 from engine.host.managers import patroni
 from engine.target import Node
 from engine.target.capabilities import Family, Pids
@@ -15,6 +16,7 @@ def key_of(node: Node) -> str:
     return f"{node.name} {json.dumps(node.control_params, sort_keys=True)}"
 
 
+@_snapshot.once
 def pids_of(node: Node) -> list[int]:
     """The processes of the node, the main one first. Raises Refused or Unreachable."""
     own = control(node)

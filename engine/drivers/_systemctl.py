@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from engine.errors import EngineError, Unreachable
+from engine.host import _snapshot
 
 GROUPS = Path("/sys/fs/cgroup")
 SHOWN = (
@@ -108,6 +109,7 @@ def is_lifeline(unit: str) -> bool:
     return name in LIFELINES or name.startswith(("systemd-", "user@", "getty@", "serial-getty@"))
 
 
+@_snapshot.once
 def show(user: bool, unit: str) -> dict[str, str]:
     """The properties of SHOWN; for a unit that is not there, LoadState is not-found."""
     return parse(order(user, "show", f"--property={','.join(SHOWN)}", "--", unit))
@@ -200,6 +202,7 @@ def matching(user: bool, pattern: str) -> list[dict[str, str]]:
     return show_all(user, names)
 
 
+@_snapshot.once
 def show_all(user: bool, units: Sequence[str], more: Sequence[str] = ()) -> list[Unit]:
     """As `show` for each unit, with `more` properties."""
     if not units:

@@ -22,6 +22,7 @@ from engine.drivers._host_nodes import Servers
 from engine.drivers._processes import wait_until, why_not_node
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import (
+    _snapshot,
     cgroups,
     group_limits,
     holding,
@@ -53,6 +54,7 @@ class Process(FoundProcess):
 
     # What the board asks
 
+    @_snapshot.once
     def why_not_inject(self, node: Node) -> str:
         try:
             pid = self.find(node)

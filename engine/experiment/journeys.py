@@ -9,6 +9,7 @@ from engine.experiment import Expect, Experiment, dependents
 from engine.experiment.from_document import MAX_JOURNEYS, ExperimentReader
 from engine.experiment.journey_reader import MAX_RATE
 from engine.experiment.tolerance import Tolerance
+from engine.host import _snapshot
 from engine.journeys import KIND, Journey
 from engine.target import Target
 
@@ -53,6 +54,7 @@ def read(document: object, lines: Lines | None = None) -> Journey:
     return journey
 
 
+@_snapshot.once
 def of_service(service: Target) -> tuple[Journey, ...]:
     """The journeys that are stored with the service, each with its name as `service`. Raises BadInput."""
     reader = ExperimentReader({})

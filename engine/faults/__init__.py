@@ -12,6 +12,7 @@ from typing import Any, ClassVar, Literal
 
 from engine.drivers import Driver, driver_for, drivers_of, why_not_supported
 from engine.errors import Refused
+from engine.host import _snapshot
 from engine.parameters import param
 from engine.registry import Registry
 from engine.target import Node, Target, blast_radius
@@ -121,8 +122,8 @@ class Fault(ABC):
 
     def why_not_inject(self, driver: Driver, node: Node) -> str:
         """Why the fault may not be injected into the node now; "" where it may."""
-        return driver.why_not_inject(node) or (
-            driver.why_not_restart(node) if ends_node(self.required(), driver) else ""
+        return _why_not_inject(driver, node) or (
+            _why_not_restart(driver, node) if ends_node(self.required(), driver) else ""
         )
 
     def rehearse(self, target: Target) -> None:  # noqa: B027 - most faults have nothing to check
@@ -239,6 +240,16 @@ class Selection:
     down: tuple[str, ...]
     links: tuple[tuple[str, str], ...] = ()
     line: str = ""  # what the fault does, where its nodes alone do not say it: the sides of a partition
+
+
+@_snapshot.once
+def _why_not_inject(driver: Driver, node: Node) -> str:
+    return driver.why_not_inject(node)
+
+
+@_snapshot.once
+def _why_not_restart(driver: Driver, node: Node) -> str:
+    return driver.why_not_restart(node)
 
 
 def ends_node(needs: Needs, driver: Driver) -> bool:

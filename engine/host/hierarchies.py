@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from engine.errors import EngineError, Refused
+from engine.host import _snapshot
 
 PREFIX = "chaosboard-"  # in the names of groups that chaosboard makes, before the mark
 # In v2 and v1: the files of limit and usage, and the keys in memory.stat of the page cache and of its unwritten part
@@ -66,8 +67,12 @@ def paths(cgroup: str) -> dict[str, str]:
 
 def place(pid: int, controller: str) -> Path | None:
     """The directory of the group that controls `controller` for `pid`; None where it cannot be seen."""
-    groups = paths(read(Path(f"/proc/{pid}/cgroup")))
-    for mount in mounted():
+    return _place(read(Path(f"/proc/{pid}/cgroup")), controller, mounted())
+
+
+def _place(cgroup: str, controller: str, hierarchies: list[Mount]) -> Path | None:
+    groups = paths(cgroup)
+    for mount in hierarchies:
         path = groups.get(controller if mount.version == 1 else "", "/..")
         if controller not in _controllers(mount) or path.startswith("/..") or mount.root.startswith("/.."):
             continue
@@ -79,8 +84,14 @@ def place(pid: int, controller: str) -> Path | None:
 
 def places(pid: int) -> list[Path]:
     """The directories of all groups that `pid` is in (those that can be seen)."""
-    groups = {controller: place(pid, controller) for mount in mounted() for controller in _controllers(mount)}
-    return sorted({group for group in groups.values() if group})
+    return _places(read(Path(f"/proc/{pid}/cgroup")))
+
+
+@_snapshot.once
+def _places(cgroup: str) -> list[Path]:
+    hierarchies = mounted()
+    controllers = {controller for mount in hierarchies for controller in _controllers(mount)}
+    return sorted({group for controller in controllers if (group := _place(cgroup, controller, hierarchies))})
 
 
 def base(group: Path) -> Path:
@@ -142,6 +153,7 @@ def counted_by(group: Path) -> list[str]:
     return read(group / "cgroup.controllers").split() if is_v2(group) else []
 
 
+@_snapshot.once
 def mounted() -> list[Mount]:
     return mounts(read(Path("/proc/self/mountinfo")))
 
@@ -156,6 +168,7 @@ def mount_whole() -> None:
                 ctypes.CDLL(None).mount(b"cgroup", at.encode(), b"cgroup", 0, ",".join(options).encode())
 
 
+@_snapshot.once
 def _controllers(mount: Mount) -> set[str]:
     if mount.version == 1:
         return set(mount.controllers)

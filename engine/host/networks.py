@@ -11,7 +11,7 @@ from typing import TypeVar
 import psutil
 
 from engine.errors import EngineError, Refused, Unreachable
-from engine.host import container_flags, ports, processes, standing
+from engine.host import _snapshot, container_flags, ports, processes, standing
 from engine.host.namespaces import enter_network, in_thread
 from engine.state import CONTAINER, PART
 
@@ -120,6 +120,7 @@ def why_not_change() -> str:
     return ""
 
 
+@_snapshot.once
 def addresses(place: str) -> list[str]:
     """The addresses of the devices in a namespace, without loopback ones."""
 

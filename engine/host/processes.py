@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 import psutil
 
 from engine.errors import Refused, Unreachable
-from engine.host import ports
+from engine.host import _snapshot, ports
 from engine.state import PART
 
 SIGNALS = {s.name.removeprefix("SIG"): s for s in signal.Signals if s.name not in {"SIGSTOP", "SIGCONT"}}
@@ -190,12 +190,20 @@ def listeners(port: int, *, anew: bool = False) -> set[int]:
     global _known
     if sys.platform == "linux" and port not in ports.sockets("self", ports.TCP).values():
         return set()  # as while a node starts: no process needs to be read
+    if _snapshot.is_taken():
+        return set(holders().get(port, ()))
     with _lock:
         kept = not anew and time.monotonic() - _known[0] < LISTENERS_TTL
         if kept and (pids := _living(_known[1].get(port, set()))):
             return pids
         _known = time.monotonic(), listeners_by_port()
         return set(_known[1].get(port, set()))
+
+
+@_snapshot.once
+def holders() -> dict[int, set[int]]:
+    """As `listeners_by_port`, but read only once in a snapshot."""
+    return listeners_by_port()
 
 
 def _living(pids: set[int]) -> set[int]:
@@ -264,6 +272,7 @@ def ancestors(pid: int) -> list[int]:
     return above
 
 
+@_snapshot.once
 def _parent(pid: int) -> int:
     with open(f"/proc/{pid}/stat", "rb", buffering=0) as stat:
         return int(stat.read(4096).rpartition(b")")[2].split()[1])
@@ -273,12 +282,19 @@ def matching(text: str) -> list[int]:
     """The pids whose command line contains `text`, but neither this process nor its ancestors."""
     own = {os.getpid(), *ancestors(os.getpid())}
     pids = []
-    for process in psutil.process_iter(["cmdline"]):
-        if text in " ".join(process.info["cmdline"] or []) and process.pid not in own:
+    for process, line in _command_lines():
+        if text in line and process.pid not in own:
             with contextlib.suppress(psutil.NoSuchProcess):
                 if process.status() != psutil.STATUS_ZOMBIE:
                     pids.append(process.pid)
     return pids
+
+
+@_snapshot.once
+def _command_lines() -> list[tuple[psutil.Process, str]]:
+    return [
+        (process, " ".join(process.info["cmdline"] or [])) for process in psutil.process_iter(["cmdline"])
+    ]
 
 
 def is_local(host: str) -> bool:

@@ -166,7 +166,8 @@ def is_worker(pid: int) -> bool:
         if set(ports.held_by([pid], serving)) & set(ports.held_by([parent.pid], serving)):
             return True
         line = process.cmdline()
-        alike = [child for child in parent.children() if child.pid != pid and child.cmdline() == line]
-        return parent.cmdline() == line and bool(alike)
+        return parent.cmdline() == line and any(
+            child.pid != pid and child.cmdline() == line for child in parent.children()
+        )
     except psutil.Error:
         return False

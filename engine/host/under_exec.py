@@ -6,7 +6,7 @@ The process that people start is the wrapper. Its child is the relay, whose chil
 import os
 from pathlib import Path
 
-from engine.host import processes
+from engine.host import _snapshot, processes
 
 WRAPPER, RELAY = "chaosboard-exec", "chaosboard-link"  # names of the processes, of 15 characters at most
 
@@ -46,6 +46,7 @@ def parent_of(pid: int) -> int:
         return 0
 
 
+@_snapshot.once
 def _name(pid: int) -> str:
     try:
         return Path(f"/proc/{pid}/comm").read_text(errors="replace").rstrip("\n")

@@ -15,6 +15,7 @@ from engine.assessment import Options, Plan, Step, Try, baseline, course, format
 from engine.assessment.plan_parts import FINDINGS
 from engine.assessment.result import Report
 from engine.errors import BadInput, EngineError, Problem
+from engine.host import _snapshot
 from engine.judge.result import Result, not_started
 from engine.run.assess_aborts import refuse_unknown_journeys
 from engine.run.assess_arguments import add_arguments as add_arguments
@@ -81,7 +82,7 @@ def assess(arguments: Any) -> int:
     options = options_of(arguments, described.fail_on)
     if arguments.dry_run:
         with prepared(described.services, links_only=True):
-            print_plan(_plan(described.found(), options, is_dry=True))
+            print_plan(_plan(described, options, is_dry=True))
         return 0
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # as when a build is canceled
     with closing(Journal(state, file)) as journal, prepared(described.services, links_only=False):
@@ -95,7 +96,7 @@ def assess(arguments: Any) -> int:
                     f"Resuming the assessment of {plan.entry} after {text.count(len(journal.tries), 'run')}"
                 )
         else:
-            journal.begin(plan := _plan(described.found(), options))
+            journal.begin(plan := _plan(described, options))
             print_plan(plan)
         is_done = False
         with suppress(KeyboardInterrupt):
@@ -109,8 +110,10 @@ def assess(arguments: Any) -> int:
     return status
 
 
+@_snapshot.taken()
 def _plan(described: Described, options: Options, *, is_dry: bool = False) -> Plan:
     """A dry run starts no node, so it can't look at those that have a `command`."""
+    described = described.found()
     entry = described.service(described.entry)
     nodes = (node for service in described.services for node in service.nodes)
     is_up = not (is_dry and any(node.control_params.get("command") for node in nodes))

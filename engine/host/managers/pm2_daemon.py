@@ -10,6 +10,7 @@ from typing import Any
 import psutil
 
 from engine.errors import EngineError, Unreachable
+from engine.host import _snapshot
 
 SOCKET = "/rpc.sock"  # in PM2_HOME
 TIMEOUT = 15.0  # seconds; the answer to a start waits for an app with `wait_ready`
@@ -28,6 +29,7 @@ class App:
     clustered: bool
 
 
+@_snapshot.once
 def socket_of(pid: int) -> str:
     """The path of the socket if `pid` is a daemon of pm2 or pm2-runtime; else ""."""
     with contextlib.suppress(psutil.Error):
@@ -38,6 +40,7 @@ def socket_of(pid: int) -> str:
     return ""
 
 
+@_snapshot.once
 def apps(path: str) -> list[App]:
     """All instances, by their ids. Raises EngineError."""
     rows = [(row, row["pm2_env"]) for row in call(path, "getMonitorData", {})]
