@@ -56,7 +56,7 @@ def _shown(value: Any, veil: Veil, key: str = "") -> Any:
     if key in FIXED:
         return value
     if isinstance(value, str):
-        return veil.error(value) if key == "reason" else veil.text(value)
+        return veil.error(value) if key in ("reason", "pace") else veil.text(value)
     if isinstance(value, list):
         return [_shown(item, veil, "services" if key == "services" else "") for item in value]
     if key == "document":  # its probes and journeys have details that no name reveals

@@ -1,7 +1,7 @@
 """What an assessment does next, given its plan and the runs that it has made."""
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from engine import text
 from engine.assessment import reading
@@ -38,6 +38,19 @@ def next_action(plan: Plan, tries: Sequence[Try]) -> Action:
         return Action(DONE, text=f"Rollback failed: {stuck[0]}. Resolve that, then assess again.")
     if record.runs and (ban := left_blocked(record.runs[-1][1])):
         return Action(DONE, text=f"{ban} Then assess again.")
+    pacing = record.pacing
+    if pacing.obstacle:
+        return Action(DONE, text=" ".join(pacing.obstacle))
+    if control := pacing.control():
+        return Action(RUN, control, "The same load without a fault, to tell a rate limit from load shedding.")
+    action = _at_any_load(plan, record)
+    if action.step is None:
+        return action
+    why = pacing.sentence if pacing.has_changed and action.kind == RUN else action.text
+    return replace(action, step=pacing.paced(action.step), text=why)
+
+
+def _at_any_load(plan: Plan, record: Record) -> Action:
     upcoming, repair = _upcoming(plan, record), _repair(plan, record)
     if repair and repair.kind == WAIT and upcoming.kind == DONE:
         return Action(DONE, text=repair.text, services=repair.services)

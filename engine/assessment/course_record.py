@@ -5,9 +5,10 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import zip_longest
 
+from engine.assessment._pace import RAISE_LIMIT, Pacing
 from engine.assessment._stopped import first_stop
 from engine.assessment.plan_parts import CHECK, Plan, Step, Try
-from engine.assessment.question_answers import NO_EFFECT, answers, stays_broken
+from engine.assessment.question_answers import NO_EFFECT, RATE_LIMIT, answers, stays_broken
 from engine.judge.result import Result
 
 ALONE_AFTER = 2  # failures, after which a question gets a run of its own: another one may be the cause
@@ -33,7 +34,8 @@ class Record:
     def __init__(self, plan: Plan, tries: Sequence[Try]) -> None:
         self.tries: list[Try] = []
         self.runs: list[tuple[Step, Result]] = []
-        for one in tries:
+        self.pacing = Pacing(plan, tries)
+        for one in self.pacing.tries:
             with suppress(KeyError):
                 self.runs.append((plan.step(one.step), one.result))
                 self.tries.append(one)
@@ -109,10 +111,12 @@ class Record:
 
     def why_unanswered(self, step: Step, question: str) -> tuple[str, str] | None:
         """The reason and the remedy; None where it is only not its turn yet."""
+        if self.pacing.obstacle:
+            return self.pacing.obstacle
         if failures := self.of(step, question).failures:
             if failures[-1].startswith(NO_EFFECT):
                 return failures[-1], f"Add a journey that uses {step.dependency}."
-            return failures[-1], ""
+            return failures[-1], RAISE_LIMIT if failures[-1].startswith(RATE_LIMIT) else ""
         if self.breaks(step):
             return f"The application stays broken after a fault of {step.dependency}.", "Fix that first."
         return None

@@ -80,7 +80,8 @@ def _line(value: str) -> str:
 
 def text(report: Report) -> str:
     """Ends with the verdict. The matrix is a list, since its cells are too wide for columns."""
-    lines = ["Matrix"] if report.matrix else []
+    lines = [report.pace] if report.pace else []
+    lines += ["Matrix"] if report.matrix else []
     width = max(map(len, report.journeys), default=0)
     for service, dependency in report.columns:
         lines.append(f"  {_place(service, dependency)}")
@@ -162,6 +163,7 @@ def markdown(report: Report) -> str:
             f"## Assessment of {_plain(report.entry)}: {words.shown(report.verdict)}",
             "",
             report.headline,
+            *(["", _plain(report.pace)] if report.pace else []),
             *_section("Defects", _findings(report.defects)),
             *risks,
             *_section("Fixed since the baseline", _table(["Kind", "Service"], fixed)),

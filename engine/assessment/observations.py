@@ -8,7 +8,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from engine import units
-from engine.assessment import paths, questions
+from engine.assessment import _pace, paths, questions
 from engine.assessment.plan_parts import CHECK, Plan, Step, Try
 from engine.assessment.question_answers import answers
 from engine.assessment.questions import Trait
@@ -179,7 +179,7 @@ class Observation:
 def observations(plan: Plan, tries: Sequence[Try]) -> list[Observation]:
     """In the order of the runs and their faults. Tries of steps that the plan lacks are left out."""
     found = []
-    for tried in tries:
+    for tried in _pace.Pacing(plan, tries).tries:
         with suppress(KeyError):
             found.append((plan.step(tried.step), tried))
     return [
@@ -195,6 +195,9 @@ def _found_well(step: Step, tried: Try) -> bool:
 
 def _of_run(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
     """Ends with a fault that a journey did not recover from: later ones would be blamed for it."""
+    if tried.result.own_load:
+        plan = _pace.as_run(plan, tried.result)
+        step = plan.step(step.key)
     result, spoiled = tried.result, answers(step, tried.result)
     for fault in sorted(result.faults, key=lambda fault: fault.injected_at):
         journeys = _journeys(step, result, fault) if plan.journeys else _checks(plan.entry, result, fault)

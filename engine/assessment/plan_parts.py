@@ -56,6 +56,9 @@ class Step(JsonObject):
         default_factory=dict
     )
     longest: Annotated[float, "that it takes if each fault reaches its limit"] = 0.0
+    max_duration: Annotated[
+        float | None, "to which a lower load may lengthen a fault; null without a limit"
+    ] = 0.0
 
     def question(self, fault: str) -> str:
         """What the fault with this id asks; "" for none. Each pulse of a fault, such as f0.2, asks the same."""

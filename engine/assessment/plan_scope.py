@@ -4,6 +4,7 @@ import math
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
+from engine import units
 from engine.assessment.plan_parts import Journey
 from engine.experiment import Experiment, destinations, journeys
 from engine.experiment.reader import shown
@@ -19,6 +20,9 @@ STABLE = 1.0  # seconds in steady state, after which the next fault begins
 SETTLING = 1.5  # seconds more that a run usually takes to see that
 RECOVERY_TIMEOUT = 60.0  # seconds, after which the application counts as broken
 CHECK_INTERVAL = "430ms"  # in step with no usual rate, or its calls would fall into each pass of one journey
+PASSES_PER_CHECK = 1.53  # beside slow journeys; likewise in step with none
+MAX_INTERVAL = 8.0  # seconds between two such checks
+WITH_JITTER = 1.3  # intervals, which always contain a check
 CHECK_TIMEOUT = "3s"  # a health page that is slow on a busy machine has not failed
 MAX_NAME = 200  # characters, of an experiment
 
@@ -84,6 +88,7 @@ class Scope:
             s.name: s for s in (*self._users, *filter(_can_be_checked, watched)) if s.name != target.name
         }
         timeout = max(RECOVERY_TIMEOUT, math.ceil(5 / self.rate))
+        stable = max(STABLE, round(WITH_JITTER * check_interval(self.rate), 2))
         return {
             "name": name[:MAX_NAME],
             "target": target.name,
@@ -95,8 +100,9 @@ class Scope:
             **({"journeys": self._own} if self._own else {}),
             "baseline": shown(self.baseline),
             "exited": "remember",
+            "pace": {},
             "faults": faults,
-            "recovery": {"timeout": shown(timeout), "stable": shown(STABLE), "after_each": True},
+            "recovery": {"timeout": shown(timeout), "stable": shown(stable), "after_each": True},
         }
 
     def repair(self, service: Target, fault: Json) -> Json:
@@ -115,10 +121,9 @@ class Scope:
 
     def _check(self, service: Target) -> Json:
         """Seldom beside journeys: a health page may call the dependency too, which would look like retries."""
-        state = {
-            "probe": dict([probe_of(service)]),
-            "every": "200ms" if self.rate == math.inf else CHECK_INTERVAL,
-        }
+        probe = dict([probe_of(service)])
+        every = shown(check_interval(self.rate)) if "http" in probe else CHECK_INTERVAL
+        state = {"probe": probe, "every": "200ms" if self.rate == math.inf else every}
         return state if service.connection.timeout else {**state, "timeout": CHECK_TIMEOUT}
 
     @_snapshot.once
@@ -132,6 +137,11 @@ class Scope:
         own = {journey.service for journey in self.journeys}
         there = (journey for journey in self.experiment(document).journeys if journey.service in own)
         return {a.name: b.name for a, b in zip(there, self.journeys, strict=False) if a.name != b.name}
+
+
+def check_interval(rate: float) -> float:
+    """Returns the seconds between two HTTP checks beside a journey of that rate. A fault lasts 3 passes, and so meets one."""
+    return max(units.parse(CHECK_INTERVAL, "duration"), min(round(PASSES_PER_CHECK / rate, 2), MAX_INTERVAL))
 
 
 def probe_of(service: Target) -> tuple[str, Json]:

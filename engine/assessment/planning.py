@@ -312,6 +312,7 @@ class _Planner:
                 title,
                 tuple(callers),
                 journeys=scope.renamed(_without_faults(document)),
+                max_duration=self._options.max_durations.get(target.name),
                 longest=round(duration + sum(map(active_limit, faults)), 1),
             ).with_warning()
         )

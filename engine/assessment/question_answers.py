@@ -15,6 +15,7 @@ MAX_STALLED = 0.1  # share of a fault's time
 AFTERMATH = 5.0  # seconds after a rollback in which a stall may be why the application stays broken
 UNDER_WAY = 1.0  # seconds before an injection in which a pass that it hits may have begun
 NO_EFFECT = "The fault had no effect"
+RATE_LIMIT = "A rate limit may have rejected"
 CUT_SHORT = ("ended after ", "not measured after ")  # in `Fault.untested`, as after a stall of the run itself
 
 
@@ -36,6 +37,10 @@ def _why_spoiled(pulses: Sequence[Fault], result: Result) -> str:
     start, end = pulses[0].injected_at, last.healing_at or last.healed_at or last.injected_at
     if (stop := first_stop(result)) and stop.injected_at < start:
         return "An effect had stopped arriving after an earlier fault."
+    later = [fault.injected_at for fault in result.faults if fault.injected_at > last.injected_at]
+    for rejected in result.own_load.rejections if result.own_load else ():
+        if not later or rejected.at < min(later):
+            return f"{RATE_LIMIT} {rejected.of}: {rejected.error.rstrip('.')}."
     allowed = max(MIN_STALL, MAX_STALLED * (end - start))
     if last == result.faults[-1] and stays_broken(result):  # one stall can break a connection for good
         end, allowed = end + AFTERMATH, MIN_STALL

@@ -6,6 +6,7 @@ from dataclasses import replace
 from engine import text
 from engine.assessment import (
     _checking,
+    _pace,
     course,
     gaps,
     matrix,
@@ -25,13 +26,14 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
     cells = tuple(matrix.cells(plan, every))
     answered = {seen.step.whole for seen in every}
     breaking = {found.dependency for found in findings if rules.named(found.kind).category == rules.RECOVERY}
+    pacing = _pace.Pacing(plan, tries)
     left_out = course.left_out(plan, tries)
     not_tested = [
         *plan.not_tested,
         *left_out,
         *gaps.unproven(plan, every, left_out),
         *gaps.of_measurements(plan, every),
-        *(gap for search in questions.searches() for gap in search.not_tested(plan, tries)),
+        *(gap for search in questions.searches() for gap in search.not_tested(pacing.plan, pacing.tries)),
     ]
     latest = _checking.last_runs(_checking.check_all(every))
     is_undecided = any(found.dependency not in breaking for found in unconfirmed) or any(
@@ -50,6 +52,7 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
             and not _misses_all_calls(plan),
             unconfirmed=tuple(unconfirmed),
             tested=tuple(gaps.fully_measured(every)),
+            pace=pacing.sentence,
             fail_on=plan.fail_on,
             cleared=tuple(dict.fromkeys(cleared for checked in latest for cleared in checked.cleared)),
         )

@@ -167,6 +167,7 @@ class Report(JsonObject):
     ] = ()
     cleared: Annotated[tuple[Cleared, ...], "by the last run of each question. Only these fix a finding"] = ()
     fail_on: Annotated[str, "findings, or defects where risks pass"] = FINDINGS
+    pace: Annotated[str, "to what the load was lowered, and why; empty where it ran as planned"] = ""
 
     def fails_on(self, finding: Finding) -> bool:
         return finding.new is not False and not (finding.is_risk and self.fail_on == DEFECTS)

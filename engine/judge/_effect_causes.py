@@ -4,9 +4,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from engine.clock import NS
+from engine.experiment import destinations
+from engine.faults._requests import _RequestFault
 from engine.journeys import recorded
 from engine.journeys.marks import Marks
 from engine.journeys.recorded import EffectState, Numbers
+from engine.judge.journey_result import OWN_RESET
 from engine.judge.recording import Recording
 from engine.target import WORKER
 
@@ -17,12 +20,19 @@ ENDING = frozenset({"kill", "kill-process", "crash-loop", "evict", "stop", "rest
 PAGE_SIZES = frozenset({10, 15, 20, 25, 30, 40, 50, 100, 200, 250, 500, 1000})
 
 
+def _has_reset(run: Recording) -> bool:
+    """Whether the run reset open connections before its baseline, to put a proxy for requests in place."""
+    has_link = destinations.links(run.experiment) or any(node.upstream for node in run.target.nodes)
+    return not has_link and any(isinstance(step.fault, _RequestFault) for step in run.experiment.faults)
+
+
 class Causes:
     """For one effect. It compares the last reading with the one before the first fault, if the run has that."""
 
     def __init__(self, run: Recording, journey: int, effect: int, marks: Marks, state: EffectState) -> None:
         self._run, self._marks, self._state = run, marks, state
         self._effect = run.experiment.journeys[journey].effects[effect]
+        self._no_fault = OWN_RESET if _has_reset(run) else ""
         self._passes = run.all_passes[run.all_passes["probe"] == journey]
         file = recorded.early_file(run.directory, journey, effect)
         self._read_at = state.get("early_at", 0) if file.exists() else 0
@@ -51,8 +61,8 @@ class Causes:
         )
         over = self._over_before(twice, run.first_injection)
         over &= self._marks.due(twice) < run.first_injection - UNDER_WAY
-        blames[over & ~self._overdue(twice)] = next(redelivering, "")
-        blames[np.isin(twice, self._early_twice)] = ""
+        blames[over & ~self._overdue(twice)] = next(redelivering, self._no_fault)
+        blames[np.isin(twice, self._early_twice)] = self._no_fault
         return list(blames)
 
     def of_losses(self, lost: Numbers, found: Numbers, faults: list[str]) -> list[str]:
@@ -60,7 +70,9 @@ class Causes:
         gone = self._overdue(lost) & (lost < self._early.max(initial=0))
         if self._run.target.kind == WORKER or self._effect.within or self._overdue(found).any():
             gone &= self._over_before(lost, self._read_at - int(self._effect.patience * NS))
-        return ["" if is_gone else fault for is_gone, fault in zip(gone.tolist(), faults, strict=True)]
+        return [
+            self._no_fault if is_gone else fault for is_gone, fault in zip(gone.tolist(), faults, strict=True)
+        ]
 
     def why_cut_off(self, found: Numbers, later: Numbers) -> str:
         """Why the absence of the `later` passes, which follow the last of `found`, proves nothing; or "".

@@ -16,6 +16,7 @@ from engine.judge.journey_result import CHECKS, LOGINS, PASSES, OwnLoad, Rejecti
 from engine.judge.recording import Recording
 from engine.samples import Samples, Status
 
+MIN_TIMEOUTS = 3
 MIN_STREAKS = 3  # of rejections between good answers, which tell a limiter that refills from an outage
 
 
@@ -81,6 +82,14 @@ def _admitted(lane: Lane, retry_after: float) -> float:
     return float((~rejected & (due < opens)).sum() * NS / max(opens - due[0], NS))
 
 
+def _too_high(run: Recording) -> float | None:
+    """The highest rate, if passes that worked one by one timed out at it, and so kept the run from its faults."""
+    timed_out = (recorded.measured(run.all_passes)["status"] == Status.TIMEOUT).sum()
+    if run.faults or run.recovered or timed_out < MIN_TIMEOUTS:
+        return None
+    return max(journey.rate for journey in run.experiment.journeys)
+
+
 def measured(run: Recording) -> OwnLoad | None:
     """None unless the experiment has `pace`."""
     experiment, start = run.experiment, state.read(run.directory / recorded.START) or {}
@@ -102,6 +111,7 @@ def measured(run: Recording) -> OwnLoad | None:
     took = (own["latency"][own["status"] == Status.OK] for own in _health_checks(experiment, run.directory))
     return replace(
         OwnLoad.from_dict(start),
+        capacity=start.get("capacity") or (_too_high(run) if experiment.pace.measure else None),
         max_rate=experiment.pace.max_rate,
         check_interval=next((probe.every for probe in experiment.steady_state if probe.kind == "http"), 0.0),
         check_duration=max((round(int(own.min()) / NS, 3) for own in took if len(own)), default=0.0),

@@ -10,6 +10,7 @@ from engine.verdict import Verdict
 UNAFFECTED, SLOWER, FAILED, UNTESTED = "unaffected", "slower", "failed", "untested"
 LOST, DUPLICATED = "lost", "duplicated"
 PASSES, LOGINS, CHECKS = "passes", "logins", "health checks"
+OWN_RESET = "own"  # in place of a fault's id
 MAX_MARKS = 200  # of each kind that an effect lists
 
 
@@ -23,7 +24,10 @@ class WrongMark(JsonObject):
     time: Annotated[str, "the same in ISO 8601"]
     found: Annotated[int, "entries with the mark"]
     acknowledged: bool
-    fault: Annotated[str, "the id of the fault that it is counted for; empty without one"] = ""
+    fault: Annotated[
+        str,
+        "the id of the fault that it is counted for; empty without one, or `own` after the run's own reset of connections",
+    ] = ""
 
 
 @dataclass(frozen=True)
@@ -110,7 +114,7 @@ class OwnLoad(JsonObject):
     )
     rejections: Annotated[tuple[Rejections, ...], "the earliest first"] = ()
     retry_after: Annotated[float, "the longest wait that a rejection asked for"] = 0.0
-    logins_waited: Annotated[bool, "whether a rate limit held up the first logins"] = False
+    logins_waited: Annotated[bool, "whether a rate limit delayed the first logins"] = False
     blocked: Annotated[str, "the error of a first request that a rate limit never admitted"] = ""
 
 

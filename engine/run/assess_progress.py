@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 
 from engine import text
 from engine.assessment import Plan, Step, Try, _duration, course
+from engine.assessment._pace import Pacing
 from engine.assessment.question_answers import answers, stays_broken
 from engine.events import Event
 from engine.judge.journey_result import UNAFFECTED
@@ -43,7 +44,7 @@ def print_plan(plan: Plan) -> None:
 
 def print_start(plan: Plan, tries: Sequence[Try], step: Step, why: str) -> None:
     states = course.progress(plan, tries)
-    left = sum(other.duration for other in plan.steps if states[other.key] == course.OPEN)
+    left = sum(other.duration for other in Pacing(plan, tries).plan.steps if states[other.key] == course.OPEN)
     wholes = [other.whole for other in plan.steps]
     number = f"[{wholes.index(step.whole) + 1}/{len(wholes)}] " if step.whole in wholes else ""
     notes = "; ".join(filter(None, [why.rstrip("."), f"{about(left)} left" if number and left else ""]))

@@ -16,6 +16,7 @@ from apps.targets.models import Target
 from chaosboard import tasks
 from engine.assessment import Options
 from engine.errors import Refused
+from engine.judge.journey_result import OwnLoad
 from engine.judge.result import Result
 from tests.apps.assessments.conftest import let_pass
 from tests.support import factories
@@ -202,3 +203,14 @@ def test_a_defect_ends_the_assessment_and_not_the_tick(shop: Target, monkeypatch
         "stopped",
         "Internal error: ZeroDivisionError. See the log of the worker.",
     )
+
+
+def test_a_lower_load_runs_under_the_same_plan_and_is_shown(shop: Target, admin_client: Client) -> None:
+    assessment = services.begin(shop, by="ada", options=DOWN)
+    end(current(assessment), Result(started=False, own_load=OwnLoad(capacity=2.5)))
+    services.tick()
+
+    first, second = steps(assessment)
+    assert (second, current(assessment).version.document["pace"]["max_rate"]) == (first, "1/s")
+    perform(assessment)
+    assert "Load lowered to 1/s" in admin_client.get(f"/assessments/{assessment.pk}/").text

@@ -34,6 +34,7 @@ def judged(
     state: Json | None = None,
     early: Sequence[float] | None = None,
     kind: str = "pause",
+    error: str = "status 500: no cache",
     **parts: Any,
 ) -> Result:
     """`listed` are the times of the passes whose marks the effect lists, and `early` those before the first fault."""
@@ -87,7 +88,7 @@ def judged(
             0,
             flags,
             status,
-            "POST /orders: status 500: no cache" * bool(status),
+            f"POST /orders: {error}" * bool(status),
         )
     checks.close()
     writer.close()
@@ -277,3 +278,8 @@ def test_a_full_page_is_told_from_a_consumer_that_stopped(
 def test_a_backlog_breaks_the_promise_of_within(tmp_path: Path) -> None:
     result = judged(tmp_path, listed=EVERY[:-9], state={"arriving": True}, effect={"within": "5s"})
     assert (result.verdict, result.headline) == ("violated", "9 of 400 orders were not charged within 5 s")
+
+
+def test_an_early_duplicate_may_come_from_the_reset_for_a_proxy(tmp_path: Path) -> None:
+    result = judged(tmp_path, listed=[*EVERY, 0.1], faults=[{"for": "5s", "http-abort": {}}])
+    assert result.journeys[0].effects[0].marks[0].fault == "own"
