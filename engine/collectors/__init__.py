@@ -86,7 +86,7 @@ class Collector(ABC):
         """
 
 
-REGISTRY: Registry[Collector] = Registry("engine.collectors", Collector, "collector", family="collectors")
+REGISTRY: Registry[Collector] = Registry(__name__, Collector, "collector", family="collectors")  # type: ignore[type-abstract]  # the family's base
 
 
 def file_name(collector: str) -> str:

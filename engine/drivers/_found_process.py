@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from engine import state
-from engine.drivers import Driver, _pid_files
+from engine.drivers import Driver, _starting
 from engine.drivers._heirs import Heirs, heirs
 from engine.drivers._processes import why_not_working
 from engine.errors import Refused, Unreachable
@@ -75,7 +75,7 @@ class FoundProcess(Driver):
         try:
             return self._from_file(self._file())
         except Unreachable:
-            if starting := _pid_files.expected(self._file()):
+            if starting := _starting.living(self._file()):
                 return starting["pid"]
             raise
 
@@ -174,6 +174,15 @@ class FoundProcess(Driver):
         with contextlib.suppress(OSError):  # a rollback needs it only where the process changes once more
             state.write(self._trace(), {"old": old, "new": new, "place": place}, room=TRACE_ROOM)
 
+    def _still_starting(self, captured: Captured) -> int:
+        """The successor that `_note` has recorded, before it has its port or its title; 0 where there is none."""
+        process = _starting.noted(self)
+        if process is None or process["started"] <= captured["family"][0]["started"]:
+            return 0
+        if status(process) != "gone":
+            return process["pid"]
+        return _starting.left_by(process) if self.restart_command else 0
+
     def _note(self, captured: Captured, new: Identity) -> None:
         """Records that `new` runs in the place of the captured process, where `find` would not see it."""
         if self.pid is not None:
@@ -181,8 +190,10 @@ class FoundProcess(Driver):
             with contextlib.suppress(Unreachable):  # one that goes to the background ends at once
                 self._remember(known["old"], new)
         elif captured.get("pid_file_patience"):
-            _pid_files.expect(self._file(), new)
-        elif not self.port and not self.match:
+            _starting.note(self._file(), new)
+        elif self.port or self.match:
+            _starting.note(self, new)
+        else:
             respawn.write_pid(self._file(), new["pid"])
 
 

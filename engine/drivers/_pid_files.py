@@ -4,8 +4,6 @@ A launcher's file, as of `app & echo $! > app.pid`, must be kept up to date. But
 refuse to start if the file names a living process. The two differ in how long after the start the file was written.
 """
 
-import hashlib
-import json
 import os
 import time
 from contextlib import suppress
@@ -14,8 +12,9 @@ from pathlib import Path
 import psutil
 
 from engine import state
+from engine.drivers import _starting
 from engine.host import processes, respawn
-from engine.host.processes import Identity, status
+from engine.host.processes import Identity
 
 LAUNCHER_DELAY = 0.03  # seconds within which a launcher writes the file
 MIN_PATIENCE, MAX_PATIENCE = 1.0, 30.0  # seconds that a program gets to write it
@@ -39,24 +38,9 @@ def patience(file: Path, process: Identity) -> float:
     return min(MIN_PATIENCE + SLOWDOWN * max(delay, 0), MAX_PATIENCE)
 
 
-def expect(file: Path, process: Identity) -> None:
-    """Records that `process` is the node, although the file does not say so yet."""
-    with suppress(OSError):  # on a full disk, the rollback finds it by its command line
-        state.write_quickly(_note(file), json.dumps(process))
-
-
-def expected(file: Path) -> Identity | None:
-    """The living process that `expect` has recorded."""
-    with suppress(OSError, ValueError):
-        process: Identity | None = state.read(_note(file))
-        if process and status(process) != "gone":
-            return process
-    return None
-
-
 def settle(file: Path, seconds: float) -> bool:
-    """Writes the file once the expected process is `seconds` old and has not done so. False until then."""
-    process = expected(file)
+    """Writes the file once the starting process is `seconds` old and has not done so. False until then."""
+    process = _starting.living(file)
     if process and not _names_living(file):
         if time.time() - _started_at(process) < seconds:
             return False
@@ -65,8 +49,7 @@ def settle(file: Path, seconds: float) -> bool:
             os.utime(file, (_started_at(process),) * 2)  # so that `patience` sees a launcher's file next time
         except OSError:
             return True  # the note goes on naming the process
-    with suppress(OSError):
-        _note(file).unlink()
+    _starting.forget(file)
     return True
 
 
@@ -87,7 +70,3 @@ def _names_living(file: Path) -> bool:
 def _started_at(process: Identity) -> float:
     """In epoch seconds."""
     return time.time() - (processes.ticks() - process["started"]) / processes.TICKS_PER_SECOND
-
-
-def _note(file: Path) -> Path:
-    return state.root() / "started" / f"{hashlib.sha256(bytes(file)).hexdigest()[:16]}.expected"

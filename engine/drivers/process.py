@@ -14,7 +14,7 @@ from typing import ClassVar
 import psutil
 
 from engine import state
-from engine.drivers import Life, Selector, _former_leaders, _pid_files, _restarts, _systemctl
+from engine.drivers import Life, Selector, _former_leaders, _pid_files, _restarts, _starting, _systemctl
 from engine.drivers import _systemd_dependents as dependents
 from engine.drivers._found_process import TRACE_ROOM as TRACE_ROOM
 from engine.drivers._found_process import FoundProcess
@@ -300,7 +300,7 @@ class Process(FoundProcess):
         """False while a new process may still write its pid file. One that serves is past its check of the file."""
         if not (patience := captured.get("pid_file_patience")):
             return True
-        starting = _pid_files.expected(self._file())
+        starting = _starting.living(self._file())
         serves = starting and successors.listens(captured["place"], starting["pid"])
         return _pid_files.settle(self._file(), successors.SETTLED if serves else patience)
 
@@ -399,7 +399,7 @@ class Process(FoundProcess):
             with contextlib.suppress(Unreachable):  # it has just gone to the background: its child is next
                 self._note(captured, identity(successor))
                 return successor
-        return self._adopted(captured)
+        return self._still_starting(captured) or self._adopted(captured)
 
     def _managed(self, pid: int, captured: Captured) -> int:
         """`pid`, if the manager has started it in the place of the captured one; else 0. Pid files are left to the manager."""

@@ -44,6 +44,8 @@ class RollingRestart(Fault):
             if time.monotonic() > end:
                 raise EngineError(f"{node.name} did not come back, so the next one was not restarted.")
             time.sleep(POLL_INTERVAL)
+        while _is_starting(driver, node, captured) and time.monotonic() < min(end, over):
+            time.sleep(POLL_INTERVAL)
         time.sleep(max(0.0, min(self.pause, over - time.monotonic())))
 
     def measures_effect(self, driver: Driver, node: Node) -> bool:
@@ -57,3 +59,9 @@ class RollingRestart(Fault):
 
     def read_back(self, driver: CanRestart, node: Node, captured: Captured, mark: str) -> ReadBack:
         return driver.works(node, captured)
+
+
+def _is_starting(driver: CanRestart, node: Node, captured: Captured) -> bool:
+    """A slow process counts as started after a few seconds, although its port or its title does not show it yet."""
+    life = driver.life(node, "") if isinstance(driver, Driver) and "place" in captured else None
+    return life is not None and not life.id

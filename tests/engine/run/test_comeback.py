@@ -23,7 +23,7 @@ from engine.judge.result import Result
 from engine.run import _comeback, _exited_nodes
 from engine.run.assess_file import prepared, start_commands
 from engine.run.run_command import perform
-from engine.target import Target
+from engine.target import Node, Target
 from engine.undo import _exited, store
 from tests.support.deadline import until
 from tests.support.injections import injected, one_process
@@ -111,6 +111,29 @@ def test_a_pid_file_that_a_launcher_wrote_late_gets_the_new_pid(app: App, state:
     app.pid_file.write_text(str(app.start("time.sleep(0.1)")))
     injected(state, one_process(app.port, pid_file=str(app.pid_file)), "one", "kill").roll_back()
     assert app.starts()[1:] == [int(app.pid_file.read_text())]
+
+
+@pytest.mark.parametrize("script", ['exec "$@"', '"$@" &'], ids=["exec", "background"])
+def test_a_slow_process_with_another_command_line_is_started_once(app: App, state: Path, script: str) -> None:
+    app.start("while start > 1 and not Path('booted').exists(): time.sleep(0.02)")
+    driver = {"port": app.port, "restart_command": ["sh", "-c", script, "sh", *app.command]}
+    node = Node("one", f"127.0.0.1:{app.port}", "", "process", driver)
+    kill = injected(state, Target("web", (node,)), "one", "kill")
+    kill.try_roll_back()
+    until(lambda: len(app.starts()) == 2)
+    undo.heal(state, kill.record.id, patience=0)  # as the warden does
+    assert processes.matching(app.command[1]) == app.starts()[1:2]
+    (app.folder / "booted").touch()
+    until(lambda: undo.read_back(kill.record).gone)
+
+
+def test_a_rolling_restart_waits_until_a_slow_process_listens(
+    app: App, state: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("engine.host.successors.START_TIMEOUT", 0.1)
+    app.start("time.sleep(start - 1)")
+    injected(state, one_process(app.port), "one", "rolling-restart", pause="0s")
+    assert processes.listeners(app.port) == {app.starts()[1]}
 
 
 def test_a_process_that_exits_after_its_rollback_is_started_once_more(app: App, state: Path) -> None:
