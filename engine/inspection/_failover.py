@@ -10,6 +10,7 @@ from engine.target import Node, Target
 from engine.wire import reach
 
 TIMEOUT = 0.5  # seconds for the nodes to tell their settings
+TURNS = 10  # in which that time is spent, so that an import or a stall of this process costs only one
 
 
 def failover_of(service: Target, *, live: bool = True) -> Failover:
@@ -24,15 +25,19 @@ def failover_of(service: Target, *, live: bool = True) -> Failover:
 
 
 async def _read_all(service: Target) -> list[Failover]:
-    results = await asyncio.gather(*map(_read, service.nodes), return_exceptions=True)
+    tasks = [asyncio.create_task(_read(node)) for node in service.nodes]
+    for _ in range(TURNS):
+        await asyncio.wait(tasks, timeout=TIMEOUT / TURNS)
+    for task in tasks:
+        task.cancel()
+    results = await asyncio.gather(*tasks, return_exceptions=True)
     return [result for result in results if isinstance(result, Failover)]
 
 
 async def _read(node: Node) -> Failover | None:
     session = probe_for(node.kind).session(node)
     try:
-        async with asyncio.timeout(TIMEOUT):
-            await reach.resolve(node.host, node.port)
-            return await session.failover()
+        await reach.resolve(node.host, node.port)
+        return await session.failover()
     finally:
         await session.close()
