@@ -23,9 +23,15 @@ PERSISTED = (
     "SELECT variable_value AS value FROM performance_schema.persisted_variables"
     " WHERE variable_name IN ('read_only', 'super_read_only')"
 )
-PERSISTED_BOOTSTRAP = (
+ON_BOOT, BOOTSTRAP = "group_replication_start_on_boot", "group_replication_bootstrap_group"
+# A server that shows no setting from a file may run with --no-defaults, which ignores persisted ones too.
+PERSISTED_VALUE = (
     "SELECT variable_value AS value FROM performance_schema.persisted_variables"
-    " WHERE variable_name = 'group_replication_bootstrap_group'"
+    " WHERE variable_name = %s AND @@persisted_globals_load AND EXISTS"
+    " (SELECT 1 FROM performance_schema.variables_info WHERE variable_path != '' AND variable_source != 'DYNAMIC')"
+)
+SET_SINCE_START = (
+    "SELECT 1 FROM performance_schema.variables_info WHERE variable_name = %s AND variable_source = 'DYNAMIC'"
 )
 GROUP_MEMBERS = (
     "SELECT member_state AS state, member_id = @@server_uuid AS own"
@@ -147,10 +153,15 @@ class Member:
 
     async def rejoins_group(self) -> bool:
         """Whether it joins its group by itself after a start. Until then, Group Replication keeps it read-only."""
-        if not (self._group and is_on(self._variables.get("group_replication_start_on_boot", "OFF"))):
-            return False
-        bootstraps = [row["value"] for row in await self._told(PERSISTED_BOOTSTRAP) or ()]
-        return not any(map(is_on, [*bootstraps, self._variables.get("group_replication_bootstrap_group")]))
+        return (
+            bool(self._group) and await self._starts_with(ON_BOOT) and not await self._starts_with(BOOTSTRAP)
+        )
+
+    async def _starts_with(self, variable: str) -> bool:
+        """Whether it is known to be on at the next start. SET GLOBAL does not last until then."""
+        if persisted := await self._told(PERSISTED_VALUE, variable):
+            return is_on(persisted[0]["value"])
+        return is_on(self._variables.get(variable, "OFF")) and not await self._told(SET_SINCE_START, variable)
 
     async def group_state(self) -> str | None:
         """Such as ONLINE or RECOVERING, and ALONE without other members. None if the user may not see it."""

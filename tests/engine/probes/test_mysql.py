@@ -114,6 +114,11 @@ def test_a_former_primary_that_rejoins_its_group_is_started_and_must_be_online(
         assert is_back(("ONLINE", 0), ("ONLINE", 1))
 
 
+async def test_start_on_boot_does_not_count_if_it_ends_with_the_process() -> None:
+    server = Scripted({**GROUP, "group_replication_start_on_boot": "ON"}, variables_info=[(1,)])
+    assert not await (await Member.of(server)).rejoins_group()
+
+
 def test_an_undo_record_of_an_earlier_release_starts_the_source_read_only() -> None:
     roles = MariadbRoles.of({"kind": "mariadb", "followers": {ME: "n2"}})
     assert roles.arguments(["mariadbd"], ME) == ["mariadbd", "--read-only"]
