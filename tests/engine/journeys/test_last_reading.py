@@ -80,3 +80,14 @@ async def test_a_total_shows_that_a_list_goes_on(
     await track.player.close()
 
     assert (track.effects[0].state["page"], track.effects[0].state["has_more"]) == (3, has_more)
+
+
+async def test_the_reading_before_the_first_fault_is_kept(
+    app: Application, track: _Track, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(effect_watch, "EARLY_TIMEOUT", 60.0)
+    app.orders += [track.marks.mark(7)] * 2
+
+    await track.effects[0].read_early(file := recorded.early_file(tmp_path, 0, 0))
+
+    assert (np.fromfile(file, "<i8").tolist(), "early_at" in track.effects[0].state) == ([7, 7], True)
