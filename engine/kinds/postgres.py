@@ -13,7 +13,8 @@ SSL_REQUEST = bytes.fromhex("0000000804d2162f")
 def patroni_failover(settings: Json, *, survives: bool = False) -> Failover:
     """The leader's lock expires after `ttl`. A Patroni that `survives` its server keeps it while it tries a restart."""
     ttl, loop_wait = float(settings.get("ttl", 30)), float(settings.get("loop_wait", 10))
-    start = float(settings.get("primary_start_timeout", settings.get("master_start_timeout", 300)))
+    by_former_name = float(settings.get("master_start_timeout", 300))
+    start = float(settings.get("primary_start_timeout", by_former_name))
     name, wait = ("primary_start_timeout", start) if survives else ("ttl", ttl)
     named = f"{name} ({wait:g}) and loop_wait ({loop_wait:g})" if settings else f"{name} and loop_wait"
     return Failover(wait + 2 * loop_wait + 5, f"Patroni's {named}")

@@ -40,7 +40,7 @@ class Mysql:
         address = options["host"], options["port"]
         await _handshakes.wait_for_room(address)
         try:
-            connection: Any = asyncmy.Connection(**options)
+            connection: Any = asyncmy.Connection(**options)  # type: ignore[no-untyped-call]
             await _handshakes.complete(address, connection.connect(), lambda: connection._transport)
             return cls(connection)
         except (asyncmy.errors.Error, OSError, EOFError, RuntimeError) as error:

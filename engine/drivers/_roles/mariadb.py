@@ -36,7 +36,8 @@ class MariadbRoles(Roles):
         followers = super().followers(me, peers)
         self.before["read_only"] = [address for address in followers if answer(self._is_read_only, address)]
         self.before["option"] = Servers(self.connection).ask(me, Member.read_only_option)
-        if followers and Servers(self.connection).ask(me, Member.rejoins_group):
+        rejoins = Servers(self.connection).ask(me, Member.rejoins_group)
+        if followers and rejoins:
             self.before["member"] = me
         return followers
 
