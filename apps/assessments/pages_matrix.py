@@ -1,5 +1,6 @@
 """The matrix of a report as rows of a table: one for each dependency, with a cell for each journey. Pure."""
 
+import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -60,7 +61,8 @@ def _tile(journey: str, cell: Cell | None) -> Tile:
     if cell.impact not in IMPACTS:
         return Tile(journey, *UNTESTED, cell.answers[0].run, f"except {_faults(cell.answers)}")
     worst = () if cell.impact == UNAFFECTED else [a for a in cell.answers if a.impact == cell.impact]
-    return Tile(journey, *IMPACTS[cell.impact], cell.run, _faults(worst), formats.figures(cell))
+    figures = [re.sub(r"(?<=\d) (?=m?s\b)", "\u00a0", figure) for figure in formats.figures(cell)]
+    return Tile(journey, *IMPACTS[cell.impact], cell.run, _faults(worst), figures)
 
 
 def _faults(answers: Sequence[Answer]) -> str:

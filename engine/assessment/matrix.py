@@ -113,7 +113,8 @@ def _cell(name: str, call: paths.Call, trials: list[_Trial]) -> Cell:
     )
     own = [(trial.observation, trial.journey) for trial in latest]
     answers = sorted(map(_answer, latest), key=lambda a: questions.named(a.question).order)
-    if not any(answer.has(Trait.UNAVAILABLE) or answer.impact == FAILED for answer in answers):
+    absence = Trait.KILLS if call[0] == call[1] else Trait.UNAVAILABLE
+    if not any(answer.has(absence) or answer.impact == FAILED for answer in answers):
         return Cell(name, *call, UNTESTED, answers=tuple(answers))
     worst = max(answers, key=_severity)
     of_data = (found for trial in latest if trial.harms_data for found in _of_data(trial.checked))

@@ -82,7 +82,9 @@ def _has_forgotten(observation: Observation, wrong: Wrong, *, is_queue: bool) ->
     """
     if wrong.effect.vanished:
         return True
-    times = [mark.at for mark in wrong.effect.marks if mark.kind == LOST and mark.fault]
+    times = [
+        mark.at for mark in wrong.effect.marks if mark.kind == LOST and observation.step.question(mark.fault)
+    ]
     pause = observation.last_pass / max(wrong.journey.whole.passes, 1)
     duration = wrong.journey.whole.usual_p50 or 0.0
 

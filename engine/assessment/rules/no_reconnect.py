@@ -38,14 +38,19 @@ class NoReconnect(Rule):
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         name, losses = observation.dependency, _losses.of(observation, history)
-        if not is_back(observation):
-            yield NotMeasured(f"Reconnect: {name} did not come back", f"Start {name}.", is_inconclusive=True)
+        if not is_back(observation) and not observation.has_recovered:
+            yield NotMeasured(
+                f"Reconnect: {name} was not back by the end of the run",
+                f"See why {name} did not start.",
+                is_inconclusive=True,
+            )
         elif unrecovered(observation):
             if not was_overloaded(observation):
                 yield _still_failing(observation)
         elif loss := losses.get(Cause.STOPPED):
-            work = "no work" if paths.in_background(observation.plan, loss.service) else "none of that work"
-            sentence = f"{loss.text}: {loss.service} did {work} after {name} was back"
+            is_worker = paths.in_background(observation.plan, loss.service)
+            idle = f": {loss.service} did no work" if is_worker else ", and no more arrived"
+            sentence = f"{loss.text}{idle} after {name} was back"
             found = _effects.found(loss.service, sentence, loss.wrong)
             yield _with_exit(observation, replace(found, fix=RESUME.format(loss.service, name)))
         else:

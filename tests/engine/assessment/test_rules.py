@@ -42,6 +42,7 @@ def pageless(plan, run):
 
 
 def not_back(plan, run):
+    plan, run = taking(Taken(failing=BOTH, stuck=BOTH))(plan, run)
     faults = tuple(replace(fault, state="unverified") for fault in run.result.faults)
     return plan, replace(run, result=replace(run.result, faults=faults))
 
