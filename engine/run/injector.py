@@ -104,9 +104,14 @@ class Injector:
         """Whether the nodes that the last rollback started have run for long enough to end the run."""
         return not self.unfinished() and (self._comeback is None or self._comeback.is_proven)
 
+    @property
+    def keeps_exiting(self) -> bool:
+        """Whether a node has not stayed up after its second start either. It may be up for a moment all the same."""
+        return any(window.healed_again and window.state != "clean" for window in self.windows)
+
     def _watch_comeback(self, window: FaultWindow) -> None:
         """Not beside another fault, which might be why a node exits, and not after a second rollback."""
-        is_first = len(window.work) == len(window.records)
+        is_first = not window.healed_again
         if is_first and window.state == "clean" and Comeback.suits(window) and not self.unfinished():
             self._comeback = Comeback(window, self._start_timeout)
             self._comeback.start()
@@ -119,7 +124,7 @@ class Injector:
     def _heal_again(self, comeback: Comeback) -> None:
         """Only the outcome is reported, since the fault itself ended with the first rollback."""
         self._end_comeback()
-        comeback.window.state = "healing"
+        comeback.window.state, comeback.window.healed_again = "healing", True
         comeback.window.work += [
             self._pool.submit(undo.heal_again, self.state, record, comeback.stay_up)
             for record in comeback.ended

@@ -457,7 +457,7 @@ class _Run:
     def _is_as_before(self, over: float, since: int) -> bool:
         """Whether the steady state holds, and all that worked before the faults works again."""
         hit = self.injector.nodes_hit - self.nodes.unwanted.get(self.target.name, set())
-        if not self.metrics.has_measured(over, since):
+        if self.injector.keeps_exiting or not self.metrics.has_measured(over, since):
             return False
         if self.metrics.unsteady(over) or self.metrics.unwell(hit & self.well_before, over):
             return False

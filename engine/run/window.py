@@ -38,6 +38,7 @@ class FaultWindow:
     untested: str = ""  # why the fault did not test what it is for; known when it has ended
     delay: float = 0.0  # seconds by which the waits of earlier windows have postponed it
     held: bool = False  # until the service has recovered from the step before
+    healed_again: bool = False  # because a node exited soon after the rollback
 
     @property
     def nodes(self) -> list[str]:

@@ -317,7 +317,8 @@ def heal(state: Path, id: str, *, patience: float = READ_BACK_TIMEOUT) -> Healed
         if record is None:
             return None
         with contextlib.suppress(OSError):  # the fault goes first
-            store.write(state, replace(record, state="healing"))
+            if "stay_up" not in record.captured:  # else it stays stuck during each long attempt
+                store.write(state, replace(record, state="healing"))
         read_back = revival.after(state, record, heal_and_read_back(record, patience), patience)
         result = {True: "clean", False: "stuck", None: "unverified"}[read_back.gone]
         healed = replace(record, state=result, text=read_back.text, healed_at=time.time())

@@ -156,6 +156,11 @@ def test_the_rollback_of_a_process_that_keeps_exiting_fails(app: App, state: Pat
     app.exit()
     assert undo.heal_again(state, kill.record, _comeback.WATCH)
     assert [(r.state, r.text) for r in undo.records(state)] == [("stuck", "one exits soon after each start")]
+    retry = threading.Thread(target=undo.heal, args=[state, kill.record.id])  # as the warden does
+    retry.start()
+    until(lambda: len(app.starts()) > 3)
+    assert [record.state for record in undo.records(state)] == ["stuck"]
+    retry.join()
 
 
 def test_the_next_pulse_waits_for_a_process_that_is_still_starting(
