@@ -31,6 +31,20 @@ def of_lone_passes(calls: Calls, passes: Samples, start: int, end: int) -> dict[
     return {i: own.tolist() for i, own in counts.items() if len(own) >= MIN_PASSES}
 
 
+def between_ends(calls: Calls, passes: Samples, start: int, end: int) -> float | None:
+    """The calls from the end of one pass to that of the next, if most of these counts are the same.
+
+    That is exact where passes queue, while the average counts passes that have not made their calls yet.
+    """
+    passes = np.sort(passes[passes["scheduled"] >= start], order="scheduled")
+    ends = passes["scheduled"] + passes["latency"]
+    ends = np.sort(ends[np.maximum.accumulate(ends) < end])  # up to the first that outlasts the period
+    counts = np.diff(np.searchsorted(np.sort(calls["began"]), ends))
+    usual = typical(counts.tolist())
+    agreeing = int((counts == usual).sum())
+    return usual if usual and agreeing >= MIN_PASSES and 2 * agreeing > len(counts) else None
+
+
 def typical(counts: list[float], *, calling: bool = False) -> float:
     """The median, which leaves out calls of health checks. With `calling`, of the passes that no breaker kept away."""
     chosen = [count for count in counts if count or not calling]

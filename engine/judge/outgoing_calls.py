@@ -13,7 +13,7 @@ from engine.judge import call_log
 from engine.judge.call_log import CallLog, Calls, begun, calls_of
 from engine.judge.call_result import CallsOfJourney, CallsUnderFault
 from engine.judge.expectations import not_tested
-from engine.judge.journey_calls import of_lone_passes, typical
+from engine.judge.journey_calls import between_ends, of_lone_passes, typical
 from engine.judge.recording import Recording
 from engine.judge.result import Fault
 from engine.proxy.meter import Outcome
@@ -116,6 +116,8 @@ def _of_journeys(run: Recording, calls: Calls, start: int, end: int) -> Iterator
             apart = typical(of_lone_passes(calls, own, start, end).get(i, []), calling=True)
             if now is None and apart > usual.get(i, 1):  # else they may have come before the fault worked
                 now = apart  # exact, where a backlog skews the average
+            if now is None and (queued := between_ends(calls, own, start, end) or 0) > usual.get(i, 1):
+                now = queued
             if now is None and (load := _load(calls, own, start, _settled(own, start, end), end)):
                 now = round(load.per_pass, 1)
             if i not in usual and (load := _load(calls, own, run.ns(0), run.ns(0), run.first_injection)):

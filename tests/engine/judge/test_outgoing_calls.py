@@ -1,5 +1,7 @@
 """Calls per pass and the caller's wait, from what a meter reads of a simulated caller."""
 
+import json
+from base64 import b64encode
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -12,10 +14,11 @@ import pytest
 from engine.clock import NS
 from engine.experiment import Experiment
 from engine.judge import outgoing_calls
+from engine.judge.call_log import CALL, FILE_NAME
 from engine.judge.call_result import CallsUnderFault
 from engine.judge.result import Fault
 from engine.proxy import meter as meters
-from engine.proxy.meter import Meter
+from engine.proxy.meter import Meter, Outcome
 from engine.run import live_calls
 from engine.run.live_calls import LiveCalls
 from engine.verdict import Judgement
@@ -115,6 +118,35 @@ def test_a_retry_storm_is_counted_exactly(record: Any) -> None:
         "violated",
         "16 calls to db for each pass, without backoff (limit 4)",
     )
+
+
+def test_a_growing_backlog_does_not_lower_the_calls_of_a_pass(record: Any) -> None:
+    class Overloaded(Caller):
+        def events(self, due: int) -> list[tuple[int, int, bytes | None]]:
+            """Its one thread needs 308 ms for a pass, and gets one each 200 ms."""
+            return super().events(max(due, START + (due - START) * 308 // 200))
+
+    figures, _, _ = record(Overloaded(hangs=False, pauses=[18 * MS] * 15), beside=True)
+    assert figures.journeys[0].calls == 16
+
+
+def test_waits_to_connect_to_read_and_until_death_are_apart(tmp_path: Path, record: Any) -> None:
+    def reading(
+        at: int, ended: list[tuple[int, int, Outcome]], waiting: list[tuple[int, int, Outcome]]
+    ) -> str:
+        rows = ([(START + a * NS, START + b * NS, how) for a, b, how in calls] for calls in (ended, waiting))
+        done, open = (b64encode(np.array(own, CALL).tobytes()).decode() for own in rows)
+        line = {"node": "a", "to": "db", "meter": "other", "at": at, "now": at, "opened": 0, "missed": 0}
+        return json.dumps({**line, "ended": done, "waiting": open}) + "\n"
+
+    ended = [(0, 1, Outcome.GAVE_UP_CONNECTING), (1, 4, Outcome.GAVE_UP), (2, 7, Outcome.DIED)]
+    before = reading(END - NS, ended, [(3, 9, Outcome.WAITING), (6, 9, Outcome.CONNECTING)])
+    after = reading(END + NS, [(3, 11, Outcome.ANSWERED), (6, 11, Outcome.ANSWERED)], [])
+    (tmp_path / FILE_NAME).write_text(before + after)
+    figures, _, _ = record(Caller(hangs=False))
+    assert (figures.gave_up, figures.connect_timeout, figures.read_timeout) == (2, 1, 3)
+    assert (figures.died, figures.died_after, figures.first_at) == (1, 5, 3)
+    assert (figures.waiting_for, figures.connecting_for) == (7, 4)
 
 
 def test_a_backlog_does_not_change_the_calls_of_a_pass(record: Any) -> None:
