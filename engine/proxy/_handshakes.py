@@ -9,7 +9,7 @@ import errno
 import ipaddress
 import socket
 from collections.abc import Callable, Iterable
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -51,11 +51,10 @@ class _Link(Protocol):
 
 
 class Handshakes:
-    """Those that wait at one link. To be made in the network namespace of its callers."""
+    """Those that wait at one link. To be used in the network namespace of its callers."""
 
     def __init__(self, link: _Link) -> None:
         self._link = link
-        self._sockets = Sockets()
         self._held: dict[int, Handshake] = {}  # by inode
 
     def add(self, handshake: Handshake) -> None:
@@ -78,9 +77,9 @@ class Handshakes:
         """Ends the waits that are over. Returns the new attempts to reach `listener`, by their inodes."""
         host, port = listener.getsockname()[:2] if listener else ("", 0)
         ports = {port, *(handshake.ends.destination_port for handshake in self._held.values())}
-        waiting = {found.inode: ends for ends, found in self._sockets.open_to(ports, [SYN_SENT])}
+        waiting = self._waiting(ports)
         for handshake in list(self._held.values()):
-            if not waiting.pop(handshake.inode, None) and not self._waits(handshake):
+            if not waiting.pop(handshake.inode, None):
                 self._abandon(handshake, now)
             elif not self._link.down.holding_handshakes(handshake.opener):
                 del self._held[handshake.inode]
@@ -88,9 +87,19 @@ class Handshakes:
                 handshake.answer(handshake)
         return {inode: ends for inode, ends in waiting.items() if _reaches(ends, host, port)}
 
-    def _waits(self, handshake: Handshake) -> bool:
-        """The kernel's list may skip a socket while others come and go."""
-        return self._sockets.find(handshake.ends) == (SYN_SENT, handshake.inode)
+    def _waiting(self, ports: set[int]) -> dict[int, Ends]:
+        known = {inode: handshake.ends for inode, handshake in self._held.items()}
+        try:
+            with closing(Sockets()) as sockets:
+                listed = {found.inode: ends for ends, found in sockets.open_to(ports, [SYN_SENT])}
+                for inode in (
+                    known.keys() - listed.keys()
+                ):  # the list may skip a socket while others come and go
+                    if sockets.find(known[inode]) == (SYN_SENT, inode):
+                        listed[inode] = known[inode]
+        except OSError:  # no file is left, or the kernel has no inet_diag
+            return known
+        return listed
 
     def _abandon(self, handshake: Handshake, now: int) -> None:
         del self._held[handshake.inode]
@@ -100,7 +109,6 @@ class Handshakes:
 
     def close(self) -> None:
         _withdraw(self._held.values())
-        self._sockets.close()
 
 
 def _withdraw(handshakes: Iterable[Handshake]) -> None:

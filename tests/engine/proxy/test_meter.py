@@ -1,7 +1,10 @@
 """The meter counts calls, and sees how each wait ends."""
 
+import select
 import socket
 import struct
+import subprocess
+import sys
 from array import array
 from base64 import b64decode
 from collections.abc import Iterator, Mapping
@@ -11,7 +14,9 @@ from typing import Any
 import grpc
 import pytest
 
+from engine.host import processes
 from engine.proxy.meter import Meter, Outcome
+from engine.target import split_address
 from tests.engine.proxy.test_http2 import CALL, OTHER, Handler
 from tests.engine.proxy.test_lose_response import OK, POST, connect, hits, linked, lose, web
 from tests.support.deadline import DEADLINE, until
@@ -81,6 +86,18 @@ SCRIPTS = {
         [(1, ">", b"\0\0\0\x09\0\x03\0\0\0"), (2, "<", b"R"), (3, ">", b"p\0\0\0\x05x"), (4, "<", b"Z")],
         [],
     ),
+    "a login of PostgreSQL inside TLS": (
+        [
+            *((1, ">", b"\0\0\0\x08\x04\xd2\x16\x2f"), (2, "<", b"S"), (3, ">", HELLO), (4, "<", RECORD)),
+            *((5, ">", FINISHED + RECORD), (6, "<", bytes(35)), (7, ">", RECORD), (8, "<", bytes(400))),
+            (500, ">", RECORD),
+        ],
+        [(500, 9000, WAITING)],
+    ),
+    "a login of MySQL inside TLS that hangs": (
+        [(1, ">", b"\x20\0\0\x01" + bytes(32) + HELLO), (2, "<", RECORD), (3, ">", FINISHED + RECORD)],
+        [(0, 9000, CONNECTING)],
+    ),
     "a blocking command": ([(500, ">", GET.replace(b"$3\r\nGET", b"$5\r\nBRPOP"))], [(500, 500, UNTIMED)]),
     "a shared connection": (
         [(500, ">", GET), (1500, ">", GET), (3000, "<", b"$-1\r\n"), (4000, ">", GET)],
@@ -107,6 +124,67 @@ def test_a_connection_that_comes_too_late_for_its_call_counts(
     assert [
         (began // MS, how) for began, _, how in unpack(reading["ended"]) + unpack(reading["waiting"])
     ] == calls
+
+
+@pytest.mark.parametrize(("for_one_call", "outcome"), [(False, DIED), (True, GAVE_UP)])
+def test_a_process_that_closes_its_call_and_exits_died_unless_it_ran_for_that_call(
+    for_one_call: bool, outcome: Outcome
+) -> None:
+    meter, began = Meter(), processes.ticks()
+    until(lambda: processes.ticks() > began)
+    with subprocess.Popen([sys.executable, "-c", "open(0).read()"], stdin=subprocess.PIPE) as process:
+        meter = meter if for_one_call else Meter()
+        conversation = meter.opened(0, pid=process.pid)
+        conversation.sent(MS, POST)
+        conversation.closed(600_000 * MS, by_caller=True)
+        assert not meter.reading(600_100 * MS)["ended"]
+    assert unpack(meter.reading(601_000 * MS)["ended"]) == [(0, 600_000 * MS, outcome)]
+
+
+def test_a_hang_lets_a_greeting_and_a_login_pass(proxy: Proxy) -> None:
+    login, query = b"\x01\0\0\x01x", b"\x02\0\0\0\x031"
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        port = listener.getsockname()[1]
+        proxy.disturb(port, seconds=600, hang="read")
+        with connect(proxy, port) as client, listener.accept()[0] as server:
+            for answer, then in ((b"hello", login), (b"ok", query)):
+                server.sendall(answer)
+                assert client.recv(100) == answer
+                client.sendall(then)
+                assert server.recv(100) == then
+            server.sendall(b"row")
+            until(lambda: hits(proxy, port))
+            assert not select.select([client], [], [], 0)[0]
+            proxy.clear(port)
+            assert client.recv(100) == b"row"
+    proxy.order("close", proxy.links.pop(port))
+
+
+def test_a_hang_at_connect_ends_by_itself(proxy: Proxy, port: int) -> None:
+    proxy.disturb(port, seconds=600, hang="connect")
+    with pytest.raises(TimeoutError):
+        socket.create_connection(split_address(proxy.link(port)), 0.1)
+    proxy.disturb(port, seconds=0.1, hang="connect")
+    for _ in range(2):
+        with connect(proxy, port) as client:
+            client.sendall(POST)
+            assert client.recv(1000) == OK
+
+
+def test_a_hang_holds_the_first_call_of_http2_but_not_its_settings(proxy: Proxy) -> None:
+    server = grpc.server(futures.ThreadPoolExecutor(2), handlers=[Handler()])
+    port = server.add_insecure_port("127.0.0.1:0")
+    server.start()
+    proxy.disturb(port, seconds=600, hang="read")
+    with grpc.insecure_channel(proxy.link(port), options=[("grpc.enable_http_proxy", 0)]) as channel:
+        grpc.channel_ready_future(channel).result(DEADLINE)
+        call = channel.unary_unary(CALL).future(b"", timeout=DEADLINE)
+        until(lambda: hits(proxy, port))
+        assert not call.done()
+        proxy.clear(port)
+        call.result()
+    server.stop(0).wait()
+    proxy.order("close", proxy.links.pop(port))
 
 
 class Reader:
