@@ -38,9 +38,11 @@ def figures(cell: Cell) -> list[str]:
     if cell.calls:
         count = figure("calls", "{:,g}".format)
         parts.append(f"{count} {'call' if count == '1' else 'calls'}")
+    if cell.failover:
+        parts.append(f"failover in {words.seconds(cell.failover)}")
     if not cell.recovered:
         parts.append("not recovered")
-    elif cell.impact == FAILED and cell.recovery is not None:
+    elif cell.impact == FAILED and cell.recovery is not None and (cell.recovery or not cell.failover):
         parts.append(f"recovers in {words.seconds(cell.recovery)}" if cell.recovery else "recovers at once")
     return parts
 

@@ -144,10 +144,21 @@ def _cell(name: str, call: paths.Call, trials: list[_Trial]) -> Cell:
         answers=tuple(answers),
         lost=sum(answer.lost for answer in answers),
         duplicated=sum(answer.duplicated for answer in answers),
+        failover=max(filter(None, map(_failover, latest)), default=None),
         ranges={"calls": counts} if (counts := _range_of_calls(trials, calls)) else {},
     )
     return (
         _with_waits(cell, [t.checked for t in trials if t.observation.has(Trait.SILENT)]) if is_user else cell
+    )
+
+
+def _failover(trial: _Trial) -> float | None:
+    observation, outage = trial.observation, trial.journey.under.time_to_recover_from_injected
+    has_others = paths.service(observation.plan, observation.dependency).nodes > 1
+    return (
+        outage
+        if observation.has(Trait.KILLS) and has_others and (outage or 0.0) < observation.duration
+        else None
     )
 
 

@@ -129,6 +129,9 @@ class Cell(JsonObject):
     ] = None
     lost: Annotated[int, "passes that lost an effect, under all faults"] = 0
     duplicated: Annotated[int, "passes with a duplicated effect, under all faults"] = 0
+    failover: Annotated[float | None, "the longest outage that ended while a killed node was still down"] = (
+        None
+    )
     ranges: Annotated[
         dict[str, list[float]],
         "the lowest and highest `calls`, `timeout` or `connect_timeout`, where runs disagree",

@@ -1,4 +1,5 @@
 from engine.assessment.questions import (
+    FAILOVER,
     Question,
     Scenario,
     Subject,
@@ -20,4 +21,5 @@ class LeaderKilled(Question):
     def scenarios(self, subject: Subject) -> list[Scenario]:
         if shape_of(subject.service) != CLUSTER:
             return []
-        return kills(subject, "leader", 10, Until(steady=True, new_leader=True))
+        usual = max(10, min(subject.failover, FAILOVER))
+        return kills(subject, "leader", usual, Until(steady=True, new_leader=True))

@@ -175,6 +175,9 @@ def test_a_failover_gets_the_time_of_its_settings():
     def found(taken, **changes):
         return report(plan, [run("queue", taken, number=number, **changes) for number in "12"]).findings
 
+    assert formats.figures(report(plan, [run("queue")]).cell("order", "api", "queue")) == [
+        "failover in 3.00 s"
+    ]
     assert not found(Taken(30, ORDER))
     (slow,) = found(Taken(34, ORDER, until=31.5))
     assert (slow.kind, slow.class_, slow.fix[:29]) == (
