@@ -146,6 +146,12 @@ class Observation:
         """Seconds from the first call that the fault hit to its rollback."""
         return self.end - self.calls.first_at if self.calls and self.calls.first_at else self.duration
 
+    @property
+    def more_passes(self) -> str:
+        """The remedy where a fault met too few passes, without a period."""
+        is_lowered = self.result.own_load and self.result.own_load.max_rate
+        return "Add capacity or raise the rate limit" if is_lowered else "Raise the rates of the journeys"
+
     def exits(self, service: str) -> list[Json]:
         """Returns the exits of the service's nodes, from the injection until the next fault."""
         start = self.fault.injected_at

@@ -7,15 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from engine.assessment import _duration, plan_choice, questions
-from engine.assessment.plan_parts import (
-    CHECK,
-    NotTested,
-    Options,
-    Plan,
-    Service,
-    Step,
-    active_limit,
-)
+from engine.assessment.plan_parts import CHECK, NotTested, Options, Plan, Service, Step, active_limit
 from engine.assessment.plan_scope import Scope
 from engine.assessment.questions import (
     NO_EFFECTS,

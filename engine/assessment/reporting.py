@@ -4,17 +4,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from engine import text
-from engine.assessment import (
-    _checking,
-    _pace,
-    course,
-    gaps,
-    matrix,
-    observations,
-    questions,
-    reading,
-    rules,
-)
+from engine.assessment import _checking, _pace, course, gaps, matrix, observations, questions, reading, rules
 from engine.assessment.plan_parts import Plan, Try
 from engine.assessment.result import Report
 from engine.verdict import Verdict
@@ -24,7 +14,7 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
     every = observations.observations(plan, tries)
     findings, unconfirmed = reading.read(every)
     cells = tuple(matrix.cells(plan, every))
-    answered = {seen.step.whole for seen in every}
+    answered = {seen.step.whole for seen in every if not seen.is_hardly_hit}
     breaking = {found.dependency for found in findings if rules.named(found.kind).category == rules.RECOVERY}
     pacing = _pace.Pacing(plan, tries)
     left_out = course.left_out(plan, tries)

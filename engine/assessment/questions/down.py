@@ -1,9 +1,4 @@
-from engine.assessment.questions import (
-    Question,
-    Scenario,
-    Subject,
-    Trait,
-)
+from engine.assessment.questions import Question, Scenario, Subject, Trait
 from engine.experiment.templates.promises import CLUSTER, shape_of
 
 

@@ -1,10 +1,4 @@
-from engine.assessment.questions import (
-    SPEAKS_HTTP,
-    Question,
-    Scenario,
-    Subject,
-    Trait,
-)
+from engine.assessment.questions import SPEAKS_HTTP, Question, Scenario, Subject, Trait
 from engine.errors import Refused
 
 

@@ -1,9 +1,4 @@
-from engine.assessment.questions import (
-    Question,
-    Scenario,
-    Subject,
-    Trait,
-)
+from engine.assessment.questions import Question, Scenario, Subject, Trait
 
 
 class Hanging(Question):

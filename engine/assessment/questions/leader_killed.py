@@ -1,10 +1,4 @@
-from engine.assessment.questions import (
-    FAILOVER,
-    Question,
-    Scenario,
-    Subject,
-    Trait,
-)
+from engine.assessment.questions import FAILOVER, Question, Scenario, Subject, Trait
 from engine.assessment.questions._kills import kills
 from engine.experiment.templates.promises import CLUSTER, shape_of
 from engine.experiment.until import Until

@@ -1,11 +1,4 @@
-from engine.assessment.questions import (
-    NO_EFFECTS,
-    Question,
-    Scenario,
-    Subject,
-    Trait,
-    lost_responses,
-)
+from engine.assessment.questions import NO_EFFECTS, Question, Scenario, Subject, Trait, lost_responses
 from engine.errors import Refused
 
 LONGEST_LOSS = 60.0  # seconds, for slow journeys

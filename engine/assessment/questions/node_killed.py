@@ -1,12 +1,4 @@
-from engine.assessment.questions import (
-    LEAST,
-    NO_EFFECTS,
-    Asking,
-    Question,
-    Scenario,
-    Subject,
-    Trait,
-)
+from engine.assessment.questions import LEAST, NO_EFFECTS, Asking, Question, Scenario, Subject, Trait
 from engine.assessment.questions._kills import kills
 from engine.errors import Refused
 from engine.experiment.templates.promises import CLUSTER, SINGLE, shape_of

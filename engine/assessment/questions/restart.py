@@ -1,10 +1,4 @@
-from engine.assessment.questions import (
-    Asking,
-    Question,
-    Scenario,
-    Subject,
-    Trait,
-)
+from engine.assessment.questions import Asking, Question, Scenario, Subject, Trait
 from engine.experiment.templates.promises import SINGLE, shape_of
 from engine.experiment.until import Until
 from engine.target import WORKER

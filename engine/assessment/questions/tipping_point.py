@@ -2,10 +2,7 @@ from collections.abc import Iterable, Sequence
 
 from engine.assessment import tipping
 from engine.assessment.plan_parts import Journey, NotTested, Options, Plan, Step, Try
-from engine.assessment.questions import (
-    Search,
-    Trait,
-)
+from engine.assessment.questions import Search, Trait
 
 
 class TippingPoint(Search):

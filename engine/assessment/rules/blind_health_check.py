@@ -6,9 +6,7 @@ from engine.assessment import paths
 from engine.assessment.observations import Observation, Seen, probes_of
 from engine.assessment.questions import Trait
 from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome, Rule
-from engine.assessment.rules._outages import (
-    optional_call,
-)
+from engine.assessment.rules._outages import optional_call
 from engine.assessment.sign import failures, worst_first
 from engine.judge.result import Recovery
 
@@ -35,7 +33,7 @@ class BlindHealthCheck(Rule):
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         for name in dict.fromkeys(journey.service for journey in observation.plan.journeys):
             if not paths.service(observation.plan, name).health_page.strip("/"):
-                remedy = "Set the path of its connection, such as /health."
+                remedy = "If it has one, such as /health, make that the path of its connection."
                 yield NotMeasured(f"Health check: {name} has no health page", remedy, place=(name, name, ""))
         if journeys := [
             j

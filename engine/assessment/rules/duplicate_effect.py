@@ -5,15 +5,7 @@ from engine.assessment import kinds, paths
 from engine.assessment.effect_signs import too_few_passes
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.rules import (
-    DATA,
-    Found,
-    History,
-    NotMeasured,
-    Outcome,
-    Rule,
-    _effects,
-)
+from engine.assessment.rules import DATA, Found, History, NotMeasured, Outcome, Rule, _effects
 from engine.judge.journey_result import DUPLICATED
 
 WITHOUT_FAULT = "Find the second write by its mark, and prevent it, as with a unique constraint."
@@ -36,7 +28,7 @@ class DuplicateEffect(Rule):
             yield _found(observation, wrong)
             return
         if why := too_few_passes(observation, observation.journeys):
-            yield NotMeasured(why, "Raise the rate of the journey, or allow longer faults.")
+            yield NotMeasured(why, f"{observation.more_passes}, or allow longer faults.")
         yield from _effects.counted(observation, DUPLICATED)
 
 

@@ -4,9 +4,7 @@ from engine.assessment import kinds, paths
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
 from engine.assessment.rules import OUTAGE, Clear, Found, History, Outcome, Rule
-from engine.assessment.rules._outages import (
-    optional_call,
-)
+from engine.assessment.rules._outages import optional_call
 from engine.assessment.sign import failures, key, worst_first
 
 SHORTER_TIMEOUT = "Give the calls from {} to {} a timeout below what users wait, and answer without them."

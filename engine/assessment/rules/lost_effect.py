@@ -3,15 +3,7 @@ from dataclasses import replace
 
 from engine.assessment import kinds
 from engine.assessment.observations import Observation
-from engine.assessment.rules import (
-    DATA,
-    History,
-    NotMeasured,
-    Outcome,
-    Rule,
-    _effects,
-    _losses,
-)
+from engine.assessment.rules import DATA, History, NotMeasured, Outcome, Rule, _effects, _losses
 from engine.assessment.rules._losses import Cause
 from engine.judge.journey_result import LOST
 

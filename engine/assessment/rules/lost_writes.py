@@ -4,14 +4,7 @@ from dataclasses import replace
 from engine.assessment import kinds
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.rules import (
-    DATA,
-    History,
-    Outcome,
-    Rule,
-    _effects,
-    _losses,
-)
+from engine.assessment.rules import DATA, History, Outcome, Rule, _effects, _losses
 from engine.assessment.rules._losses import Cause
 
 

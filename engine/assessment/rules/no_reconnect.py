@@ -17,11 +17,7 @@ from engine.assessment.rules import (
     _losses,
 )
 from engine.assessment.rules._losses import Cause
-from engine.assessment.rules._outages import (
-    still_failed,
-    unrecovered,
-    was_overloaded,
-)
+from engine.assessment.rules._outages import still_failed, unrecovered, was_overloaded
 
 RESUME = "Make {} reconnect to {} after an error, and renew its subscriptions and consumers."
 AFTER_EXIT = "Make {} handle the errors of its connections to {}, and run it under a supervisor."

@@ -79,7 +79,7 @@ def _uncounted(observation: Observation, history: History) -> NotMeasured | None
     if not observation.plan.journeys or any(o.calls and o.calls.calls_per_pass is not None for o in others):
         return None
     reason = "Retries: the calls for each pass could not be counted"
-    return NotMeasured(reason, "Raise the rates of the journeys.", place=(*call, DOWN))
+    return NotMeasured(reason, f"{observation.more_passes}.", place=(*call, DOWN))
 
 
 def _loop(observation: Observation, calls: CallsUnderFault) -> str:

@@ -4,10 +4,7 @@ from engine.assessment.observations import Observation, Seen
 from engine.assessment.outage_signs import is_back
 from engine.assessment.questions import Trait
 from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome, Rule
-from engine.assessment.rules._outages import (
-    optional_call,
-    time_after_rollback,
-)
+from engine.assessment.rules._outages import optional_call, time_after_rollback
 from engine.assessment.sign import failures, named, worst_first
 from engine.judge.journey_result import FAILED
 

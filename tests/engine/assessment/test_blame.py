@@ -238,7 +238,9 @@ def test_a_supervisor_that_kills_the_waiting_process_is_no_timeout():
 
 
 def test_a_dependency_that_was_hardly_hit_is_not_called_optional():
-    found = report(PLAN, [with_calls(run("api -> cache#down"), calls=1, usual_calls_per_pass=0.0)])
+    seldom = with_calls(run("api -> cache#down"), calls=1, usual_calls_per_pass=0.0)
+    found = report(replace(PLAN, steps=(PLAN.step(seldom.step),)), [seldom])
+    assert found.verdict == "unknown"
     assert {cell.impact for cell in found.matrix} == {"untested"}
     assert {arrow.measured for arrow in found.arrows} == {""}
     assert gaps(found)[-1] == "The fault hit fewer than 3 calls"
