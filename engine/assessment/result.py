@@ -40,7 +40,7 @@ class Finding(JsonObject):
     effect: Annotated[str, "of `journey`, which was lost or duplicated"] = ""
     fault_duration: Annotated[float, "that its fault needed; one that is cut off sooner can't close it"] = 0.0
     class_: Annotated[
-        str, "defect if a change of code or settings mends it; risk if it follows from the set-up"
+        str, "defect if a change of code or settings fixes it; risk if it follows from the set-up"
     ] = DEFECT
 
     @classmethod
