@@ -7,18 +7,16 @@ from engine.assessment.rules import DATA, History, NotMeasured, Outcome, Rule, _
 from engine.assessment.rules._losses import Cause
 from engine.judge.journey_result import LOST
 
-WHILE_RECONNECTING = (
-    "Keep each job or message until {} has reconnected to {} and done it: use a queue with late acknowledgments, "
-    "and no pub/sub."
-)
-
 
 class LostEffect(Rule):
     """Acknowledged passes lack an effect that a caller or a worker has dropped."""
 
     title = "Lost effect"
     harm = 80
-    fix = "Keep each job until it is done, as with an outbox or a late acknowledgment, and report a failed write."
+    fix = (
+        "Keep each job until it is done, as with an outbox or a late acknowledgment, and report a failed write. "
+        "Pub/sub keeps nothing for a subscriber that is away."
+    )
     identity = ("service",)
     category = DATA
     chart = kinds.MARKS
@@ -42,11 +40,6 @@ class LostEffect(Rule):
             found = _effects.found(
                 loss.service, f"{loss.text} {observation.circumstance}, although acknowledged", loss.wrong
             )
-            is_late = (
-                all(mark.at >= observation.end for mark in loss.wrong[0].marks)
-                and loss.service != observation.dependency
-            )
-            fix = WHILE_RECONNECTING.format(loss.service, observation.dependency) if is_late else ""
-            yield replace(found, fix=fix, directness=observation.dependency == loss.service)
+            yield replace(found, directness=observation.dependency == loss.service)
         else:
             yield from _losses.cleared(observation, losses)
