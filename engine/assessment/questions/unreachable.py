@@ -3,10 +3,10 @@ from engine.experiment.until import Until
 
 
 class Unreachable(Question):
-    """Attempts to connect get no answer either, which shows the connect timeout."""
+    """Calls and attempts to connect get no answer, which shows the connect timeout."""
 
     circumstance = "while {dependency} was unreachable"
-    order = 35
+    order = 25  # before `hanging`, which leaves pools so full that they open no new connection
     traits = Trait.WAITS | Trait.UNAVAILABLE | Trait.SILENT | Trait.BLOCKS_CONNECTS
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
