@@ -1,7 +1,7 @@
 """Whether `assess` measures the timeouts of real clients: `python -m bench.timeouts [WORD …]`.
 
 Each of five clients runs with no timeout, a connect timeout alone, and both, and is assessed by each way to its calls.
-Each shop prints how long its failed calls took, and the assessment must be within 10% of that. Words such as `go`,
+Timeouts must be within 10% of the settings. "own" is the median by the stopwatch of the shop. Words such as `go`,
 `both` or `link` select cases. It needs root, PostgreSQL, Node.js, Go and a JDK. SIDE_BY_SIDE cases run at once.
 """
 
@@ -111,7 +111,7 @@ def compare(case: Case, folder: Path) -> tuple[bool, str]:
         figures = [cell[key] for cell in cells if cell.get(key) is not None]
         if limit and figures:
             own = statistics.median([wait for wait in waits if -0.1 < wait - limit < 0.9] or [limit])
-            is_right &= all(abs(figure / own - 1) <= TOLERANCE for figure in figures)
+            is_right &= all(abs(figure / limit - 1) <= TOLERANCE for figure in figures)
             texts.append(f"{key} {figures[0]:.2f} s (own {own:.2f} s)")
         else:
             is_right &= not limit and not figures

@@ -17,6 +17,7 @@ CALL = np.dtype([("began", "<i8"), ("ended", "<i8"), ("outcome", "<i8")])  # mon
 Calls = np.ndarray[Any, np.dtype[np.void]]
 UNTIMED = (Outcome.SHARED, Outcome.UNTIMED)  # how long these waited says nothing of a timeout
 GIVEN_UP = (Outcome.GAVE_UP, Outcome.GAVE_UP_CONNECTING)
+_BATCH, _JITTER = 4, NS // 20  # calls of a batch end that many times closer than they began, less these ns
 IN_FLIGHT = NS  # an open call that is older than this when a hang begins may wait on purpose
 
 
@@ -123,6 +124,13 @@ def calls_of(meters: Iterable[Metered]) -> Calls:
 def begun(calls: Calls, start: int, end: int) -> Calls:
     found: Calls = calls[(calls["began"] >= start) & (calls["began"] < end)]
     return found
+
+
+def closed_in_batches(calls: Calls) -> bool:
+    """Whether calls of different ages ended together, as by a garbage collector or a coarse timer."""
+    calls = np.sort(calls, order="ended")
+    together = np.diff(calls["ended"]) * _BATCH < np.abs(np.diff(calls["began"])) - _JITTER
+    return bool(3 * together.sum() > len(together))
 
 
 def hangs_at(fault: Fault) -> str:

@@ -130,7 +130,7 @@ def _with_waits(figures: CallsUnderFault, calls: Calls, end: int) -> CallsUnderF
     timed = ~np.isin(outcomes, call_log.UNTIMED)
     waiting = timed & (calls["ended"] >= end)
     reads, connects, died = (
-        waits[(outcomes == how) & ~waiting] for how in (*call_log.GIVEN_UP, Outcome.DIED)
+        calls[(outcomes == how) & ~waiting] for how in (*call_log.GIVEN_UP, Outcome.DIED)
     )
     gave_up = np.concatenate((reads, connects))
     return replace(
@@ -140,7 +140,7 @@ def _with_waits(figures: CallsUnderFault, calls: Calls, end: int) -> CallsUnderF
         read_timeout=_timeout(reads),
         connect_timeout=_timeout(connects),
         died=len(died),
-        died_after=_most(died),
+        died_after=_most((died["ended"] - died["began"]) / NS),
         waiting=int(waiting.sum()),
         waiting_for=_most(waits[waiting]),
         longest_wait=_most(waits[timed]),
@@ -148,13 +148,15 @@ def _with_waits(figures: CallsUnderFault, calls: Calls, end: int) -> CallsUnderF
     )
 
 
-def _timeout(waits: "np.typing.NDArray[np.float64]") -> float | None:
+def _timeout(calls: Calls) -> float | None:
     """The median, or the shortest of scattered waits: some clients leave the closing to the garbage collector."""
-    if not len(waits):
+    if not len(calls):
         return None
+    waits = (calls["ended"] - calls["began"]) / NS
     median = float(np.median(waits))
     agree = np.abs(waits - median) <= SAME_WAIT * median
-    return round(median if agree.mean() >= MIN_AGREEING else float(waits.min()), 6)
+    is_prompt = agree.mean() >= MIN_AGREEING and not call_log.closed_in_batches(calls)
+    return round(median if is_prompt else float(waits.min()), 6)
 
 
 def _most(waits: "np.typing.NDArray[np.float64]") -> float | None:

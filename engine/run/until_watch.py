@@ -143,6 +143,8 @@ class UntilWatch:
             return False
         if not len(given_up):
             return not np.isin(unsettled["outcome"], (*counted, *watched)).any()
+        if at and lasted < QUIET and call_log.closed_in_batches(given_up):
+            return False  # only the shortest wait of several batches comes close to the timeout
         is_longer = waiting["ended"] - waiting["began"] > (given_up["ended"] - given_up["began"]).max()
         return not (is_longer | (waiting["began"] < given_up["began"][:times][-1])).any()
 

@@ -97,12 +97,13 @@ def record(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     return record
 
 
-def test_calls_that_are_closed_late_do_not_lengthen_the_timeout(record: Any) -> None:
+@pytest.mark.parametrize("interval", [4 * NS, 800 * MS])
+def test_calls_that_are_closed_late_do_not_lengthen_the_timeout(record: Any, interval: int) -> None:
     class Collected(Caller):
         def events(self, due: int) -> list[tuple[int, int, bytes | None]]:
-            """Of the calls that it gave up, it closes all at once every 4 s."""
+            """Of the calls that it gave up, it closes all at once after each interval."""
             return [
-                (at if data else at + -at % (4 * NS), call, data) for at, call, data in super().events(due)
+                (at if data else at + -at % interval, call, data) for at, call, data in super().events(due)
             ]
 
     figures, _, _ = record(Collected(hangs=True, timeout=2 * NS))

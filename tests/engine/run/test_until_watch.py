@@ -139,6 +139,13 @@ def test_a_hang_waits_for_its_own_timeout(
     assert scene.holds(4) == holds
 
 
+def test_a_hang_goes_on_while_calls_are_closed_in_batches(scene: Scene) -> None:
+    scene.fault = {"hang": {"to": "db"}}
+    scene.begin("3 timeouts")
+    scene.calls([(0.1, 3), (0.3, 3), (0.5, 3)], [])
+    assert [scene.holds(4), scene.holds(10)] == [False, True]
+
+
 def test_a_fault_waits_for_a_call_and_counts_passes_from_it(scene: Scene) -> None:
     scene.begin("1 call, 2 passes")
     scene.hits = 1  # an idle connection
