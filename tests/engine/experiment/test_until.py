@@ -28,7 +28,7 @@ def test_all_conditions_are_read_and_written_back() -> None:
 @pytest.mark.parametrize(
     ("fault", "words"),
     [
-        ({"until": "10"}, "'10' is no condition. Use 2s, 10 passes"),
+        ({"until": "10"}, "'10' is no condition. Use 2s, 5 calls"),
         ({"until": "2s, 0 passes"}, "'0 passes' is no condition"),
         ({"until": "2s,"}, "'' is no condition"),
         ({"until": {"passes": 3}}, "as one text"),
