@@ -84,7 +84,8 @@ class ScheduleForm(forms.Form):
         data = dict(self.cleaned_data)
         data["catch_up"] = data["catch_up"] or Schedule.CatchUp.SKIP.value
         data["busy"] = data["busy"] or Schedule.Busy.SKIP.value
-        data["fail_on"] = data["fail_on"] or FINDINGS
+        if not (data["service"] and data["fail_on"]):  # only an assessment takes it
+            del data["fail_on"]
         return data
 
     def add_problems(self, error: BadInput) -> None:
