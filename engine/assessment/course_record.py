@@ -8,7 +8,7 @@ from itertools import zip_longest
 from engine.assessment._pace import RAISE_LIMIT, Pacing
 from engine.assessment._stopped import first_stop
 from engine.assessment.plan_parts import CHECK, Plan, Step, Try
-from engine.assessment.question_answers import NO_EFFECT, RATE_LIMIT, answers, stays_broken
+from engine.assessment.question_answers import NO_EFFECT, RATE_LIMIT, answers, left_exited, stays_broken
 from engine.judge.result import Result
 
 ALONE_AFTER = 2  # failures, after which a question gets a run of its own: another one may be the cause
@@ -45,6 +45,7 @@ class Record:
         for (step, result), after in zip_longest(self.runs, self.runs[1:]):
             worked = has_begun(after[1]) if after and after[0].key == CHECK else None
             self._count(step, result, was_broken=worked is False)
+            worked = worked and not left_exited(result)
             if step.questions and stays_broken(result) and not worked:
                 self._breaking.append((step, not any(list(answers(step, result).values())[-1:])))
             elif (

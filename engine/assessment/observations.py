@@ -10,7 +10,7 @@ from typing import NamedTuple
 from engine import units
 from engine.assessment import _pace, paths, questions
 from engine.assessment.plan_parts import CHECK, Plan, Step, Try
-from engine.assessment.question_answers import answers
+from engine.assessment.question_answers import answers, left_exited
 from engine.assessment.questions import Trait
 from engine.json_object import Json
 from engine.judge.call_result import CallsUnderFault
@@ -189,7 +189,7 @@ def observations(plan: Plan, tries: Sequence[Try]) -> list[Observation]:
         with suppress(KeyError):
             found.append((plan.step(tried.step), tried))
     return [
-        replace(seen, healed_idle=after is not None and _found_well(*after))
+        replace(seen, healed_idle=after is not None and _found_well(*after) and not left_exited(seen.result))
         for (step, tried), after in zip(found, [*found[1:], None], strict=False)
         for seen in _of_run(plan, step, tried)
     ]

@@ -77,3 +77,8 @@ def stays_broken(result: Result) -> bool:
 def left_blocked(result: Result) -> str:
     """Returns a sentence with the remedy if a server has blocked its client's host. No restart of the client helps."""
     return next((f"{row.headline.rstrip('.')}." for row in result.expectations if row.name == _bans.NAME), "")
+
+
+def left_exited(result: Result) -> bool:
+    """Whether a node was gone at the end. If the next run works, something has started it: it did not recover."""
+    return any(row["back_at"] is None for row in result.measurements.get("exits", ()))

@@ -253,3 +253,11 @@ def test_a_blocked_host_ends_the_assessment_and_is_no_finding():
     )
     assert (ran, report(plan, tries).verdict) == ([DB], "unknown")
     assert course.next_action(plan, tries).text == "Flush the host cache. Then assess again."
+
+
+def test_a_process_that_the_next_run_starts_has_not_recovered_by_itself():
+    exits = {"exits": [{"service": "api", "node": "n1", "at": 12.2, "back_at": None}]}
+    ran, tries = driven(
+        small_plan(), STUCK, lambda _, result, n: result if n else replace(result, measurements=exits)
+    )
+    assert (ran, keys(report(small_plan(), tries))) == ([DB, CHECK, CACHE], ["no-reconnect:api:db"])
