@@ -33,7 +33,7 @@ class BlindHealthCheck(Rule):
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         for name in dict.fromkeys(journey.service for journey in observation.plan.journeys):
             if not paths.service(observation.plan, name).health_page.strip("/"):
-                remedy = "If it has one, such as /health, make that the path of its connection."
+                remedy = "Set the path of its connection, such as /health."
                 yield NotMeasured(f"Health check: {name} has no health page", remedy, place=(name, name, ""))
         if journeys := [
             j
