@@ -1,11 +1,16 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from engine.assessment import kinds
+from engine.assessment import kinds, paths
 from engine.assessment.observations import Observation
 from engine.assessment.rules import DATA, History, NotMeasured, Outcome, Rule, _effects, _losses
 from engine.assessment.rules._losses import Cause
 from engine.judge.journey_result import LOST
+
+OF_KILLED_WORKER = (
+    "Acknowledge each job only when it is done. If the broker still has these jobs, shorten the time after which "
+    "it delivers them again, or raise the effect's `within`."
+)
 
 
 class LostEffect(Rule):
@@ -40,6 +45,10 @@ class LostEffect(Rule):
             found = _effects.found(
                 loss.service, f"{loss.text} {observation.circumstance}, although acknowledged", loss.wrong
             )
-            yield replace(found, directness=observation.dependency == loss.service)
+            is_killed = observation.dependency == loss.service
+            is_worker = paths.in_background(observation.plan, loss.service)
+            yield replace(
+                found, fix=OF_KILLED_WORKER if is_killed and is_worker else "", directness=is_killed
+            )
         else:
             yield from _losses.cleared(observation, losses)
