@@ -14,6 +14,19 @@ DEFECT, RISK = "defect", "risk"
 
 
 @dataclass(frozen=True)
+class Excerpt(JsonObject):
+    """One piece of evidence, as the run recorded it. Secrets are masked."""
+
+    type: Annotated[str, "response, exit, log, stack or event"]
+    node: Annotated[str, "that it comes from"]
+    at: Annotated[float, "when, on the time axis of the finding's run"]
+    text: Annotated[str, "may have several lines"]
+    service: Annotated[str, "of that node"] = ""
+    count: Annotated[int, "log lines with this pattern, or threads with this stack"] = 1
+    trace_id: Annotated[str, "of a response: what its request sent in `traceparent`"] = ""
+
+
+@dataclass(frozen=True)
 class Finding(JsonObject):
     """One weakness, however many runs and journeys show it."""
 
@@ -42,6 +55,13 @@ class Finding(JsonObject):
     class_: Annotated[
         str, "defect if a change of code or settings fixes it; risk if it follows from the set-up"
     ] = DEFECT
+    evidence: Annotated[tuple[Excerpt, ...], "from `run`, the most telling first"] = ()
+    location: Annotated[
+        str | None, "file:line of the innermost frame in the service's own code; null where none was seen"
+    ] = None
+    cause: Annotated[str, "what the evidence shows, in one sentence. It may quote a log"] = ""
+    missing: Annotated[str, "why there is no `location`, and how to get one"] = ""
+    library: Annotated[str, "that the evidence names; `fix` then gives its own setting"] = ""
 
     @classmethod
     def from_dict(cls, data: Mapping[str, Any]) -> Self:
