@@ -3,7 +3,7 @@
 from base64 import b64decode
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Any, TypedDict
+from typing import Any, NotRequired, TypedDict
 
 import numpy as np
 
@@ -33,6 +33,7 @@ class Line(TypedDict):
     missed: int  # calls since then that are in no line
     ended: str
     waiting: str
+    clients: NotRequired[list[str]]
 
 
 def unpack(text: str) -> Calls:
@@ -52,6 +53,7 @@ class Metered:
     opened: list[tuple[int, int]] = field(default_factory=list)  # when, on its clock, and how many
     gaps: list[tuple[int, int]] = field(default_factory=list)  # in which calls were missed
     connecting: list[tuple[int, Calls]] = field(default_factory=list)  # each reading's time and open attempts
+    clients: set[str] = field(default_factory=set)
 
     def calls(self) -> Calls:
         """On our clock. Those that still wait end with the latest reading."""
@@ -109,6 +111,7 @@ class CallLog:
                 meter.opened.append((line["now"], line["opened"]))
             if line["missed"]:
                 meter.gaps.append((meter.until, line["now"]))
+            meter.clients.update(line.get("clients", ()))
             waiting = unpack(line["waiting"])
             meter.connecting.append((line["now"], waiting[waiting["outcome"] == Outcome.CONNECTING]))
             meter.offset, meter.until, meter.waiting = min(meter.offset, offset), line["now"], line["waiting"]

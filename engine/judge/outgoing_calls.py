@@ -81,8 +81,10 @@ def _measure(run: Recording, log: CallLog, fault: Fault, to: str) -> tuple[Calls
     assert step
     met = call_log.met(calls_of(own), start, end, step.fault)
     attempts = [began for meter in own for began in begun(meter.connecting_at(end), start, end)["began"]]
+    clients = {client for meter in own for client in meter.clients}
     figures = replace(
         _with_waits(figures, met, end),
+        client=clients.pop() if len(clients) == 1 else "",
         first_at=round((max(start, int(met["began"].min())) - run.ns(0)) / NS, 6) if len(met) else None,
         connecting_for=_most((end - np.array(attempts)) / NS),
     )

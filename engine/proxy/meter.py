@@ -22,6 +22,11 @@ MIN_WAIT = 10_000_000  # ns; what is sent less long before the caller closes is 
 SLOW_CONNECT = 900_000_000  # ns; TCP repeats its first packet after a second
 FIELDS = 3  # of a call in a reading: when it began, when it ended, its Outcome
 _ERROR = re.compile(rb"HTTP/1\.[01] (?:5\d\d|429)|-[A-Z]+ ")  # of HTTP or Redis
+_USER_AGENT = re.compile(
+    rb"[A-Z]+ \S+ HTTP/1\.[01]\r\n(?:[^\r\n]+\r\n)*?(?i:user-agent): *([A-Za-z][A-Za-z.-]{0,23})[/ \r]"
+)
+_MAX_HEAD = 4096  # bytes that are searched for it
+_MAX_CLIENTS = 4
 _DATA, _HEADERS, _RST_STREAM, _END_STREAM = 0, 1, 3, 0x1  # of HTTP/2
 
 
@@ -45,6 +50,7 @@ class Reading(TypedDict):
     connections: int  # opened since the meter began
     open: int
     tls: bool
+    clients: list[str]  # the products in the User-Agent of plain HTTP/1 calls, without their versions
     first: int  # the number of the first call in `ended`
     ended: str  # FIELDS integers of 64 bits for each call, in base64
     waiting: str  # likewise, up to `now`; and calls that were just given up, whose process may yet exit
@@ -54,6 +60,7 @@ class Meter:
     def __init__(self) -> None:
         self.open: set[Conversation] = set()
         self.tls = False
+        self.clients: set[str] = set()
         self._id = os.urandom(8).hex()
         self._connections = 0
         self._count = 0  # of calls that have ended
@@ -94,6 +101,10 @@ class Meter:
             else:
                 self._given_up.append((began, ended, outcome, owner))
 
+    def note_client(self, request: bytes) -> None:
+        if len(self.clients) < _MAX_CLIENTS and (match := _USER_AGENT.match(request, 0, _MAX_HEAD)):
+            self.clients.add(match[1].decode())
+
     def withdraw(self, conversation: "Conversation") -> None:
         self.open.discard(conversation)
         self._connections -= 1
@@ -110,6 +121,7 @@ class Meter:
             "connections": self._connections,
             "open": len(self.open),
             "tls": self.tls,
+            "clients": sorted(self.clients),
             "first": self._count - len(ended) // FIELDS,
             "ended": b64encode(ended).decode(),
             "waiting": b64encode(waiting).decode(),
@@ -180,6 +192,8 @@ class Conversation:
             return self._sent_frames(now, self._frames[0], data)
         calls, tls = self._calls.sent(data, now), self._calls.tls
         self._meter.tls |= tls is not None
+        if calls and not self._latest:
+            self._meter.note_client(data)
         if calls and self._waiting and now - self.waiting_since > MAX_GAP:
             self._shared = True
         self._spoke = now if calls == [TURN] or (self._fresh and not calls) else self._spoke

@@ -51,6 +51,7 @@ class LiveCalls:
             "missed": max(0, first - calls),
             "ended": b64encode(ended[max(0, calls - first) :].tobytes()).decode(),
             "waiting": reading["waiting"],
+            "clients": reading.get("clients", []),  # the proxy of another host may be older
         }
 
     def is_complete(self, end: int) -> bool:

@@ -26,7 +26,8 @@ from engine.verdict import Judgement
 ZERO, START, END, OVER = 100 * NS, 103 * NS, 113 * NS, 116 * NS
 FAR = 7_000 * NS  # by which the clock of the meter's host is ahead
 MS = 1_000_000
-GET, OK, ERROR = b"GET / HTTP/1.1\r\n\r\n", b"HTTP/1.1 200 OK\r\n\r\n", b"HTTP/1.1 503 No\r\n\r\n"
+GET = b"GET / HTTP/1.1\r\nUser-Agent: Go-http-client/1.1\r\n\r\n"
+OK, ERROR = b"HTTP/1.1 200 OK\r\n\r\n", b"HTTP/1.1 503 No\r\n\r\n"
 
 
 @dataclass
@@ -220,3 +221,7 @@ def test_an_interval_has_its_calls_and_waits(record: Any) -> None:
             "gave_up_after": 1,
         }
     ]
+
+
+def test_the_result_names_the_client_of_the_calls(record: Any) -> None:
+    assert record(Caller(hangs=True))[0].client == "Go-http-client"

@@ -271,3 +271,18 @@ def test_grpc_calls_on_an_open_connection_are_measured_singly(proxy: Proxy) -> N
         until(lambda: reader.outcomes() == [ANSWERED, GAVE_UP])
     server.stop(0).wait()
     proxy.order("close", proxy.links.pop(port))
+
+
+@pytest.mark.parametrize(
+    ("sent", "clients"),
+    [
+        (b"GET / HTTP/1.1\r\nhost: a\r\nuser-agent: node\r\n\r\n", ["node"]),
+        (b"GET / HTTP/1.1\r\nUser-Agent: python-requests/2.32 (key=secret)\r\n\r\n", ["python-requests"]),
+        (b"POST / HTTP/1.1\r\nContent-Length: 18\r\n\r\nUser-Agent: body\r\n", []),
+        (b"*2\r\n$3\r\nGET\r\n$15\r\nUser-Agent: key\r\n", []),
+    ],
+)
+def test_only_the_product_in_the_user_agent_header_is_kept(sent: bytes, clients: list[str]) -> None:
+    meter = Meter()
+    meter.opened(0).sent(0, sent)
+    assert meter.reading(MS)["clients"] == clients
