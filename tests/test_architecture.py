@@ -13,7 +13,7 @@ from engine import ROOT
 GROUND = "the ground floor"
 FLOORS = (  # the rooms of engine/, lowest first; a room imports lower floors only, and a floor's rooms not one another
     {GROUND},
-    {"history", "kinds", "wire"},
+    {"history", "kinds", "wire", "_frames"},
     {"target", "specs", "workloads", "extras"},
     {"host", "checkers"},
     {"clients", "proxy"},

@@ -1,0 +1,64 @@
+"""Reads stacks and logged tracebacks, and finds the innermost frame in the application's own code.
+
+Each language has a module with `stacks`, which returns the outermost exception first and its causes after it,
+and `call`, which names the function of a library frame.
+"""
+
+import json
+import posixpath
+import re
+from collections.abc import Iterator, Sequence
+
+from engine._frames import go, java, node, php, python, ruby
+from engine._frames.trace import Application, Stack
+from engine._frames.trace import Frame as Frame
+from engine._frames.trace import Trace as Trace
+
+LANGUAGES = {"python": python, "java": java, "node": node, "go": go, "ruby": ruby, "php": php}
+MAX_LINE = 600  # characters; bounds the time that a pattern takes on any log line
+_COLOR = re.compile(r"\x1b\[[0-9;]*m")
+_INSTALLED = re.compile(r"^.*/(?:site|dist)-packages/")
+
+
+def read(text: str, root: str = "", own: Sequence[str] = ()) -> Trace | None:
+    """Returns None if the text has no frames.
+
+    `root` is the working directory of the process. `own` names the application's packages, which tell its code from
+    libraries in Java and in Python's site-packages.
+    """
+    application = Application(root, own)
+    lines = [line[:MAX_LINE].rstrip() for line in _COLOR.sub("", _unwrapped(text)).splitlines()]
+    found: dict[str, list[Stack]] = {
+        name: reader.stacks(lines, application) for name, reader in LANGUAGES.items()
+    }
+    language = max(found, key=lambda name: sum(len(stack.frames) for stack in found[name]))
+    stacks = [stack for stack in found[language] if stack.frames]
+    if not stacks:
+        return None
+    error = found[language][0].error.strip()
+    for stack in reversed(stacks):
+        for i, frame in enumerate(stack.frames):
+            if frame.is_own:
+                file = _INSTALLED.sub("", application.relative(posixpath.normpath(frame.file)))
+                location = f"{file}:{frame.line}" if frame.line else None
+                call = LANGUAGES[language].call(stack.frames[i - 1]) if i else ""
+                return Trace(language, tuple(stack.frames), location, call, error)
+    return Trace(language, tuple(stacks[-1].frames), None, "", error)
+
+
+def _unwrapped(text: str) -> str:
+    """Structured logs hold a traceback in one line, as a string with escapes."""
+    if "\n" in text.strip():
+        return text
+    try:
+        return "\n".join(_strings(json.loads(text[text.index("{") :]))) or text
+    except (ValueError, RecursionError):
+        return re.sub(r'\\([nt"/\\])', lambda match: {"n": "\n", "t": "\t"}.get(match[1], match[1]), text)
+
+
+def _strings(value: object) -> Iterator[str]:
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, dict | list):
+        for item in value.values() if isinstance(value, dict) else value:
+            yield from _strings(item)

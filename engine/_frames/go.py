@@ -1,0 +1,38 @@
+"""Go's panics and goroutine dumps. Of several goroutines, the first is the one that failed."""
+
+import re
+from collections.abc import Sequence
+from itertools import pairwise
+
+from engine._frames.trace import Application, Frame, Stack
+
+_PLACE = re.compile(r"\s+(\S.*\.(?:go|s)):(\d+)(?: \+0x\w+.*)?$")
+_FOREIGN = re.compile(r"@v\d|(^|/)vendor/|/pkg/mod/|^/usr/(local/go|lib/go[^/]*|share/go[^/]*)/src/|^_cgo_")
+# GOROOT can be anywhere, and -trimpath removes it. So the import path identifies the standard library.
+_STANDARD = re.compile(
+    r"(archive|bufio|bytes|cmp|compress|container|context|crypto|database|debug|embed|encoding|errors|expvar|flag"
+    r"|fmt|hash|html|image|index|internal|io|iter|log|maps|math|mime|net|os|path|plugin|reflect|regexp|runtime"
+    r"|slices|sort|strconv|strings|sync|syscall|testing|text|time|unicode|unique|weak)(/|\.[^/]*$)|go/"
+)
+
+
+def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
+    stack = Stack()
+    for line, below in pairwise(lines):
+        if stack.frames and line.startswith(("goroutine ", "created by ")):
+            break
+        if place := _PLACE.match(below):
+            function = re.sub(r"\([^()]*\)$", "", line.strip())
+            if function in ("panic", "runtime.gopanic"):
+                stack.frames.clear()  # the frames so far only recovered and logged it
+                continue
+            is_foreign = _STANDARD.match(function) or _FOREIGN.search(place[1])
+            is_own = function.startswith("main.") or not is_foreign
+            stack.frames.append(Frame(place[1], int(place[2]), function, is_own))
+        elif not stack.error and (error := re.search(r"(panic|fatal error)[: ].*", line)):
+            stack.error = error[0]
+    return [stack]
+
+
+def call(frame: Frame) -> str:
+    return re.sub(r"[(*)]", "", re.sub(r"/v\d+\.", ".", frame.function).rpartition("/")[2])

@@ -1,0 +1,32 @@
+"""PHP's exceptions. A numbered line has the place of a call and the function that was called there."""
+
+import re
+from collections.abc import Sequence
+
+from engine._frames.trace import Application, Frame, Stack
+
+_THROWN = re.compile(r"(?:^| )(?:in|at) (/\S+\.(?:php|phtml|inc))(?::| on line )(\d+)\)?$")
+_CALL = re.compile(r"(?:^|\s)#\d+ (\S.*?)\((\d+)\): ([^(]+)")
+_FOREIGN = re.compile(r"(^|/)vendor/|^phar://|^/usr/(share|local/lib)/(php|pear)/|/var/cache/|eval\(\)")
+
+
+def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
+    chain, stack = list[Stack](), Stack()
+    for line in lines:
+        if match := _CALL.search(line):
+            if stack.frames:
+                stack.frames[-1] = stack.frames[-1]._replace(function=match[3])
+            stack.frames.append(_frame(match))
+        elif (match := _THROWN.search(line)) and not line.lstrip().startswith("thrown in"):
+            stack = Stack(re.sub(r"^.*Uncaught |^Next ", "", line[: match.start()]), [_frame(match)])
+            # PHP prints the cause first, and Monolog prints it last.
+            chain.insert(len(chain) if "[previous exception]" in line else 0, stack)
+    return chain or [stack]
+
+
+def call(frame: Frame) -> str:
+    return frame.function
+
+
+def _frame(match: re.Match[str]) -> Frame:
+    return Frame(match[1], int(match[2]), "", not _FOREIGN.search(match[1]))

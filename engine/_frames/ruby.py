@@ -1,0 +1,34 @@
+"""Ruby's backtraces. Since 3.4 a method has a straight opening quote and its class's name."""
+
+import re
+from collections.abc import Sequence
+
+from engine._frames.trace import Application, Frame, Stack
+
+_FRAME = re.compile(
+    r"(?:^|\s)(?P<gem>[\w-]+ \([\w.]+\) )?(?P<file>\S+):(?P<line>\d+):in [`'](?P<method>[^']*)'(?:: (?P<error>.*))?"
+)
+_FOREIGN = re.compile(r"(^|/)(gems|vendor|lib(64)?/ruby|share/ruby\w*|(site|vendor)_ruby)/|^[<(-]|\)$")
+
+
+def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
+    chain = [Stack()]
+    is_reversed = any("(most recent call last)" in line for line in lines)
+    for line in reversed(lines) if is_reversed else lines:
+        if match := _FRAME.search(line):
+            if match["error"] and chain[-1].frames:
+                chain.append(Stack())
+            file, method = match["file"], match["method"]
+            is_launcher = method.startswith("<") and re.search(r"(^|/)bin/[^/.]+$", file)
+            # A method written in C, such as `load`, is shown at the line of its caller.
+            is_launcher = is_launcher or (method.endswith(("load", "require")) and "bin/" in file)
+            is_own = not (match["gem"] or is_launcher or _FOREIGN.search(file))
+            chain[-1].frames.append(Frame(file, int(match["line"]), method, is_own))
+            chain[-1].error = match["error"] or chain[-1].error
+        elif line and not chain[0].frames:
+            chain[0].error = line
+    return chain
+
+
+def call(frame: Frame) -> str:
+    return frame.function

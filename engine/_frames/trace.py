@@ -1,0 +1,48 @@
+"""What the readers of all languages return."""
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+_INSIDE_PACKAGE = re.compile(r"/(site-packages|dist-packages|node_modules)/[^/]")
+
+
+class Frame(NamedTuple):
+    file: str
+    line: int  # 0 if the runtime gave none
+    function: str
+    is_own: bool
+
+
+@dataclass
+class Stack:
+    """The frames of one thread or one exception, innermost first."""
+
+    error: str = ""
+    frames: list[Frame] = field(default_factory=list)
+
+
+@dataclass(frozen=True)
+class Trace:
+    """`frames` belong to the deepest cause that passed through own code. `error` is the outermost exception."""
+
+    language: str
+    frames: tuple[Frame, ...]
+    location: str | None
+    call: str
+    error: str
+
+
+class Application(NamedTuple):
+    """What is known of the process: its working directory, and its own Java or Python packages."""
+
+    root: str
+    packages: Sequence[str]
+
+    def relative(self, file: str) -> str:
+        return file.removeprefix(f"{self.root.rstrip('/')}/") if self.root.strip("/") else file
+
+    def owns(self, file: str, foreign: re.Pattern[str]) -> bool:
+        """A process that runs inside an installed package owns the files of that package."""
+        return not foreign.search(self.relative(file) if _INSIDE_PACKAGE.search(self.root) else file)

@@ -1,0 +1,110 @@
+"""The files in samples/ are the output of the real runtimes, with other folders in their paths."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from engine._frames import read
+
+ROOT = "/srv/shop"
+SITE = "/opt/venv/lib/python3.12/site-packages"
+
+
+def python(*places: str) -> str:
+    frames = [place.split() for place in places]
+    return "\n".join(f'  File "{file}", line 7, in {function}' for file, function in frames)
+
+
+def java(*frames: str) -> str:
+    return "java.io.IOException: away\n" + "\n".join(f"\tat {frame}" for frame in frames)
+
+
+@pytest.mark.parametrize("as_json", [False, True])
+@pytest.mark.parametrize(
+    ("name", "location", "call", "error"),
+    [
+        ("python-chained", "prices.py:3", "requests.get", "RuntimeError: no price"),
+        ("python-group", "prices.py:10", "asyncio.streams.open_connection", "ExceptionGroup: unhandled"),
+        ("python-3.13", "cache.py:6", "urllib.request.urlopen", "urllib.error.URLError"),
+        ("node", "app.js:2", "rates-client.get", "Error: rates is away"),
+        ("node-module", "app.mjs:1", "", "Error: no price"),
+        ("node-event", None, "", "Error: connect ECONNREFUSED"),
+        ("java", "com/shop/Main.java:3", "Client.get", "java.lang.IllegalStateException: no price"),
+        ("go", "main.go:4", "strings.Repeat", "panic: strings: negative"),
+        ("ruby", "app.rb:2", "get", "no price (RuntimeError)"),
+        ("php", "index.php:2", "Acme\\Client->get", "LogicException: no price"),
+    ],
+)
+def test_a_real_traceback_gives_the_own_line_of_its_deepest_cause(
+    name: str, location: str | None, call: str, error: str, as_json: bool
+) -> None:
+    text = (Path(__file__).parent / "samples" / f"{name}.txt").read_text()
+    trace = read(json.dumps({"level": 50, "err": {"stack": text}}) if as_json else text, ROOT)
+    assert trace
+    assert (trace.language, trace.location, trace.call) == (name.partition("-")[0], location, call)
+    assert trace.error.startswith(error)
+
+
+@pytest.mark.parametrize(
+    ("text", "location"),
+    [
+        (python("/opt/venv/bin/gunicorn <module>", f"{SITE}/gunicorn/arbiter.py run"), None),
+        (python("/srv/shop/manage.py main", "/srv/shop/.venv/lib/python3.12/site-packages/x.py f"), None),
+        (python("/srv/shop/bin/server price", "<string> f", "uvloop/loop.pyx run"), "bin/server:7"),
+        (python("/srv/shop/./a.py f", "/deps/unheard/b.py f", "/deps/urllib3/response.py read"), "a.py:7"),
+        (python("/srv/shop/a.py f", "/srv/shop/requests/api.py get"), "a.py:7"),
+        (python("/srv/shop2/a.py f"), "/srv/shop2/a.py:7"),
+        ('  File \x1b[35m"/srv/shop/a.py"\x1b[0m, line \x1b[35m7\x1b[0m, in \x1b[35mf\x1b[0m', "a.py:7"),
+        (java("org.unheard.Client.get(Client.java:2)", "com.shop.Prices.rate(Prices.java:4)"), None),
+        (java("org.unheard.Client.get(Client.java:2)", "App.lambda$main$0(App.java:4)"), "App.java:4"),
+        (java("org.apache.catalina.startup.Bootstrap.main(Bootstrap.java:4)"), None),
+        (java("com.shop.http.Client.get(Client.java:2)", "com.shop.web.Main.main(Main.java:4)"), None),
+        (java("x.y.A.f(A.java:2) ~[y-1.jar:1]", "com.shop.B.f(B.kt:4) ~[classes/:na]"), "com/shop/B.kt:4"),
+        ("/srv/shop/a.js:9\n  throw err;\n\nError: x\n    at TCP.done (node:net:1:2)", "a.js:9"),
+        ("Error: x\n    at async f (file:///srv/shop/my%20app/(web)/a.mjs:3:1)", "my app/(web)/a.mjs:3"),
+        ("Error: x\n    at emit (events.js:3:1)\n    at /srv/shop/node_modules/pg/a.js:1:1", None),
+        (
+            "main.recovery.func1()\n\tshop/log.go:3 +0x1\npanic({0x1, 0x2})\n\truntime/panic.go:7 +0x1\n"
+            "net/http.Get(...)\n\tnet/http/client.go:4\nx.io/y.Get()\n\tx.io/y@v1.0.0/y.go:5 +0x1\n"
+            "shop/prices.Rate()\n\tshop/prices/rate.go:6 +0x1",
+            "shop/prices/rate.go:6",
+        ),
+        (
+            "/usr/local/bundle/gems/pg-1.5.9/lib/pg.rb:6:in 'PG.connect': away (PG::Error)\n"
+            "\tfrom <internal:kernel>:168:in 'Kernel#loop'\n\tfrom /srv/shop/a.rb:3:in 'Shop#price'",
+            "a.rb:3",
+        ),
+        ("pg (1.5.9) lib/pg.rb:6:in `connect'\n/usr/local/bin/puma:25:in `load'", None),
+    ],
+)
+def test_only_own_code_becomes_the_location(text: str, location: str | None) -> None:
+    trace = read(text, ROOT)
+    assert trace
+    assert trace.location == location
+
+
+@pytest.mark.parametrize(
+    ("text", "own", "location"),
+    [
+        (python(f"{SITE}/shop/prices.py rate", f"{SITE}/shopify/api.py get"), "shop", "shop/prices.py:7"),
+        (
+            java(
+                "java.net.Socket.read(java.base@17.0.15/Socket.java:9)",
+                "com.shopify.Client.get(Client.java:2)",
+                "com.shop.Rates$$SpringCGLIB$$0.get(<generated>)",
+                "app//com.shop.web.Prices$1.rate(Prices.java:41)",
+            ),
+            "com.shop",
+            "com/shop/web/Prices.java:41",
+        ),
+    ],
+)
+def test_the_packages_of_the_process_tell_own_code_from_libraries(text: str, own: str, location: str) -> None:
+    traces = read(text, ROOT), read(text, ROOT, [own])
+    assert [trace.location for trace in traces if trace] == [None, location]
+
+
+@pytest.mark.parametrize("text", ["", "{", "GET /a.js:3 200", "started\n  at 10:41:07", '{"a":' + "[" * 2000])
+def test_text_without_frames_is_no_trace(text: str) -> None:
+    assert read(text) is None
