@@ -83,6 +83,8 @@ def follow_names(row: Finding, present: Mapping[int, str]) -> None:
         return
     found = row.shown
     texts: Json = {name: renamed(found[name], names) for name in NAMING}
+    # The service of an excerpt decides who may read it.
+    texts["evidence"] = tuple(replace(e, service=names.get(e.service, e.service)) for e in found.evidence)
     found = replace(found, covers=tuple(renamed(key, names) for key in found.covers), **texts)
     if not Finding.objects.filter(target=row.target_id, key=found.key).exclude(pk=row.pk).exists():
         row.key, row.data = found.key, found.to_dict()

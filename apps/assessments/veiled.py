@@ -1,18 +1,24 @@
-"""Plans, reports and findings as a reader may see them: the services of other teams have neutral names."""
+"""Plans, reports and findings as a reader may see them: the services of other teams have neutral names.
+
+What a finding quotes of such a service is withheld.
+"""
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
 from apps.accounts.visibility import is_limited, once
+from apps.assessments import _private
 from apps.runs.involved import Involved
 from apps.runs.veil import Veil
+from engine.assessment.result import Finding
 from engine.errors import EngineError, Refused
+from engine.json_object import Json
 
-# Keys whose values are fixed words, or the numbers of runs
+# Keys whose values are fixed words, the numbers of runs, or about the reader's own code
 FIXED = frozenset({
     "chart", "declared", "fault", "impact", "kind", "measured", "question", "questions", "run", "runs", "severity",
-    "verdict", "kinds", "class", "fail_on",
+    "verdict", "kinds", "class", "fail_on", "type", "trace_id", "location", "library",
 })  # fmt: skip
 
 
@@ -27,6 +33,25 @@ def column(row: Any, stored: Any) -> Any:
     """For `per_reader`."""
     veil = veil_of(row)
     return _shown(stored, veil) if veil else stored
+
+
+def report(row: Any, stored: Json) -> Any:
+    """For `per_reader`."""
+    return column(row, _private.of_report(stored, _seen(row)))
+
+
+def finding(row: Any, stored: Json) -> Any:
+    """For `per_reader`."""
+    return column(row, _private.of_finding(stored, _seen(row)))
+
+
+def public(found: Finding) -> Finding:
+    """For people without a login, who see nothing of any service's logs and code."""
+    return Finding.from_dict(_private.of_finding(found.to_dict(), ()) | {"missing": ""})
+
+
+def _seen(row: Any) -> set[str]:
+    return {service["name"] for service in row.involved} - veil_of(row).names.keys()
 
 
 def reason(row: Any, stored: str) -> str:
