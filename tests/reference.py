@@ -11,7 +11,7 @@ from pathlib import Path
 import django
 
 from engine import ROOT, clients, kinds, probes, workloads
-from engine.assessment import rules
+from engine.assessment import _libraries, rules
 from engine.experiment.templates import templates
 from engine.inspection import catalogue
 from engine.parameters import parameters
@@ -53,6 +53,22 @@ def _findings() -> list[str]:
     return parts
 
 
+def _client_libraries() -> list[str]:
+    parts = []
+    for name in sorted({library.name for library in _libraries.libraries()}, key=str.lower):
+        rows = ["| finding | dependency | fix |", "|---|---|---|"]
+        entries = [library for library in _libraries.libraries() if library.name == name]
+        for library in entries:
+            for finding in (
+                kind for kind in library.findings if kind in (*rules.REGISTRY.built_in(), "crash")
+            ):
+                fixes = {kind: fix for kind in library.kinds if (fix := library.fix(finding, kind))}
+                for fix in dict.fromkeys(fixes.values()):
+                    rows.append(f"| `{finding}` | {', '.join(k for k in fixes if fixes[k] == fix)} | {fix} |")
+        parts += [f"## {name}", "\n".join(rows), f"See {join([f'<{each.docs}>' for each in entries])}."]
+    return parts
+
+
 def _code(words: Iterable[str]) -> str:
     return ", ".join(f"`{word}`" for word in dict.fromkeys(words))
 
@@ -90,6 +106,7 @@ def _clients() -> list[str]:
 ENDS: dict[str, Callable[[], list[str]]] = {
     "kinds": _kinds,
     "findings": _findings,
+    "libraries": _client_libraries,
     "probes": _probes,
     "workloads": _workloads,
     "clients": _clients,

@@ -1,0 +1,102 @@
+"""Finds the client library that evidence names, and its fix for a finding. The data is in _libraries.yaml."""
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import cache
+from itertools import takewhile
+from pathlib import Path
+from typing import NamedTuple
+
+import yaml
+
+from engine import _frames
+
+CONNECTING = "connecting"  # the key of the fix for `no-timeout`, if the caller waited to connect
+ANY_PROTOCOL = "tcp"  # the kind of a service that names none
+_NOTHING = "(?!)"
+_CATCHING = {
+    "hard-dependency": "Catch `{}` around the call, and answer without the result.",
+    "crash": "Catch `{}` around the call, and fail only that request or job.",
+}
+# Frames that pass a call on with the application's own arguments.
+_PASSING = re.compile(
+    r"(^|/)(contextlib\.py|threading\.py|(concurrent|asyncio|sentry_sdk|opentelemetry|ddtrace|newrelic|wrapt|tenacity)/)"
+)
+_JAVA_SDK = re.compile(
+    r"(org/(springframework|apache|glassfish|jboss|jsoup)|feign|com/(google|stripe|azure|nimbusds)|software/amazon)/"
+)
+
+
+class Advice(NamedTuple):
+    library: str
+    fix: str  # sentences, with code in backticks
+    docs: str = ""
+
+
+@dataclass(frozen=True)
+class Library:
+    name: str
+    docs: str
+    kinds: Sequence[str]
+    fixes: Mapping[str, str | Mapping[str, str]]
+    frames: str = _NOTHING
+    messages: str = _NOTHING
+    direct: bool = False
+    catch: str = ""
+
+    def fix(self, kind: str, dependency_kind: str) -> str:
+        """Returns "" where the library adds nothing to the rule's own fix."""
+        fix = self.fixes.get(kind) or (self.catch and _CATCHING.get(kind, "").format(self.catch))
+        return fix if isinstance(fix, str) else fix.get(dependency_kind, "")
+
+    @property
+    def findings(self) -> list[str]:
+        """The kinds of finding for which it has a fix."""
+        return sorted({*self.fixes, *(_CATCHING if self.catch else ())} - {CONNECTING})
+
+
+@cache
+def libraries() -> tuple[Library, ...]:
+    entries = yaml.safe_load(Path(__file__).with_suffix(".yaml").read_text(encoding="utf-8"))
+    return tuple(Library(**entry) for entry in entries)
+
+
+def advice(
+    kind: str, dependency_kind: str, texts: Sequence[str], *, connecting: bool = False
+) -> Advice | None:
+    """Returns the fix of the first library that `texts` name. Returns None if it has none for `kind`."""
+    if not (library := _named(dependency_kind, texts)):
+        return None
+    fix = library.fix(CONNECTING, dependency_kind) if connecting and kind == "no-timeout" else ""
+    fix = fix or library.fix(kind, dependency_kind)
+    return Advice(library.name, fix, library.docs) if fix else None
+
+
+def _named(dependency_kind: str, texts: Sequence[str]) -> Library | None:
+    if dependency_kind == ANY_PROTOCOL:
+        if any(text.startswith("User-Agent: ") for text in texts):
+            return _named("http", texts)
+        texts = texts[:1]  # the others may be about another dependency, and no kind tells them apart
+    candidates = [each for each in libraries() if dependency_kind in (*each.kinds, ANY_PROTOCOL)]
+    for text in texts:
+        trace = _frames.read(text)
+        frames = _called_frames(trace) if trace else []
+        for library in candidates:
+            if re.search(library.messages, text) or any(re.search(library.frames, each) for each in frames):
+                return None if library.direct and trace and _is_behind_sdk(library, trace) else library
+    return None
+
+
+def _called_frames(trace: _frames.Trace) -> list[str]:
+    """Returns the frames inside the application's innermost call, innermost first. Its server is further out."""
+    inner = takewhile(lambda frame: not frame.is_own, trace.frames)
+    return [f"{frame.file} {frame.function}" for frame in inner if not _PASSING.search(frame.file)]
+
+
+def _is_behind_sdk(library: Library, trace: _frames.Trace) -> bool:
+    """Whether another library stands between the application and this one."""
+    outer = list(takewhile(lambda frame: not re.search(library.frames, frame), _called_frames(trace)[::-1]))
+    if outer and trace.language == "java":  # a Java trace alone doesn't tell which packages are own
+        return bool(_JAVA_SDK.match(outer[-1]))
+    return bool(outer)

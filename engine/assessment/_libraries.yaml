@@ -1,0 +1,288 @@
+# Client libraries, and their fixes for each kind of finding. `python -m bench.fixes` tries them on real programs.
+# The first entry that matches wins, so a library stands before those that it is built on.
+#
+#   kinds     of the dependencies that it talks to
+#   frames    matches "FILE FUNCTION" of a frame inside the application's innermost call. Never list a server's frames.
+#   messages  matches its errors, or its User-Agent
+#   direct    its settings belong to the calling code, so they don't apply where an SDK calls it
+#   catch     what a failed call raises; it gives the fixes for `hard-dependency` and `crash`
+#   fixes     a sentence, or one for each kind of dependency. `connecting` is `no-timeout` while it connects.
+
+- name: requests
+  docs: https://requests.readthedocs.io/en/latest/user/advanced/#timeouts
+  kinds: &http [http, opensearch, etcd]
+  frames: (^|/)requests/(api|sessions|adapters|models)\.py
+  messages: '\brequests\.exceptions\.|^User-Agent: python-requests\b'
+  direct: true
+  catch: requests.RequestException
+  fixes:
+    no-timeout: Pass `timeout=(1, 3)` to each call, in seconds to connect and to read.
+    retry-storm: >-
+      Retry in one place only: mount `HTTPAdapter(max_retries=Retry(total=2, backoff_factor=0.2))` on the session.
+    duplicate-effect: >-
+      Keep POST out of `Retry(allowed_methods=…)` and of your own retries, or send one idempotency key with all attempts.
+    leak: "Close each streamed response, also after an error: `with session.get(url, stream=True) as response:`."
+
+- name: httpx
+  docs: https://www.python-httpx.org/advanced/timeouts/
+  kinds: *http
+  frames: (^|/)httpx/_
+  messages: '\bhttpx\.\w+(Error|Timeout)\b|^User-Agent: python-httpx\b'
+  direct: true
+  catch: httpx.HTTPError
+  fixes:
+    no-timeout: Pass `timeout=httpx.Timeout(3, connect=1)` to the client or the call. `timeout=None` turns all timeouts off.
+    retry-storm: >-
+      Replace your own retries with `transport=httpx.HTTPTransport(retries=2)`, which repeats only failed attempts to connect.
+    leak: 'Share one client, and close each streamed response: `with client.stream("GET", url) as response:`.'
+
+- name: urllib
+  docs: https://docs.python.org/3/library/urllib.request.html#urllib.request.urlopen
+  kinds: *http
+  frames: (^|/)urllib/request\.py
+  messages: '\burllib\.error\.|<urlopen error |^User-Agent: Python-urllib\b'
+  direct: true
+  catch: (OSError, http.client.HTTPException)
+  fixes:
+    no-timeout: Pass `timeout=3` to `urlopen`. It limits connecting and each read.
+
+- name: http.client
+  docs: https://docs.python.org/3/library/http.client.html#http.client.HTTPConnection
+  kinds: *http
+  frames: (^|/)http/client\.py (\w+\.)?(getresponse|request|connect|endheaders)$
+  direct: true
+  catch: (OSError, http.client.HTTPException)
+  fixes:
+    no-timeout: Pass `timeout=3` to `HTTPConnection` or `HTTPSConnection`. It limits connecting and each read.
+    no-reconnect: Call `connection.close()` after an error. The next request then opens a new connection.
+
+- name: Django
+  docs: https://docs.djangoproject.com/en/stable/ref/databases/
+  kinds: &sql [postgres, mysql, mariadb]
+  frames: (^|/)django/db/backends/
+  messages: \bdjango\.db\.utils\.\w*Error
+  catch: django.db.Error
+  fixes:
+    connecting:
+      postgres: >-
+        Add `"OPTIONS": {"connect_timeout": 3}` to the database in `DATABASES`. It doesn't limit queries on open connections.
+    no-timeout:
+      postgres: >-
+        Add `"OPTIONS": {"connect_timeout": 3}` to the database in `DATABASES`. No option ends a query on a frozen
+        server, not even `statement_timeout`. Connect through a local PgBouncer with `query_timeout = 3`.
+      mysql: &django-mysql >-
+        Add `"OPTIONS": {"connect_timeout": 3, "read_timeout": 3, "write_timeout": 3}` to the database in `DATABASES`.
+      mariadb: *django-mysql
+    no-reconnect: >-
+      Call `django.db.close_old_connections()` before each job of a thread or command. Django does so only around requests.
+    stale-connection: 'Add `"CONN_HEALTH_CHECKS": True` to the database in `DATABASES`.'
+    leak: Call `django.db.connections.close_all()` at the end of each thread that you start.
+
+- name: SQLAlchemy
+  docs: https://docs.sqlalchemy.org/en/20/core/pooling.html#dealing-with-disconnects
+  kinds: *sql
+  frames: (^|/)sqlalchemy/(engine|pool)/
+  messages: \bsqlalchemy\.exc\.|https://sqlalche\.me/e/
+  catch: sqlalchemy.exc.SQLAlchemyError
+  fixes:
+    no-timeout:
+      postgres: >-
+        Pass `pool_timeout=3, connect_args={"connect_timeout": 3}` to `create_engine`. No option of psycopg ends a query
+        on a frozen server, not even `statement_timeout`. Connect through a local PgBouncer with `query_timeout = 3`.
+      mysql: &sqlalchemy-mysql >-
+        Pass `pool_timeout=3, connect_args={"connect_timeout": 3, "read_timeout": 3, "write_timeout": 3}` to `create_engine`.
+      mariadb: *sqlalchemy-mysql
+    no-reconnect: >-
+      Open a session for each request or job: `with Session(engine) as session:`. A session that lost its connection
+      fails until it is rolled back.
+    stale-connection: Pass `pool_pre_ping=True` to `create_engine`.
+    leak: "Close each session, also after an error: `with Session(engine) as session:`."
+
+- name: psycopg2
+  docs: https://www.psycopg.org/docs/module.html#psycopg2.connect
+  kinds: [postgres]
+  frames: (^|/)psycopg2/
+  messages: \bpsycopg2\.(errors\.|pool\.|\w*Error)
+  catch: psycopg2.Error
+  fixes:
+    connecting: &libpq-connect Pass `connect_timeout=3` to `connect`. It doesn't limit queries on open connections.
+    no-timeout: &libpq-read >-
+      Pass `connect_timeout=3` to `connect`. No option ends a query on a frozen server, not even `statement_timeout`.
+      Connect through a local PgBouncer with `query_timeout = 3`.
+    no-reconnect: A lost connection stays closed. Check `if connection.closed:` before each use, and connect again.
+    leak: Call `pool.putconn(connection)` or `connection.close()` in `finally`. `with connection:` only ends the transaction.
+
+- name: psycopg
+  docs: https://www.psycopg.org/psycopg3/docs/advanced/pool.html
+  kinds: [postgres]
+  frames: (^|/)psycopg(_pool)?/
+  messages: \bpsycopg(_pool)?\.(errors\.|PoolTimeout|\w*Error)
+  catch: psycopg.Error
+  fixes:
+    connecting: *libpq-connect
+    no-timeout: *libpq-read
+    no-reconnect: >-
+      A lost connection stays closed. Create `pool = psycopg_pool.ConnectionPool(url, open=True)`, and put each use
+      into `with pool.connection() as connection:`.
+    stale-connection: Pass `check=ConnectionPool.check_connection` to the pool.
+    leak: Replace `getconn` with `with pool.connection() as connection:`, which also returns the connection after an error.
+    start-order: Use `psycopg_pool.ConnectionPool(url, open=True)` without `wait()`. It connects in the background.
+
+- name: Celery's result backend
+  docs: https://docs.celeryq.dev/en/stable/userguide/configuration.html#redis-backend-settings
+  kinds: [redis]
+  frames: (^|/)celery/backends/
+  fixes:
+    no-timeout: >-
+      Set `redis_socket_timeout = 2` and `redis_socket_connect_timeout = 1`, and pass `timeout=3` to `get`. Give tasks
+      whose result is never read `ignore_result=True`. The broker has its own timeouts in `broker_transport_options`.
+
+- name: Celery
+  docs: https://docs.celeryq.dev/en/stable/userguide/configuration.html#broker-settings
+  kinds: [redis, rabbitmq, worker]
+  frames: (^|/)celery/(app/amqp\.py|app/base\.py (\w+\.)?send_task|worker/consumer/)
+  messages: 'consumer: (Connection to broker lost|Cannot connect to )|\bcelery@\S+ ready\.|\bbilliard\.exceptions\.WorkerLostError'
+  fixes:
+    no-timeout:
+      redis: >-
+        Set `broker_transport_options = {"socket_timeout": 2, "socket_connect_timeout": 1, "max_retries": 0}`.
+    hard-dependency: Catch `kombu.exceptions.OperationalError` around `delay` and `apply_async`, and answer without the task.
+    no-reconnect:
+      redis: >-
+        Use `celery>=5.5`, since older workers can stop taking tasks after they reconnect to Redis.
+        Set `broker_connection_max_retries = None`.
+    lost-effect:
+      worker: >-
+        Set `task_acks_late = True` and `task_reject_on_worker_lost = True`, and make tasks safe to repeat. Redis delivers
+        them again only after the `visibility_timeout` in `broker_transport_options`, by default an hour.
+    start-order: Set `broker_connection_retry_on_startup = True` and `broker_connection_max_retries = None`.
+
+- name: django-redis
+  docs: https://github.com/jazzband/django-redis#socket-timeout
+  kinds: [redis]
+  frames: (^|/)django_redis/
+  fixes:
+    no-timeout: 'Add `"OPTIONS": {"SOCKET_TIMEOUT": 1, "SOCKET_CONNECT_TIMEOUT": 1}` to the cache in `CACHES`.'
+    hard-dependency: 'Add `"OPTIONS": {"IGNORE_EXCEPTIONS": True}` to the cache in `CACHES`.'
+
+- name: Django
+  docs: https://docs.djangoproject.com/en/stable/topics/cache/#cache-arguments
+  kinds: [redis]
+  frames: (^|/)django/core/cache/backends/redis\.py
+  catch: redis.RedisError
+  fixes:
+    no-timeout: 'Add `"OPTIONS": {"socket_timeout": 1, "socket_connect_timeout": 1}` to the cache in `CACHES`.'
+
+- name: redis-py
+  docs: https://redis.readthedocs.io/en/stable/connections.html
+  kinds: [redis]
+  frames: (^|/)redis/[\w/]+\.py
+  messages: \bredis\.exceptions\.
+  catch: redis.RedisError
+  fixes:
+    no-timeout: >-
+      Pass `socket_timeout=1, socket_connect_timeout=1` to the client or its pool. Blocking commands need a longer
+      `socket_timeout` than their own wait.
+    retry-storm: Pass `retry=Retry(ExponentialBackoff(base=0.05), 2)` to the client, and don't retry around it.
+    duplicate-effect: Pass `retry=Retry(NoBackoff(), 0)` to clients whose commands aren't safe to repeat, and don't retry around them.
+    no-reconnect: The client reconnects on its next command. Catch `redis.RedisError` inside the loop that listens or polls, and go on.
+    stale-connection: Pass `health_check_interval=10, socket_timeout=1, retry=Retry(NoBackoff(), 1)` to the client.
+
+- name: fetch
+  docs: https://nodejs.org/api/globals.html#static-method-abortsignaltimeoutdelay
+  kinds: *http
+  messages: '\bTypeError: fetch failed|["'']fetch failed["'']|node:internal/deps/undici/|^User-Agent: (node|undici)$'
+  fixes:
+    no-timeout: "Pass `{ signal: AbortSignal.timeout(3000) }` to each call, and catch its `TimeoutError`."
+    hard-dependency: Put `await fetch` into `try` and `catch`, check `response.ok`, and answer without the result.
+    crash: Put `await fetch` and the reading of its body into `try` and `catch`. An unhandled rejection ends Node.js.
+    leak: Read each body, also that of an error, or call `await response.body?.cancel()`.
+
+- name: node-postgres
+  docs: https://node-postgres.com/apis/pool
+  kinds: [postgres]
+  messages: node_modules/pg(-pool|-protocol)?/|Connection terminated unexpectedly|connection error and is not queryable
+  fixes:
+    no-timeout: "Pass `connectionTimeoutMillis: 1000, query_timeout: 3000` to the pool or the client."
+    crash: >-
+      Add `pool.on("error", console.error)`, and the same on each client that you hold. Catch rejected queries too.
+      An unhandled error ends Node.js.
+    no-reconnect: A `Client` never reconnects. Use `new pg.Pool` and its `query`, which replaces broken connections.
+    leak: Call `client.release()` in `finally`, or use `pool.query`.
+    start-order: Use `new pg.Pool`, which connects on the first query, and retry the queries that run at the start.
+
+- name: node-redis
+  docs: https://github.com/redis/node-redis/blob/master/docs/client-configuration.md
+  kinds: [redis]
+  messages: node_modules/@redis/client/|\bSocketClosedUnexpectedlyError\b
+  fixes:
+    no-timeout: >-
+      Limit each command with `Promise.race` against a timer, and pass `disableOfflineQueue: true` to `createClient`.
+      `socketTimeout` doesn't expire while commands are being sent.
+    hard-dependency: "Pass `disableOfflineQueue: true` to `createClient`, catch rejected commands, and answer without them."
+    crash: Add `client.on("error", console.error)` before `connect`, and catch rejected commands. An unhandled error ends Node.js.
+    no-reconnect: &node-redis-reconnect >-
+      Set `reconnectStrategy: (retries) => Math.min(100 * 2 ** retries, 2000)` in `socket`, and listen for `error`.
+      A strategy that returns `false` or an error closes the client.
+    start-order: *node-redis-reconnect
+
+- name: net/http
+  docs: https://pkg.go.dev/net/http#Client
+  kinds: *http
+  frames: \bnet/http\.(\(\*Client\)\.|Get$|Head$|Post(Form)?$)
+  messages: '\b(Get|Head|Post|Put|Patch|Delete) \\?"https?://[^"\s]+": |^User-Agent: Go-http-client\b'
+  direct: true
+  fixes:
+    no-timeout: "Make the calls with `&http.Client{Timeout: 3 * time.Second}`. `http.Get` and `http.DefaultClient` have no timeout."
+    crash: Return on `err != nil` before you use the response, and don't call `log.Fatal` or `panic` for a failed call.
+    leak: Put `defer response.Body.Close()` before the check of the status, and share one `http.Transport`.
+
+- name: HikariCP
+  docs: https://github.com/brettwooldridge/HikariCP/wiki/Rapid-Recovery
+  kinds: *sql
+  frames: \bcom[./]zaxxer[./]hikari[./]
+  messages: \bcom\.zaxxer\.hikari\.|\bHikariPool-\d
+  fixes:
+    no-timeout:
+      postgres: >-
+        Add `socketTimeout=3&connectTimeout=1` to the JDBC URL, in seconds. Limit the wait for the pool with
+        `setConnectionTimeout(3000)` and `setValidationTimeout(1000)`.
+      mysql: &hikari-mysql >-
+        Add `socketTimeout=3000&connectTimeout=1000` to the JDBC URL, in milliseconds. Limit the wait for the pool with
+        `setConnectionTimeout(3000)` and `setValidationTimeout(1000)`.
+      mariadb: *hikari-mysql
+    hard-dependency: Limit the wait for the pool with `setConnectionTimeout(1000)`, catch the exception, and answer without the result.
+    no-reconnect: &hikari-return >-
+      Take a connection for each use: `try (var connection = pool.getConnection())`.
+      `setLeakDetectionThreshold(10000)` logs the code that keeps one.
+    leak: *hikari-return
+    stale-connection: Call `setKeepaliveTime(30000)` and `setValidationTimeout(1000)`, and add `socketTimeout` to the JDBC URL.
+    start-order: Call `setInitializationFailTimeout(-1)`, so that the pool starts without the database.
+
+- name: JDBC
+  docs: https://jdbc.postgresql.org/documentation/use/#connection-parameters
+  kinds: [postgres]
+  frames: \borg[./]postgresql[./]
+  messages: \borg\.postgresql\.util\.PSQLException
+  fixes:
+    no-timeout: Add `socketTimeout=3&connectTimeout=1` to the JDBC URL, in seconds.
+    no-reconnect: A lost connection stays closed. Take one from a pool for each use, or connect again unless `connection.isValid(1)`.
+
+- name: java.net.http
+  docs: https://docs.oracle.com/en/java/javase/17/docs/api/java.net.http/java/net/http/HttpRequest.Builder.html
+  kinds: *http
+  frames: \bjdk[./]internal[./]net[./]http[./]
+  messages: '\bjava\.net\.http\.Http\w+Exception|^User-Agent: Java-http-client\b'
+  direct: true
+  catch: IOException
+  fixes:
+    no-timeout: Build each request with `.timeout(Duration.ofSeconds(3))`. It limits connecting and the wait for the headers.
+
+- name: HttpURLConnection
+  docs: https://docs.oracle.com/en/java/javase/17/docs/api/java.base/java/net/URLConnection.html
+  kinds: *http
+  frames: \bsun[./]net[./]www[./]protocol[./]https?[./]|\bjava[./]net[./](HttpURLConnection|URL)\b
+  direct: true
+  catch: IOException
+  fixes:
+    no-timeout: Call `setConnectTimeout(1000)` and `setReadTimeout(3000)` on each connection.
