@@ -8,6 +8,7 @@ from typing import TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
+from engine._secret_shapes import CARD_ISSUER
 from engine.clock import now_ns
 
 FIRST_INTEGER = 3 * 10**15  # above the time in microseconds; JavaScript is exact up to three times as much
@@ -27,7 +28,11 @@ class Marks:
 
     @classmethod
     def new(cls) -> "Marks":
-        return cls(f"cb{secrets.token_hex(4)}", now_ns())
+        """Avoids prefixes whose integers begin like card numbers, which would be masked in logs."""
+        while True:
+            marks = cls(f"cb{secrets.token_hex(4)}", now_ns())
+            if not CARD_ISSUER.match(str(as_integer(marks.mark(0)))):
+                return marks
 
     def number(self, due: Whole) -> Whole:
         return (due - self.origin) // 1000

@@ -28,6 +28,17 @@ class WrongMark(JsonObject):
         str,
         "the id of the fault that it is counted for; empty without one, or `own` after the run's own reset of connections",
     ] = ""
+    trace_id: Annotated[str, "what the pass sent in `traceparent`; empty where that is unknown"] = ""
+
+
+@dataclass(frozen=True)
+class FailedRequest(JsonObject):
+    """The request at which a pass failed, with its answer. Secrets are masked."""
+
+    at: Annotated[float, "when the pass failed"]
+    node: Annotated[str, "the node that got the request, or else its address"]
+    text: Annotated[str, "the request line, then the status and the start of the body, or the error"]
+    trace_id: Annotated[str, "what the request sent in `traceparent`"] = ""
 
 
 @dataclass(frozen=True)
@@ -73,6 +84,10 @@ class JourneyUnderFault(JsonObject):
     ]
     timed_out: Annotated[int, "passes without an answer in time"] = 0
     longest: Annotated[float | None, "the longest that a pass was open while the fault was active"] = None
+    first_failure: Annotated[FailedRequest | None, "the first one between this injection and the next"] = None
+    first_failure_after: Annotated[
+        FailedRequest | None, "the first of a pass that began after the rollback"
+    ] = None
 
 
 @dataclass(frozen=True)
