@@ -6,9 +6,10 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
 from engine.clock import now_ns
+from engine.collectors._secrets import NodeSecrets
 from engine.json_object import Json
 from engine.registry import Registry
-from engine.target import Node
+from engine.target import Node, Target
 
 MAX_NOTES = 100  # of one collector about one node
 
@@ -34,6 +35,12 @@ class WatchedNode:
     faults: Sequence[str] = ()  # the ids of the run's active faults, on any node
     memory: dict[str, Any] = field(default_factory=dict)  # what the collector keeps between its calls
     _notes: int = 0
+    target: Target = field(default_factory=lambda: Target("", ()))  # the node's service
+    secrets: NodeSecrets = field(default_factory=NodeSecrets)
+
+    def mask(self, text: str) -> str:
+        """The text without the run's credentials, the secrets in the node's environment, and what looks secret."""
+        return self.secrets.mask(self.node, text)
 
     def record(self, data: Json, *, at: int | None = None) -> None:
         """Adds an entry to the recording. `at` is in monotonic ns, by default now."""

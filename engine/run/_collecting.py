@@ -3,12 +3,13 @@
 import json
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
 from engine import collectors
 from engine.collectors import Note, WatchedNode
+from engine.collectors._secrets import NodeSecrets
 from engine.errors import EngineError
 from engine.json_object import Json
 from engine.target import Target
@@ -32,10 +33,18 @@ class CollectorThread(threading.Thread):
         tell: Callable[[Note], None],
         faults: Callable[[], Sequence[str]],
         ended: threading.Event,
+        secrets: Mapping[tuple[str, str], NodeSecrets],
     ) -> None:
         super().__init__(name=name, daemon=True)
         self.watched = {
-            (service.name, node.name): WatchedNode(service.name, node, self._record, tell)
+            (service.name, node.name): WatchedNode(
+                service.name,
+                node,
+                self._record,
+                tell,
+                target=service,
+                secrets=secrets[service.name, node.name],
+            )
             for service in services
             for node in service.nodes
         }
@@ -74,7 +83,7 @@ class CollectorThread(threading.Thread):
             self._service = service.name
             for node in service.nodes:
                 watched = self.watched[service.name, node.name]
-                watched.node, watched.faults = node, self._faults()
+                watched.node, watched.target, watched.faults = node, service, self._faults()
                 with suppress(EngineError):
                     method(watched)
         return time.monotonic() - began

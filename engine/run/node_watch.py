@@ -12,6 +12,7 @@ from queue import Empty, SimpleQueue
 from typing import TypeVar
 
 from engine import collectors, drivers
+from engine.collectors._secrets import NodeSecrets, revealed
 from engine.errors import EngineError
 from engine.run._collecting import MAX_INTERVAL as MAX_INTERVAL
 from engine.run._collecting import MAX_LOAD as MAX_LOAD
@@ -29,7 +30,8 @@ T = TypeVar("T")
 class NodeWatch:
     """Looks in a thread of its own, since what is asked may be slow to answer.
 
-    The collectors record into `directory`. `faults` returns the ids of the active faults.
+    The collectors record into `directory`. `faults` returns the ids of the active faults. The secrets in
+    `documents` are masked, like those of the services.
     """
 
     def __init__(
@@ -37,9 +39,10 @@ class NodeWatch:
         services: Iterable[Target],
         directory: Path | None = None,
         faults: Callable[[], Sequence[str]] = tuple,
+        documents: Sequence[object] = (),
     ) -> None:
         self._services = list(services)
-        self._directory, self._faults = directory, faults
+        self._directory, self._faults, self._documents = directory, faults, documents
         self._collectors: dict[str, CollectorThread] = {}
         self._moved: SimpleQueue[tuple[Target, list[str]]] = SimpleQueue()
         self._turns: SimpleQueue[Turn] = SimpleQueue()
@@ -51,6 +54,8 @@ class NodeWatch:
     def start(self) -> None:
         if any(service.selector for service in self._services):
             self._thread.start()
+        known = frozenset(revealed([*self._documents, *(service.to_dict() for service in self._services)]))
+        secrets = {(s.name, node.name): NodeSecrets(known) for s in self._services for node in s.nodes}
         for name in collectors.REGISTRY.names():
             self._collectors[name] = CollectorThread(
                 name,
@@ -59,6 +64,7 @@ class NodeWatch:
                 tell=self._turns.put,
                 faults=self._faults,
                 ended=self._ended,
+                secrets=secrets,
             )
             self._collectors[name].start()
 

@@ -188,7 +188,8 @@ class _Run:
         self.min_steady = self.pace.with_a_check(MIN_STEADY)
         self.load = LoadProcess(experiment, target, directory)
         self.injector = Injector(experiment, target, state, run_id, self.report.fault)
-        self.nodes = NodeWatch(self.services, directory, self.injector.active)
+        documents = [experiment.to_dict(), *(service.to_dict() for service in named)]
+        self.nodes = NodeWatch(self.services, directory, self.injector.active, documents)
         self.interventions = InterventionHandler(
             interventions, self.injector, self.report, experiment.recovery.timeout
         )

@@ -30,9 +30,11 @@ TARGET_KEYS = (
     "optional",
     "journeys",
     "entry",
+    "logs",
 )
 NODE_KEYS = ("name", "address", "upstream", "driver", "tags", "aliases")
 MAX_NODES = 500  # of a service that is added or grows
+MAX_LOG_FILES = 20  # that are read for one node
 WORKER = "worker"  # the kind of service whose nodes need no address
 UDP = "udp://"  # before the upstream address of a UDP link
 
@@ -66,6 +68,7 @@ class TargetOptions(TypedDict, total=False):
     optional: list[str]
     journeys: list[Json]
     entry: str
+    logs: bool | list[str]
 
 
 class TargetDocument(TargetOptions):
@@ -164,7 +167,7 @@ class Target:
     `max_down` is the share of its nodes that may have a fault at once, the cap of its environment; `depends_on`
     names the services that it calls, and `optional` those of them that it should survive without. `journeys` are
     documents, which `engine.experiment.journeys` reads. `entry` is where clients connect if not at the nodes: see
-    `engine.target.entry`.
+    `engine.target.entry`. `logs` names further log files; False turns off the collection of logs and stacks.
     """
 
     name: str
@@ -178,6 +181,7 @@ class Target:
     optional: tuple[str, ...] = ()
     journeys: tuple[Json, ...] = field(default=(), hash=False)
     entry: str = ""
+    logs: bool | tuple[str, ...] = True
 
     def __post_init__(self) -> None:
         nodes = tuple(replace(node, kind=self.kind, connection=self.connection) for node in self.nodes)
@@ -196,6 +200,11 @@ class Target:
             return None
         connection = connection_at(self.entry, self.connection)
         return Node(ENTRY, split_entry(self.entry)[0], kind=self.kind, connection=connection)
+
+    @property
+    def log_files(self) -> tuple[str, ...]:
+        """The paths and globs that `logs` names."""
+        return () if isinstance(self.logs, bool) else self.logs
 
     @property
     def nodes_and_entry(self) -> tuple[Node, ...]:
@@ -228,6 +237,8 @@ class Target:
             result["journeys"] = list(self.journeys)
         if self.entry:
             result["entry"] = self.entry
+        if self.logs is not True:
+            result["logs"] = self.logs is not False and list(self.log_files)
         return result
 
     @classmethod
@@ -279,6 +290,7 @@ class Target:
             except BadInput as error:
                 problems.extend(error.problems)
         entry = _entry(data.get("entry"), kind_of(read, kind), f"{where}.entry", problems)
+        logs = _logs(data.get("logs"), f"{where}.logs", problems)
         names = Counter(node.name for node in read)
         problems += [
             Problem(f"{where}.nodes", f"two nodes are called {name!r}; each needs its own name")
@@ -298,7 +310,24 @@ class Target:
             optional=optional,
             journeys=tuple(map(dict, journeys)),
             entry=entry,
+            logs=logs,
         )
+
+
+def _logs(value: object, where: str, problems: list[Problem]) -> bool | tuple[str, ...]:
+    if value is None or isinstance(value, bool):
+        return value is not False
+    if isinstance(value, str) and value.lower() in ("false", "off", "no", "true", "on", "yes"):
+        return value.lower() in ("true", "on", "yes")
+    paths = [value] if isinstance(value, str) else value
+    if not isinstance(paths, list | tuple) or not all(isinstance(p, str) and p.isprintable() for p in paths):
+        problems.append(Problem(where, "Enter false or a list of files, as in [/var/log/shop/*.log]."))
+        return True
+    if len(paths) > MAX_LOG_FILES:
+        problems.append(Problem(where, f"Has {len(paths)} files. Use at most {MAX_LOG_FILES}, or a glob."))
+    if any("**" in path for path in paths):
+        problems.append(Problem(where, "** is not supported. Use one * for each folder."))
+    return tuple(dict.fromkeys(path.strip() for path in paths if path.strip())) or True
 
 
 def _entry(value: object, kind: str, where: str, problems: list[Problem]) -> str:

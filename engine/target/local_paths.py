@@ -17,6 +17,7 @@ PATHS = {  # parameters of connections, drivers and selectors that name files of
     "key",
     "known_hosts",
     "kubeconfig",
+    "logs",
     "pid_file",
 }
 SECRETS = {"manager_login", "passphrase", "password", "statistics_login", "token"}  # may be file:PATH

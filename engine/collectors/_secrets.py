@@ -1,0 +1,53 @@
+"""The secrets that a run knows, so that collectors can mask them in what they record."""
+
+import re
+import threading
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+
+from engine import credentials
+from engine._masking import Masker, secrets_in
+from engine.drivers._logs import environments_of
+from engine.errors import EngineError
+from engine.target import Node
+
+_REFERENCE_IN_TEXT = re.compile(r"\{((?:env|file|sealed):[^{}]+)\}")
+
+
+def revealed(document: object) -> Iterator[str]:
+    """The plain text of each secret that a service or an experiment holds or names."""
+    if isinstance(document, Mapping | list | tuple):
+        for part in document.values() if isinstance(document, Mapping) else document:
+            yield from revealed(part)
+    elif isinstance(document, str):
+        for stored in (document, *_REFERENCE_IN_TEXT.findall(document)):
+            if stored.startswith(credentials.REFERENCES):
+                with suppress(EngineError, ValueError):
+                    secret = credentials.reveal(stored).strip("\0\r\n")
+                    yield secret
+                    yield re.sub(r"^(?:Bearer |Basic |Token |\w+[:=](?=.{6}))", "", secret)
+
+
+class NodeSecrets:
+    """The secrets of the run and those in the environment of one node. All collectors share it."""
+
+    def __init__(self, of_run: frozenset[str] = frozenset()) -> None:
+        self._secrets = of_run
+        self._masker: Masker | None = None
+        self._has_read = False
+        self._lock = threading.Lock()
+
+    def read(self, node: Node) -> None:
+        """Adds the secrets in the node's environment, which can be read only while the node runs."""
+        found = {secret for environment in environments_of(node) for secret in secrets_in(environment)}
+        with self._lock:
+            self._has_read = True
+            if not found <= self._secrets:
+                self._secrets, self._masker = self._secrets | found, None
+
+    def mask(self, node: Node, text: str) -> str:
+        if not self._has_read:
+            self.read(node)
+        with self._lock:
+            masker = self._masker = self._masker or Masker(self._secrets)
+        return masker(text)
