@@ -3,16 +3,21 @@
 import html
 import json
 import re
+import shlex
 from collections.abc import Callable, Iterator, Sequence
+from urllib.parse import quote
 from xml.etree import ElementTree as xml
 
+from engine import _tracing
 from engine import text as words
+from engine.assessment._sarif import sarif as sarif
 from engine.assessment.plan_parts import NotTested
-from engine.assessment.result import Cell, Finding, Report
+from engine.assessment.result import Cell, Excerpt, Finding, Report
 from engine.judge.journey_result import FAILED, UNTESTED
 from engine.verdict import Verdict
 
 MAX_MARKDOWN = 60_000  # characters; a comment on GitHub takes 65,536
+MAX_LINES = 10  # of an excerpt that a terminal shows whole
 _MARKUP = re.compile(r"[\\`*_\[\]|~$!]")
 _LINKED = re.compile(r"(?<=[@#])(?=\w)|(?<=:)(?=\S)|(?<=\bwww)(?=\.)")  # mentions, issues, emoji and URLs
 _CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069]")
@@ -73,7 +78,43 @@ def _state(finding: Finding) -> str:
 
 def _details(finding: Finding) -> list[str]:
     marks = [f"Marks: {', '.join(finding.marks)}"] if finding.marks else []
-    return [finding.text, f"Fix: {finding.fix}", *marks, f"Run: {finding.run}"]
+    lines = [*_explanation(finding), f"{finding.fix_label}: {finding.fix}", *marks]
+    for excerpt in finding.evidence:
+        lines += [
+            f"{_heading(excerpt)}:",
+            *(f"  | {line}" for line in _abridged(excerpt.text, finding.location)),
+        ]
+        lines += [f"  Trace: {_trace(excerpt)}"] if excerpt.trace_id else []
+    return [*lines, f"Run: {finding.run}"]
+
+
+def _explanation(finding: Finding) -> list[str]:
+    return list(
+        filter(None, [finding.text, finding.cause, finding.missing and f"No location: {finding.missing}"])
+    )
+
+
+def _heading(excerpt: Excerpt) -> str:
+    """`Log of web1 at 4.20 s, 12 times`."""
+    count = f", {excerpt.count:,} {'threads' if excerpt.type == 'stack' else 'times'}" * (excerpt.count > 1)
+    node = " ".join(dict.fromkeys(filter(None, [excerpt.service, excerpt.node])))
+    return f"{words.capitalize(excerpt.type)} of {node} at {words.seconds(excerpt.at)}{count}"
+
+
+def _trace(excerpt: Excerpt) -> str:
+    return _tracing.link(excerpt.trace_id) or excerpt.trace_id
+
+
+def _abridged(excerpt: str, location: str | None) -> list[str]:
+    """Keeps both ends of a long excerpt, and the frame of the location with the line after it."""
+    lines = excerpt.expandtabs(4).splitlines()
+    if len(lines) <= MAX_LINES:
+        return lines
+    file, _, number = (location or "").rpartition("/")[2].rpartition(":")
+    frame = re.compile(rf"\b{re.escape(file)}\D{{1,8}}{re.escape(number)}\b")
+    own = next(([i, i + 1] for i, line in enumerate(lines) if file and frame.search(line)), [])
+    kept = {0, 1, 2, *own, len(lines) - 2, len(lines) - 1}
+    return [line if i in kept else "…" for i, line in enumerate(lines) if not kept.isdisjoint((i, i - 1))]
 
 
 def _line(value: str) -> str:
@@ -126,6 +167,51 @@ def _plain(value: str) -> str:
     return _LINKED.sub("&#8288;", escaped)
 
 
+def _with_code(value: str) -> str:
+    """Like `_plain`, but keeps code in backticks, so that it can be copied."""
+    parts = re.split(r"(?<!`)(`[^`|]+`)(?!`)", _line(value))
+    return "".join(part if i % 2 else _plain(part) for i, part in enumerate(parts))
+
+
+def _evidence(finding: Finding) -> Iterator[str]:
+    for excerpt in finding.evidence:
+        fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", excerpt.text))])
+        lines = map(_line, excerpt.text.expandtabs(4).splitlines())
+        yield from ("", f"{_plain(_heading(excerpt))}:", "", f"{fence}text", *lines, fence)
+        if excerpt.trace_id:
+            link = _tracing.link(excerpt.trace_id)
+            yield from ("", f"Trace: {_link(link) if link else _plain(excerpt.trace_id)}")
+
+
+def _link(url: str) -> str:
+    return f"<{quote(url, safe='%/:=&?~#+!$,;@()*[]')}>"
+
+
+def issue(finding: Finding, url: str = "") -> str:
+    """One finding as Markdown for an issue tracker. `url` is its page on a board."""
+    facts = {
+        "Severity": f"{finding.severity} {finding.class_}",
+        "Location": finding.location and _with_code(f"`{finding.location}`"),
+        "Journeys": _plain(", ".join(finding.journeys)),
+        "Marks": _plain(", ".join(finding.marks)),
+        "Run": _plain(finding.run),
+        "Details": url and _link(url),
+        "Run again": finding.step
+        and _with_code(f"`chaosboard assess FILE_OR_SERVICE --only {shlex.quote(finding.step)}`"),
+    }
+    lines = [
+        f"## {_plain(finding.title)}: {_plain(_place(finding.service, finding.dependency))}",
+        "",
+        " ".join(map(_plain, _explanation(finding))),
+        "",
+        f"**{_plain(finding.fix_label)}:** {_with_code(finding.fix)}",
+        "",
+        *(f"- {name}: {value}" for name, value in facts.items() if value),
+        *_section("Evidence", list(_evidence(finding))),
+    ]
+    return "\n".join(lines) + "\n"
+
+
 def _table(head: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
     """Of cells that are Markdown already; nothing without rows."""
     return ["", *(f"| {' | '.join(row)} |" for row in (head, ["---"] * len(head), *rows))] if rows else []
@@ -141,8 +227,8 @@ def _findings(findings: Sequence[Finding]) -> list[str]:
             words.capitalize(_state(f)),
             f"`{f.kind}`",
             _plain(_place(f.service, f.dependency)),
-            _plain(f.text),
-            _plain(f.fix),
+            "<br>".join(map(_plain, filter(None, [f.text, f.cause]))),
+            _with_code(f"{f.library}: {f.fix}") if f.library else _plain(f.fix),
         ]
         for f in findings
     ]
@@ -176,6 +262,12 @@ def markdown(report: Report) -> str:
     )
     if len(whole) > MAX_MARKDOWN:
         whole = whole[:MAX_MARKDOWN].rpartition("\n")[0] + "\n\nThe rest is in the JSON report."
+    for finding in report.defects:
+        title = f"Evidence: {_plain(finding.title)}, {_plain(_place(finding.service, finding.dependency))}"
+        folded = "\n".join(
+            ["", "", f"<details><summary>{title}</summary>", *_evidence(finding), "", "</details>"]
+        )
+        whole += folded if finding.evidence and len(whole + folded) <= MAX_MARKDOWN else ""
     return whole + "\n"
 
 

@@ -159,6 +159,10 @@ class Observation:
         rows = self.result.measurements.get("exits", ())
         return [row for row in rows if row["service"] == service and start <= row["at"] < end]
 
+    def crashes(self, service: str) -> list[Json]:
+        """Returns those exits that no fault asked for."""
+        return [row for row in self.exits(service) if not row.get("caused", service == self.dependency)]
+
     def chain(self, journey: Seen) -> list[paths.Call] | None:
         """The calls by which the journey meets the fault; None where the map shows no way."""
         way = paths.path(self.plan, journey.service, self.step.service)

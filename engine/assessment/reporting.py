@@ -4,7 +4,18 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from engine import text
-from engine.assessment import _checking, _pace, course, gaps, matrix, observations, questions, reading, rules
+from engine.assessment import (
+    _checking,
+    _evidence,
+    _pace,
+    course,
+    gaps,
+    matrix,
+    observations,
+    questions,
+    reading,
+    rules,
+)
 from engine.assessment.plan_parts import Plan, Try
 from engine.assessment.result import Report
 from engine.verdict import Verdict
@@ -33,7 +44,7 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
     return concluded(
         Report(
             plan.entry,
-            tuple(findings),
+            tuple(_evidence.explained(finding, every) for finding in findings),
             cells,
             tuple(dict.fromkeys(not_tested)),
             arrows=tuple(matrix.arrows(plan, cells)),

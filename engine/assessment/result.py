@@ -76,6 +76,10 @@ class Finding(JsonObject):
         return self.class_ == RISK
 
     @property
+    def fix_label(self) -> str:
+        return f"Fix for {self.library}" if self.library else "Fix"
+
+    @property
     def title(self) -> str:
         return getattr(rules.named(self.kind), "title", self.kind)
 

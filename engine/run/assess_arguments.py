@@ -14,6 +14,7 @@ def add_arguments(parser: Any) -> None:
     add("--json", type=Path, metavar="OUT", help="write the findings and the matrix to this file")
     add("--junit", type=Path, metavar="OUT", help="write them as JUnit XML")
     add("--markdown", type=Path, metavar="OUT", help="write them as Markdown, as for a pull request")
+    add("--sarif", type=Path, metavar="OUT", help="write the findings as SARIF, at their lines of code")
     add(
         "--baseline",
         type=Path,

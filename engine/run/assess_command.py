@@ -12,6 +12,7 @@ from typing import Any
 from engine import state as files
 from engine import text, units
 from engine.assessment import Options, Plan, Step, Try, baseline, course, formats, planning, reporting
+from engine.assessment._sarif import Checkout
 from engine.assessment.plan_parts import FINDINGS
 from engine.assessment.result import Report
 from engine.errors import BadInput, EngineError, Problem
@@ -54,8 +55,8 @@ def wait_of(arguments: Any) -> float:
 
 def read_baseline(arguments: Any) -> Report | None:
     """Also refuses outputs that can't be written, before any fault. Raises BadInput."""
-    for name in OUTPUTS:
-        if (path := getattr(arguments, name)) and (
+    for name in (*OUTPUTS, "sarif"):
+        if (path := getattr(arguments, name, None)) and (
             path.is_dir() or not os.access(path if path.exists() else path.parent, os.W_OK)
         ):
             raise BadInput(
@@ -72,6 +73,8 @@ def conclude(report: Report, arguments: Any, old: Report | None) -> int:
     for name, written in OUTPUTS.items():
         if path := getattr(arguments, name):
             path.write_text(written(report), "utf-8")
+    if path := getattr(arguments, "sarif", None):
+        path.write_text(formats.sarif(report, Checkout.around(Path(arguments.file))), "utf-8")
     print(f"\n{formats.text(report).rstrip()}")
     return report.verdict.exit_status
 

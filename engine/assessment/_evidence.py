@@ -1,0 +1,184 @@
+"""Adds to a finding what its run recorded: exits, stacks, log lines and the first failed request."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from engine import _frames, text
+from engine.assessment import _libraries, kinds, paths, rules
+from engine.assessment.observations import Observation
+from engine.assessment.questions import Trait
+from engine.assessment.result import Excerpt, Finding
+from engine.json_object import Json
+
+MAX_EXCERPTS = 3  # of each type
+MAX_ERROR = 160  # characters of a logged error in `cause`
+LAST_WORDS = 2.0  # seconds between an exit and the time at which its last log lines were read
+STILL_FAILING = 2.0  # seconds after a rollback, from which on an error is no longer one of the fault
+LEVELS = ("error", "warning", "info")
+
+
+class _Source(NamedTuple):
+    """A stack or a log pattern, with its frames if it has any."""
+
+    type: str
+    row: Json
+    trace: _frames.Trace | None
+
+    @property
+    def location(self) -> str | None:
+        return self.trace.location if self.trace else None
+
+    @property
+    def excerpt(self) -> Excerpt:
+        row = self.row
+        return Excerpt(self.type, row["node"], row["at"], row["text"], row["service"], row["count"])
+
+
+def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
+    """Returns the finding with its evidence, its location and the fix for its library."""
+    observation = next(o for o in history if (o.run, o.fault.id) == (finding.run, finding.fault))
+    if not finding.dependency:  # it happened without the fault, so the fault's evidence would mislead
+        return finding
+    exits = observation.crashes(finding.service)
+    responses = list(_responses(finding, observation))
+    if finding.is_risk:
+        return replace(finding, evidence=tuple(responses))
+    logs, stacks = _logs(observation, finding.service), _stacks(observation, finding.service)
+    is_recovery = rules.named(finding.kind).category == rules.RECOVERY
+    has_crashed = is_recovery and bool(exits)
+    if has_crashed:
+        telling = _last_words(logs, exits[0])
+    elif is_recovery:
+        telling = [log for log in logs if log.row["last_at"] > observation.end + STILL_FAILING]
+    else:
+        telling = [*stacks, *logs] if finding.service != finding.dependency else []
+    source = next((each for each in telling if each.location), telling[0] if telling else None)
+    sources = sorted([*stacks, *logs], key=lambda each: (each is not source, each not in telling))
+    evidence = _limited([*map(_exit, exits), *(each.excerpt for each in sources), *responses])
+    finding = replace(
+        finding,
+        evidence=evidence,
+        location=source.location if source else None,
+        cause=_cause(source) if source else "",
+    )
+    if not finding.location:
+        finding = replace(finding, missing=_missing(finding, observation, source))
+    return _advised(finding, "crash" if has_crashed else finding.kind, observation, history)
+
+
+def _rows(observation: Observation, collector: str, service: str) -> list[Json]:
+    return [row for row in observation.result.measurements.get(collector, ()) if row["service"] == service]
+
+
+def _new(observation: Observation, type: str, service: str) -> Iterator[_Source]:
+    for row in _rows(observation, f"{type}s", service):
+        if row.get("new") and row.get("fault") == observation.fault.id and row.get("text"):
+            yield _Source(type, row, _frames.read(row["text"], row.get("root") or "", row.get("own", ())))
+
+
+def _logs(observation: Observation, service: str) -> list[_Source]:
+    """Tracebacks come first, then errors, and of equal ones the most frequent."""
+    return sorted(
+        _new(observation, "log", service),
+        key=lambda log: (not log.trace, LEVELS.index(log.row["level"]), -log.row["count"]),
+    )
+
+
+def _stacks(observation: Observation, service: str) -> list[_Source]:
+    """Threads that wait on a socket come before those that wait for them, as for a pool or a lock."""
+    return sorted(
+        _new(observation, "stack", service),
+        key=lambda stack: (not stack.row.get("peer"), -stack.row["count"]),
+    )
+
+
+def _last_words(logs: Sequence[_Source], exit: Json) -> list[_Source]:
+    """Returns at most one entry: an earlier traceback is of an error that the process survived."""
+    near = [
+        log
+        for log in logs
+        if log.row["node"] == exit["node"]
+        and log.row["at"] - LAST_WORDS <= exit["at"] <= log.row["last_at"] + LAST_WORDS
+        and (log.trace or log.row["level"] == "error")
+    ]
+    return sorted(near, key=lambda log: (bool(log.trace), log.row["last_at"]))[-1:]
+
+
+def _exit(row: Json) -> Excerpt:
+    who = f"A worker of {row['node']}" if row.get("worker") else row["node"]
+    back = (
+        "" if row["back_at"] is None else f", and was back after {text.seconds(row['back_at'] - row['at'])}"
+    )
+    return Excerpt("exit", row["node"], row["at"], f"{who} {row.get('how') or 'ended'}{back}", row["service"])
+
+
+def _responses(finding: Finding, observation: Observation) -> Iterator[Excerpt]:
+    is_recovery = rules.named(finding.kind).category == rules.RECOVERY
+    for journey in observation.journeys:
+        failure = (is_recovery and journey.under.first_failure_after) or journey.under.first_failure
+        if failure and journey.name == finding.journey:
+            yield Excerpt(
+                "response", failure.node, failure.at, failure.text, journey.service, 1, failure.trace_id
+            )
+
+
+def _limited(excerpts: Sequence[Excerpt]) -> tuple[Excerpt, ...]:
+    """Keeps the first of each type, and one of those that several nodes share."""
+    kept: list[Excerpt] = []
+    for excerpt in excerpts:
+        texts = [other.text for other in kept if other.type == excerpt.type]
+        if len(texts) < MAX_EXCERPTS and excerpt.text not in texts:
+            kept.append(excerpt)
+    return tuple(kept)
+
+
+def _cause(source: _Source) -> str:
+    row, trace = source.row, source.trace
+    place = f" at {source.location}" if source.location else ""
+    place += f", in {trace.call}" if place and trace and trace.call else ""
+    if source.type == "stack":
+        return f"{row['count']:,} of {text.count(row['total'], 'thread')} waited{place}." if place else ""
+    if not trace and row["level"] == "info":
+        return ""
+    error = text.shorten((trace and trace.error) or row["text"].partition("\n")[0], MAX_ERROR)
+    times = f" {row['count']:,} times" if row["count"] > 1 else ""
+    return f"{row['service']} logged “{error}”{times}{place}."
+
+
+def _missing(finding: Finding, observation: Observation, source: _Source | None) -> str:
+    """Is empty for a run that recorded no logs at all, as those of earlier releases."""
+    service = finding.service
+    if "logs" not in observation.result.measurements:
+        return ""
+    if source and source.trace:
+        return f"The {'stack' if source.type == 'stack' else 'traceback'} of {service} has no frame in its own code."
+    if service == finding.dependency and not source:
+        return f"The fault hit {service} itself, so none of its calls failed."
+    collectors = ("stacks", "logs") if observation.has(Trait.SILENT) else ("logs",)
+    reasons = (row.get("missing") for name in collectors for row in _rows(observation, name, service))
+    silent = f"{service} logged no traceback for this. Log the errors of its calls with their stack."
+    return next(filter(None, reasons), silent)
+
+
+def _advised(
+    finding: Finding, kind: str, observation: Observation, history: Sequence[Observation]
+) -> Finding:
+    """A call that hangs may leave no trace, so the errors of the same calls under other faults name the library too."""
+    service = finding.service
+    texts = [excerpt.text for excerpt in finding.evidence if excerpt.service == service]
+    same_calls = [o for o in history if o.dependency == finding.dependency and service in o.step.callers]
+    for other in same_calls:
+        texts += [log.row["text"] for log in _logs(other, service)[:MAX_EXCERPTS]]
+        texts += [each.text for each in _responses(finding, other) if each.service == service]
+    texts += [f"User-Agent: {o.calls.client}" for o in same_calls if o.calls and o.calls.client]
+    if service == finding.dependency:  # a worker names its library when it starts again
+        is_worker = paths.in_background(observation.plan, service)
+        texts = [row["text"] for row in _rows(observation, "logs", service) if is_worker and row.get("text")]
+    if kind == kinds.HARD_DEPENDENCY and observation.has(Trait.WAITS):
+        kind = kinds.NO_TIMEOUT
+    dependency = paths.service(observation.plan, finding.dependency)
+    advice = _libraries.advice(
+        kind, dependency.kind, texts, connecting=observation.has(Trait.BLOCKS_CONNECTS)
+    )
+    return replace(finding, library=advice.library, fix=advice.fix) if advice else finding

@@ -1,0 +1,149 @@
+"""Which of a run's records a finding quotes, and how each format shows them."""
+
+import json
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+from xml.etree import ElementTree as xml
+
+import pytest
+from markdown_it import MarkdownIt
+
+from engine.assessment import formats
+from engine.assessment._sarif import Checkout
+from engine.assessment.reporting import report
+from engine.assessment.result import Excerpt, Report
+from tests.support.assessed import BOTH, WEAK, Taken, example_report, shop_plan, tried
+
+HANG, DOWN = "api -> recommendations#hanging", "api -> db#down"
+
+
+def traceback(line, error="requests.exceptions.ConnectionError: reset"):
+    return (
+        "Traceback (most recent call last):\n"
+        f'  File "/srv/shop/prices.py", line {line}, in price\n'
+        '  File "/srv/.venv/lib/python3.11/site-packages/requests/api.py", line 73, in get\n'
+        f"{error}"
+    )
+
+
+def row(text, **more):
+    usual = {"service": "api", "node": "n1", "fault": "f0", "at": 4.0, "last_at": 5.0, "count": 1}
+    return {**usual, "total": 9, "new": True, "level": "error", "root": "/srv", "text": text, **more}
+
+
+def report_of(key, changes=WEAK, **measurements):
+    plan = shop_plan()
+    run = tried(plan, key, changes, "1")
+    return report(plan, [replace(run, result=replace(run.result, measurements={"logs": [], **measurements}))])
+
+
+def finding_of(key, **measurements):
+    return report_of(key, **measurements).findings[0]
+
+
+def test_a_hang_is_located_where_threads_wait_on_the_socket_and_gets_the_setting_of_the_library():
+    stacks = [row(traceback(7), count=20), row(traceback(41), count=8, peer="127.0.0.1:9")]
+    found = finding_of(HANG, stacks=stacks, logs=[row(traceback(3), count=50)])
+    assert found.location == "shop/prices.py:41"
+    assert found.cause == "8 of 9 threads waited at shop/prices.py:41, in requests.get."
+    assert (found.library, found.missing) == ("requests", "")
+    assert "timeout=" in found.fix
+    assert [excerpt.type for excerpt in found.evidence] == ["stack", "stack", "log"]
+
+
+@pytest.mark.parametrize("other", [{"new": False}, {"fault": "f1"}, {"service": "worker"}])
+def test_no_location_is_taken_from_the_baseline_another_fault_or_another_service(other):
+    rows = [row(traceback(41), **other)]
+    found = finding_of(HANG, stacks=rows, logs=rows)
+    assert (found.location, found.library, found.evidence) == (None, "", ())
+    assert found.missing.startswith("api logged no traceback")
+
+
+def test_a_finding_without_a_location_gives_the_reason_of_the_collector():
+    found = finding_of(HANG, stacks=[{"service": "api", "node": "n1", "missing": "Install py-spy."}])
+    assert found.missing == "Install py-spy."
+
+
+def test_a_service_that_stays_broken_is_located_by_the_error_that_outlasts_the_fault():
+    logs = [row(traceback(3), count=500), row(traceback(9, "OSError: closed"), count=40, last_at=60.0)]
+    assert finding_of(DOWN, logs=logs).cause.startswith(
+        "api logged “OSError: closed” 40 times at shop/prices.py:9"
+    )
+
+
+def test_an_exit_is_located_by_its_last_traceback_and_not_by_errors_that_the_process_survived():
+    exits = [{"service": "api", "node": "n1", "at": 5.1, "back_at": None, "how": "exited with status 1"}]
+    survived = row(traceback(3), count=30)
+    found = finding_of(DOWN, exits=exits, logs=[survived, row(traceback(9), at=5.2, last_at=5.2)])
+    assert (found.location, found.evidence[0].text) == ("shop/prices.py:9", "n1 exited with status 1")
+    foreign = traceback(9).replace("/srv/shop", "/usr/lib/python3.11")
+    found = finding_of(DOWN, exits=exits, logs=[survived, row(foreign, at=5.2, last_at=5.2)])
+    assert (found.location, found.missing) == (None, "The traceback of api has no frame in its own code.")
+
+
+def test_a_risk_has_no_location():
+    (risk,) = report_of("db", {"db": Taken(9.0, BOTH)}, logs=[row(traceback(3), service="db")]).findings
+    assert (risk.location, risk.missing) == (None, "")
+
+
+def test_each_format_has_the_location_and_json_reads_back():
+    found = report_of(HANG, stacks=[row(traceback(41))])
+    for written in (formats.text, formats.junit, formats.sarif):
+        assert "shop/prices.py:41" in written(found)
+    assert "`shop/prices.py:41`" in formats.issue(found.findings[0])
+    assert traceback(41) in formats.markdown(found)
+    assert Report.from_dict(json.loads(formats.as_json(found))) == found
+
+
+def test_a_terminal_shows_the_ends_of_a_long_traceback_and_its_own_frame():
+    outer = '\n  File "/usr/lib/python3.11/threading.py", line 5, in run' * 30
+    long = traceback(41).replace("last):", f"last):{outer}").replace("in get", f"in get{outer}")
+    shown = [line for line in formats.text(report_of(HANG, logs=[row(long)])).splitlines() if " | " in line]
+    assert len(shown) < 10
+    assert "ConnectionError" in shown[-1]
+    assert any("line 41" in line for line in shown)
+
+
+def test_log_lines_stay_text_in_each_format():
+    odd = "```\n</details><script>a</script>\n````\n[b](c) \x1b[2J\x00"
+    finding = replace(example_report().findings[0], cause=odd, evidence=(Excerpt("log", odd, 1.0, odd),))
+    found = Report("shop", (finding,))
+    for markdown in (formats.issue(finding), formats.markdown(found)):
+        page = MarkdownIt().render(markdown)
+        assert "<script>" not in page
+        assert "<a " not in page
+        assert page.count("<pre>") == 1
+    assert "\x1b" not in formats.text(found)
+    assert "<script>a</script>" in xml.fromstring(formats.junit(found)).findtext(".//failure")
+    assert r"\[b\](c)" in json.loads(formats.sarif(found))["runs"][0]["results"][0]["message"]["text"]
+
+
+@pytest.mark.parametrize(
+    ("location", "uri", "line"),
+    [
+        ("app.py:3", "services/api/app.py", 3),
+        ("com/shop/Prices.java:41", "src/main/java/com/shop/Prices.java", 41),
+        ("/opt/image/services/web/app.py:5", "services/web/app.py", 5),
+        ("not here.js:2", "not%20here.js", 2),
+        (None, "chaos/shop.yaml", 3),
+    ],
+)
+def test_sarif_names_files_from_the_root_of_the_repository(tmp_path, monkeypatch, location, uri, line):
+    files = [
+        "services/api/app.py",
+        "services/web/app.py",
+        "src/main/java/com/shop/Prices.java",
+        "chaos/shop.yaml",
+    ]
+    for file in files:
+        (tmp_path / file).parent.mkdir(parents=True)
+        (tmp_path / file).write_text("targets:\n  - name: api-db\n  - {name: api, kind: http}\n")
+    subprocess.run(["git", "init", "-q", tmp_path], check=True)
+    monkeypatch.chdir(tmp_path / "chaos")
+    found = Report("shop", (replace(finding_of(HANG), location=location),))
+    (run,) = json.loads(formats.sarif(found, Checkout.around(Path("shop.yaml"))))["runs"]
+    (result,) = run["results"]
+    place = {"artifactLocation": {"uri": uri}, "region": {"startLine": line}}
+    assert (result["level"], result["locations"]) == ("error", [{"physicalLocation": place}])
+    assert [rule["id"] for rule in run["tool"]["driver"]["rules"]] == [result["ruleId"]] == ["no-timeout"]
