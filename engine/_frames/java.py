@@ -14,8 +14,8 @@ _FRAME = re.compile(
     r"(?:(?P<file>[\w$-]+\.(?:java|kt|scala|groovy|clj))(?::(?P<line>\d+))?|Native Method|Unknown Source|<generated>)\)"
     r"(?P<classes> ~?\[(?:classes!?|main|!)/)?"
 )
-_GENERATED = re.compile(
-    r"\$\$(Lambda|\w*CGLIB|Enhancer|FastClass)|\$Proxy|\$HibernateProxy|_ClientProxy|_Subclass"
+_GENERATED_OR_SHADED = re.compile(
+    r"\$\$(Lambda|\w*CGLIB|Enhancer|FastClass)|\$Proxy|\$HibernateProxy|_ClientProxy|_Subclass|\.shaded\."
 )
 _LAUNCHERS = re.compile(
     r"(javax?|jdk|sun|com\.sun|jakarta|kotlinx?|scala|clojure|groovy|play|akka|winstone|weblogic|fish\.payara"
@@ -80,5 +80,5 @@ def _frame(match: re.Match[str], packages: Sequence[str], *, certain: bool) -> F
             0,
         )  # own code or the organization's library: neither it nor its caller is the location
     file = "/".join(filter(None, [*package.split("."), match["file"]]))
-    is_own = is_own and not _GENERATED.search(match["type"])
+    is_own = is_own and not _GENERATED_OR_SHADED.search(match["type"])
     return Frame(file, line, f"{match['type']}.{match['method']}", is_own)
