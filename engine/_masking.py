@@ -36,12 +36,7 @@ class Masker:
     """Replaces the `secrets`, however they are escaped, and all that has the shape of a secret. Takes linear time."""
 
     def __init__(self, secrets: Iterable[str] = ()) -> None:
-        forms = {form for secret in secrets for form in _forms(secret.strip())}
-        forms = {form for form in forms if len(form) >= MIN_SECRET and not _DEFAULT_PASSWORD.fullmatch(form)}
-        self._words = set(filter(_WORD.fullmatch, forms))
-        self._values = [
-            (form, max(_NEVER_ESCAPED.findall(form), key=len, default="")) for form in forms - self._words
-        ]
+        self._words, self._values = _prepared(frozenset(secrets))
 
     def __call__(self, text: str) -> str:
         return _without(text, [*self._known(text), *_secret_shapes.spans(text)])
@@ -100,6 +95,15 @@ def _without(text: str, spans: list[tuple[int, int]]) -> str:
             parts += [text[done:start], MASK]
         done = max(done, end)
     return "".join(parts) + text[done:]
+
+
+@lru_cache(maxsize=256)
+def _prepared(secrets: frozenset[str]) -> tuple[set[str], list[tuple[str, str]]]:
+    """The forms that are words, and the others, each with its longest part that no escaping changes."""
+    forms = {form for secret in secrets for form in _forms(secret.strip())}
+    forms = {form for form in forms if len(form) >= MIN_SECRET and not _DEFAULT_PASSWORD.fullmatch(form)}
+    words = set(filter(_WORD.fullmatch, forms))
+    return words, [(form, max(_NEVER_ESCAPED.findall(form), key=len, default="")) for form in forms - words]
 
 
 def _forms(secret: str) -> Iterator[str]:

@@ -6,7 +6,7 @@ Groups are never possessive, because early releases of Python 3.11 match those w
 
 import re
 from collections.abc import Iterator
-from functools import lru_cache
+from functools import cache, lru_cache
 
 CARD_ISSUER = re.compile(r"4|5[1-5]|2[2-7]|35|6011|65")  # how numbers of 16 digits begin
 MAX_NAME = 80  # characters at the end of a name that decide whether it is secret
@@ -39,7 +39,7 @@ _FORMS = {
     _PREFIXES.lower(): rf"(?<![\w/.-])((?:{'|'.join(map(re.escape, _PREFIXES.split()))})"
     r"(?![a-z_-]{,24}+\b)[\w-]{16,}+(?:\.[\w-]{16,}+)*)",
 }
-_PATTERNS = [(hint, re.compile(pattern)) for hints, pattern in _FORMS.items() for hint in hints.split()]
+_PATTERNS = [(hint, pattern) for hints, pattern in _FORMS.items() for hint in hints.split()]
 # A line of a PEM or OpenSSH key, which a log may give without the line that begins the key
 _KEY_LINE = re.compile(r"(?m)(?<!\S)(?=[A-Za-z0-9+/]{64,76}+\r?$)(?=\S*[a-z])(?=\S*[A-Z])(?=\S*\d)\S++")
 _CARD = re.compile(r"[2-6](?<![\w.-].)\d{3}([ -]?)(?:\d{4}\1\d{4}\1\d{4}|\d{6}\1\d{5})(?![\w-]|\.\d)")
@@ -104,7 +104,7 @@ def spans(text: str) -> Iterator[tuple[int, int]]:
     """Where each secret starts and ends. Spans may overlap."""
     lower = text.lower()
     for pattern in {pattern for hint, pattern in _PATTERNS if hint in lower}:
-        yield from (found.span(1) for found in pattern.finditer(text))
+        yield from (found.span(1) for found in _compiled(pattern).finditer(text))
     yield from (found.span() for found in _KEY_LINE.finditer(text))
     yield from (found.span() for found in _CARD.finditer(text) if _is_card(re.sub(r"\D", "", found[0])))
     if _HINT.search(lower):
@@ -122,6 +122,12 @@ def is_secret(name: str) -> bool:
     words = _snake_case(name)
     has_secret = _ENDS_SECRET.search(words) or _HAS_SECRET.search(_snake_case(name.rpartition(".")[2]))
     return bool(has_secret or _KEY_VARIABLE.fullmatch(name)) and not _ABOUT_SECRET.search(words)
+
+
+@cache
+def _compiled(pattern: str) -> re.Pattern[str]:
+    """On first use, because most processes that import this module never need the pattern."""
+    return re.compile(pattern)
 
 
 def _snake_case(name: str) -> str:

@@ -14,6 +14,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 from apps.notifications.message import board
 from engine import credentials
+from engine._masking import masked_everywhere
 from engine.errors import BadInput, Problem
 from engine.wire import reach
 
@@ -96,10 +97,9 @@ def without_secrets(answer: str, url: str, service: Any) -> str:
     public = re.split(r"[:/]", shown(service).lower())
     parts = {form for part in re.split(r"[/:@?,\s]|[?&][^=&]*=", url) for form in (part, unquote(part))}
     parts |= {value for _, value in parse_qsl(url.partition("?")[2])}
-    for part in sorted(parts, key=len, reverse=True):
-        if len(part) >= MIN_SECRET and part.lower() not in public:
-            answer = re.sub(re.escape(part), "…", answer, flags=re.IGNORECASE)
-    return answer
+    return masked_everywhere(
+        answer, (part for part in parts if len(part) >= MIN_SECRET and part.lower() not in public)
+    )
 
 
 @contextmanager

@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 
 import psutil
 
+from engine._masking import Masker
 from engine.errors import Refused, Unreachable
 from engine.host import _snapshot, ports
 from engine.state import PART
@@ -114,7 +115,7 @@ def describe(pid: int) -> str:
         line = " ".join(psutil.Process(pid).cmdline()) or psutil.Process(pid).name()
     except psutil.Error:
         return f"pid {pid}"
-    line = _SECRET_ARGUMENT.sub(r"\1…", line)
+    line = _SECRET_ARGUMENT.sub(r"\1…", Masker()(line))
     program, _, rest = line.partition(" ")
     text = f"pid {pid}, {os.path.basename(program)} {rest}".strip()
     return text if len(text) <= 80 else f"{text[:79]}…"
