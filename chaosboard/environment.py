@@ -13,6 +13,8 @@ import environ
 from django.core.exceptions import ImproperlyConfigured
 
 from chaosboard.paths import STATE, UNREAD
+from engine import _tracing
+from engine.errors import Refused
 from engine.installation import INSTALLED
 from engine.system_certificates import root_certificates
 
@@ -43,6 +45,14 @@ def check_file() -> None:
     """Ends the process where `.env` has lines that can't be read."""
     if UNREAD:
         raise SystemExit("\n".join(UNREAD))
+
+
+def check_trace_url() -> None:
+    """Ends the process where the link to traces is wrong. The engine reads that setting itself."""
+    try:
+        _tracing.check()
+    except Refused as error:
+        raise SystemExit(str(error)) from None
 
 
 def text(name: str, default: str = "") -> str:

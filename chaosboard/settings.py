@@ -32,6 +32,7 @@ def _redis_url(state: Path) -> str:
 
 
 environment.check_file()
+environment.check_trace_url()
 
 # Where everything that chaosboard writes lives
 CHAOSBOARD_STATE = STATE

@@ -2,7 +2,7 @@
 
 import sys
 
-from engine import utf8_mode
+from engine import _tracing, utf8_mode
 from engine.crash import BAD_INPUT, CRASHED, exit_inconclusive, usage_as_bad_input
 from engine.garbage import collect_seldom
 
@@ -50,6 +50,8 @@ def main(
     os.environ["CHAOSBOARD_STATE"] = str(arguments.state.absolute())  # where passwords are unsealed, too
     try:
         state.keep_private(arguments.state.absolute())
+        if arguments.do in (run_command.run, assess):  # a wrong link must never stop `halt` or `heal`
+            _tracing.check()
         code: int = arguments.do(arguments)
         return code
     except BadInput as error:

@@ -27,6 +27,7 @@ READ_ELSEWHERE = {
     "CHAOSBOARD_STATE": ("path", "`~/.local/share/chaosboard`; in a clone `var`"),
     "CHAOSBOARD_SEAL_KEY": ("text", "`seal.key` in the state directory"),
     "CHAOSBOARD_FETCH": ("`on` or `off`", "`on`"),
+    "CHAOSBOARD_TRACE_URL": ("URL", "none"),
     "CHAOSBOARD_REACH": ("list", "none"),
     "CHAOSBOARD_DISCOVERY_PORTS": ("list", "all"),
 }
@@ -59,6 +60,7 @@ SECTIONS = {
         "EMAIL_URL": f"`{environment.MAIL}`",
         "EMAIL_FROM": "the sender of e-mails",
         "DASHBOARD_URL": "[your dashboard](monitoring.md#your-dashboards), to which runs link",
+        "CHAOSBOARD_TRACE_URL": "your tracing page, to which [failed requests](evidence.md#failed-requests) link: `https://jaeger.example.com/trace/{trace_id}`",
         "GRAFANA_URL": "your Grafana, which gets an [annotation](monitoring.md#your-dashboards) for each fault",
         "GRAFANA_TOKEN": "the token of a service account there",
         "OTEL_EXPORTER_OTLP_ENDPOINT": "gets [traces and metrics](monitoring.md#opentelemetry)",

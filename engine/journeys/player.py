@@ -8,6 +8,7 @@ from itertools import cycle
 from typing import Any, NamedTuple
 
 from engine.journeys import BUILT_IN, Journey, Request
+from engine.journeys._trail import TRAIL, Trail, trace_id_of
 from engine.journeys.expiry import login_paths
 from engine.journeys.marks import Marks, as_integer
 from engine.journeys.sending import Context, Failure, Sender, Sent, User
@@ -36,9 +37,10 @@ class Pass(NamedTuple):
 class LoginFailure(Failure):
     """A request of the setup failed; `request` is its position."""
 
-    def __init__(self, failure: Failure, request: int) -> None:
+    def __init__(self, failure: Failure, request: int, trail: Trail | None = None) -> None:
         super().__init__(str(failure), failure.status, failure.retry_after)
         self.request = request
+        self.trail = trail
 
 
 class Player:
@@ -69,6 +71,7 @@ class Player:
         self._setup = self._senders(journey.setup, BUILT_IN)
         self.kept_by_setup = [name for request in journey.setup for name in request.keep]
         self._steps = self._senders(journey.steps, (*BUILT_IN, *self.kept_by_setup), bool(journey.setup))
+        self.traces = all(step.traces for step in self._steps)  # no step has a `traceparent` of its own
         self._acknowledging = journey.acknowledging_step
         self._wants_uuid = journey.sends("uuid")
         self._wants_number = journey.sends("mark_number")
@@ -83,13 +86,15 @@ class Player:
             known = (*known, *request.keep)
         return senders
 
-    async def play(self, mark: str, user: User | None = None) -> Pass:
+    async def play(self, mark: str, user: User | None = None, trail: Trail | None = None) -> Pass:
         """One pass, by the user whose turn it is. It takes at most `Journey.longest_pass`, and never raises."""
         user, done, acknowledged = user or next(self._turns), 0, False
+        trail = trail or Trail(trace_id_of(mark))
+        values: dict[str, Any] = {TRAIL: trail}
         try:
             if self._setup and not user.logged_in:
-                await self.log_in(user)
-            values = {**user.values, "mark": mark, "uuid": str(uuid.uuid4()) if self._wants_uuid else ""}
+                await self.log_in(user, trail)
+            values |= {**user.values, "mark": mark, "uuid": str(uuid.uuid4()) if self._wants_uuid else ""}
             if self._wants_number:
                 values["mark_number"] = as_integer(mark)
             may_log_in, logins = bool(self._setup), user.logins
@@ -103,11 +108,16 @@ class Player:
                 done += 1
         except Failure as failure:
             self.retry_after = max(self.retry_after, failure.retry_after)
+            trail.secrets = self.context.secrets(user, values)
+            if isinstance(failure, LoginFailure) and failure.trail:
+                trail.end_at(failure.trail)
             at = failure.request if isinstance(failure, LoginFailure) else len(self._setup) + done
             why = f"{self.journey.requests[at].line}: {str(failure).replace(mark, '{mark}')}"
             why = why.replace(str(as_integer(mark)), "{mark_number}") if self._wants_number else why
             return Pass(failure.status, acknowledged, at, why)
         except Exception as error:  # an odd answer must not end a run; the error's text may quote a secret
+            trail.answer = None
+            trail.secrets = self.context.secrets(user, values)
             at = len(self._setup) + done
             why = f"{self.journey.requests[at].line}: can't read the answer ({type(error).__name__})"
             return Pass(Status.BAD, acknowledged, at, why)
@@ -119,28 +129,30 @@ class Player:
         """After an answer that lacks the login, with a newer login than the user's number `logins`. Raises Failure."""
         if user.logins == logins:  # else another pass has logged in since
             user.logged_in = False
-        await self.log_in(user)
+        await self.log_in(user, values.get(TRAIL))
         values |= user.values
         return await sender.send(user, values, link)
 
-    async def log_in(self, user: User) -> None:
+    async def log_in(self, user: User, trail: Trail | None = None) -> None:
         """Performs the setup unless the user is logged in. Passes that need it at once share it. Raises LoginFailure."""
         if user.logged_in:
             return
         if user.login is None:
-            user.login = asyncio.create_task(self._perform_setup(user))
+            user.login = asyncio.create_task(self._perform_setup(user, trail.trace_id if trail else ""))
         await asyncio.shield(user.login)
 
-    async def _perform_setup(self, user: User) -> None:
+    async def _perform_setup(self, user: User, trace_id: str) -> None:
         """Starts without cookies: many login pages redirect a visitor who still has a session."""
         mark, visitor = self._setup_marks.next(), User(user.number)
-        values = {"mark": mark, "mark_number": as_integer(mark), "uuid": str(uuid.uuid4())}
+        trail = Trail(trace_id or trace_id_of(mark))
+        values = {TRAIL: trail, "mark": mark, "mark_number": as_integer(mark), "uuid": str(uuid.uuid4())}
         try:
             for i, sender in enumerate(self._setup):
                 try:
                     sender.check(await sender.send(visitor, values), visitor, values)
                 except Failure as failure:
-                    raise LoginFailure(failure, i) from None
+                    trail.secrets = self.context.secrets(visitor, values)
+                    raise LoginFailure(failure, i, trail) from None
         finally:
             user.login, user.cookie = None, visitor.cookie
         user.cookies = visitor.cookies

@@ -5,14 +5,14 @@ request that failed, with two flags.
 """
 
 from pathlib import Path
-from typing import TypedDict, cast
+from typing import NotRequired, TypedDict, cast
 
 import numpy as np
 from numpy.typing import NDArray
 
 from engine import state
 from engine.journeys.marks import Marks
-from engine.samples import Samples
+from engine.samples import LineTail, Samples
 
 PASSES, ERRORS, STALLS, JOURNEYS = (
     "passes.bin",
@@ -21,6 +21,7 @@ PASSES, ERRORS, STALLS, JOURNEYS = (
     "journeys.json",
 )
 START = "pace.json"  # with `pace`: the fields of `OwnLoad` that no sample shows
+FAILURES = "failed-requests.jsonl"  # a `FailedPass` on each line; it quotes the answers of services
 ACKNOWLEDGED = 0x8000
 UNMEASURED = 0x4000  # it counts for the effects alone: a first try, or one that this machine held up
 REQUEST = UNMEASURED - 1
@@ -48,6 +49,22 @@ class JourneyState(TypedDict):
     prefix: str
     origin: int
     effects: list[EffectState]
+    traced: NotRequired[bool]  # its passes sent the trace ids of their marks
+
+
+class FailedPass(TypedDict):
+    """The request at which a pass failed. Times are monotonic ns."""
+
+    journey: int
+    began: int
+    ended: int
+    node: str
+    text: str
+    trace_id: str
+
+
+def failures(directory: Path, journey: int) -> list[FailedPass]:
+    return [row for row in LineTail(directory / FAILURES).read() if row["journey"] == journey]
 
 
 def states(directory: Path) -> list[JourneyState]:

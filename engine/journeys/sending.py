@@ -8,6 +8,7 @@ from urllib.parse import urljoin
 
 from engine.errors import Refused
 from engine.journeys import Request, _rate_limits, keeping, templates
+from engine.journeys._trail import TRAIL, Trail, header_secrets
 from engine.journeys.expiry import REDIRECTS, Expiry
 from engine.journeys.masking import masked
 from engine.journeys.patience import Patience
@@ -76,6 +77,8 @@ class Context:
         """All that may not be shown: what was revealed, what the login kept, and cookies."""
         kept = [value for name, value in values.items() if SECRET_FIELD.search(name)]
         given = [*kept, *user.values.values(), *keeping.cookie_values(user.cookie).values()]
+        if trail := values.get(TRAIL):
+            given += header_secrets(trail.request, trail.answer)
         texts = (str(value) for value in given if isinstance(value, str | int))
         return self.revealed | {text for text in texts if len(text) >= MIN_SECRET}
 
@@ -108,6 +111,7 @@ class Sender:
         self._origin = own.get("origin", "").startswith("/")  # a path stands for a page of the node
         self._referer = self._header(own["referer"]) if own.get("referer", "").startswith("/") else None
         self._headers = self._header_lines()
+        self.traces = "traceparent" not in {*own, *map(str.lower, self._site.connection.headers)}
         self._statuses = expected.statuses(request.status)
         self._follows = self._site.connection.redirects and self._statuses.isdisjoint(REDIRECTS)
         self._good = self._statuses or range(200, 300 if self._follows else 400)
@@ -150,6 +154,8 @@ class Sender:
             inherited[name.lower()] = name, value
             if SECRET_HEADER.search(name):
                 self._context.revealed.add(value.rpartition(" ")[2])
+        if self._site.connection.password and not self._site.connection.token:
+            self._context.revealed.add(self._site.connection.login()[1])
         if self._cookie is None and "cookie" in inherited:
             self._cookie = self._template()
             self._cookie.add_bytes(templates.verbatim(inherited["cookie"][1]))
@@ -176,6 +182,8 @@ class Sender:
     async def send(self, user: User, values: Values, link: str = "") -> Response:
         """The answer at the end of all redirects. `link` replaces the request's own URL. Raises Failure."""
         site, method, timeout = self._site, self.request.method, self._context.timeout
+        if trail := values.get(TRAIL):
+            trail.origin, trail.request, trail.answer = None, b"", None
         path = self._path.render(values)
         body = self._body.render(values) if self._body else b""
         try:
@@ -236,6 +244,9 @@ class Sender:
         """Another node is tried only where nothing was sent. Only the request's own site gets its headers."""
         own = site is self._site
         rest = self._headers.render(values) if own else _USUAL_LINES
+        trail: Trail | None = values.get(TRAIL)
+        if trail and own and self.traces:
+            rest += trail.traceparent()
         cookies = user.cookie = _cookies_for(user, site, path) if user.cookies else ""
         if cookies or (own and self._cookie):
             given = self._cookie.render(values) if own and self._cookie else b""
@@ -258,6 +269,8 @@ class Sender:
                     raise
                 continue
             finally:
+                if trail:
+                    trail.origin, trail.request, trail.answer = endpoint.origin, data, answer
                 if self._context.listener:
                     self._context.listener(Sent(self.request, endpoint, data, answer, values))
             if answer.cookies and user.logins == logins:  # a late answer must not bring the old session back
@@ -279,7 +292,7 @@ class Sender:
         if answer.status not in self._good:
             instead = f", not {', '.join(request.status)}" if request.status else ""
             said = text_of(answer.body[:MAX_READ], answer.content_type)
-            words = error_of(templates.verbatim(masked(said, self._context.secrets(user, values))), {})
+            words = error_of(templates.verbatim(said), {}, self._context.secrets(user, values))
             why = f"status {answer.status}{instead}{': ' if words else ''}{words}"
             raise Failure(
                 why, retry_after=_rate_limits.retry_after(answer) if _rate_limits.is_limited(why) else 0.0

@@ -7,6 +7,7 @@ from typing import Annotated
 
 from engine.clock import NS, now_ns
 from engine.journeys import Journey, keeping
+from engine.journeys._trail import header_secrets
 from engine.journeys.effects import EffectReader
 from engine.journeys.marks import Marks
 from engine.journeys.masking import masked, masked_header
@@ -15,7 +16,7 @@ from engine.journeys.sending import Failure, Sent
 from engine.json_object import JsonObject
 from engine.target import Target
 from engine.wire.http_content import text_of
-from engine.wire.words import MAX_READ, MIN_SECRET
+from engine.wire.words import MAX_READ
 
 MAX_SHOWN = 8000  # characters of a body
 MAX_WAIT = 10.0  # seconds for the effects
@@ -136,21 +137,8 @@ async def _look_for(number: int, reader: EffectReader, wait: float) -> EffectTri
 def _secrets(player: Player, sent: Sequence[Sent]) -> set[str]:
     secrets = player.context.secrets(player.users[0], {})
     for one in sent:
-        secrets |= player.context.secrets(player.users[0], one.values) | _header_secrets(one)
+        secrets |= player.context.secrets(player.users[0], one.values) | header_secrets(one.data, one.answer)
     return secrets
-
-
-def _header_secrets(sent: Sent) -> set[str]:
-    """What a server may repeat in a body: the logins and cookies of this request and its answer."""
-    pairs = keeping.headers(sent.data.partition(b"\r\n\r\n")[0])
-    found = {value.rpartition(" ")[2] for name, value in pairs if name.lower() == "authorization"}
-    lines = [value for name, value in pairs if name.lower() == "cookie"]
-    lines += [
-        line.decode(errors="replace").partition(";")[0]
-        for line in (sent.answer.cookies if sent.answer else ())
-    ]
-    found |= {value for line in lines for value in keeping.cookie_values(line).values()}
-    return {secret for secret in found if len(secret) >= MIN_SECRET}
 
 
 def _exchange(sent: Sent, part: str, number: int, secrets: set[str]) -> Exchange:

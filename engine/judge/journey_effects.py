@@ -10,6 +10,7 @@ import numpy as np
 
 from engine import text
 from engine.journeys import Effect, recorded
+from engine.journeys._trail import trace_id_of
 from engine.journeys.marks import Marks, as_integer
 from engine.journeys.recorded import EffectState, Numbers
 from engine.judge._effect_causes import Causes
@@ -95,9 +96,7 @@ def _count(
         found=len(found),
         lost=None if effect.may_be_lost or undecided else len(lost),
         duplicated=None if effect.may_repeat else len(twice),
-        marks=tuple(
-            _marks(run, marks, wrong, acknowledged, as_text=run.experiment.journeys[journey].sends("mark"))
-        ),
+        marks=tuple(_marks(run, journey, marks, wrong, acknowledged)),
         last_found_at=run.at(marks.due(int(found[-1]))) if len(found) else None,
         missing_since=len(later),
         vanished=causes.vanished(lost),
@@ -122,13 +121,10 @@ def _not_tested(effect: Effect, why: str) -> str:
 
 
 def _marks(
-    run: Recording,
-    marks: Marks,
-    wrong: list[tuple[str, int, str, int]],
-    acknowledged: Numbers,
-    *,
-    as_text: bool,
+    run: Recording, journey: int, marks: Marks, wrong: list[tuple[str, int, str, int]], acknowledged: Numbers
 ) -> Iterator[WrongMark]:
+    as_text = run.experiment.journeys[journey].sends("mark")
+    is_traced = recorded.states(run.directory)[journey].get("traced")
     dues = marks.due(np.array([number for _, number, *_ in wrong], np.int64))
     is_acknowledged = np.isin([number for _, number, *_ in wrong], acknowledged).tolist()
     for (kind, number, fault, found), due, known in zip(wrong, dues.tolist(), is_acknowledged, strict=True):
@@ -141,6 +137,7 @@ def _marks(
             found,
             known,
             fault,
+            trace_id_of(marks.mark(number)) if is_traced else "",
         )
 
 

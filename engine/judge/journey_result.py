@@ -84,7 +84,7 @@ class JourneyUnderFault(JsonObject):
     ]
     timed_out: Annotated[int, "passes without an answer in time"] = 0
     longest: Annotated[float | None, "the longest that a pass was open while the fault was active"] = None
-    first_failure: Annotated[FailedRequest | None, "the first one between this injection and the next"] = None
+    first_failure: Annotated[FailedRequest | None, "the first one after the injection"] = None
     first_failure_after: Annotated[
         FailedRequest | None, "the first of a pass that began after the rollback"
     ] = None

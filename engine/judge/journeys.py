@@ -13,6 +13,7 @@ from engine.experiment import dependents
 from engine.experiment.journeys import JourneyState
 from engine.journeys import recorded
 from engine.judge import journey_effects
+from engine.judge._failed_requests import first_failure
 from engine.judge.causes import of_journey
 from engine.judge.during_faults import during, limits_of_journey, period_of, steps
 from engine.judge.expectations import NOT_RECOVERED, expectations
@@ -86,11 +87,14 @@ def _figures(run: Recording, i: int, recoveries: Sequence[Recovery], effects: li
     wrong = Counter(
         (kind, fault) for kind, _, fault in {mark for effect in effects for mark in effect.faults}
     )
+    failures = recorded.failures(run.directory, i)
     faults = (
         replace(
             _under(run, state, fault, recovery, usual["p50"]),
             lost=wrong[LOST, fault.id],
             duplicated=wrong[DUPLICATED, fault.id],
+            first_failure=first_failure(run, failures, fault),
+            first_failure_after=first_failure(run, failures, fault, after_rollback=True),
         )
         for fault, recovery in zip(run.faults, recoveries, strict=True)
     )

@@ -27,6 +27,8 @@ from engine.experiment import Pace
 from engine.experiment import journeys as documents
 from engine.garbage import keep_pauses_short
 from engine.journeys import Journey, _capacity, _rate_limits, recorded
+from engine.journeys._first_failures import FirstFailures
+from engine.journeys._trail import Trail, trace_id_of
 from engine.journeys.effects import EffectReader
 from engine.journeys.marks import Marks
 from engine.journeys.player import Pass, Player
@@ -57,6 +59,7 @@ class _Track:
         self.number = number
         self.player = Player(journey, services)
         self.marks = Marks.new()
+        self.failures = FirstFailures(number, self.player, directory)
         self.readers = [EffectReader(effect, self.player, self.marks) for effect in journey.effects]
         self.effects = [
             EffectWatch(reader, recorded.effect_file(directory, number, i))
@@ -80,7 +83,12 @@ class _Track:
 
     def state(self) -> JourneyState:
         effects = [effect.state for effect in self.effects]
-        return {"prefix": self.marks.prefix, "origin": self.marks.origin, "effects": effects}
+        return {
+            "prefix": self.marks.prefix,
+            "origin": self.marks.origin,
+            "effects": effects,
+            "traced": self.player.traces,
+        }
 
 
 class JourneyGenerator:
@@ -113,7 +121,7 @@ class JourneyGenerator:
         self._early: asyncio.Task[None] | None = None
 
     def follow(self, message: Json) -> None:
-        """The parent tells where nodes are now, that the run is over, how long to wait, or the rates."""
+        """The parent tells where nodes are now, when faults changed, that the run is over, how long to wait, or the rates."""
         if "rolled_back" in message:
             self._rolled_back = message["rolled_back"]
         elif "hurry" in message:
@@ -123,6 +131,9 @@ class JourneyGenerator:
         elif "rate_factor" in message:
             self._rate_factor = message["rate_factor"]
             self._schedule()
+        elif "faults_changed" in message:
+            for track in self._tracks:
+                track.failures.faults_changed(message["faults_changed"])
         elif "patient" in message:
             for track in self._tracks:
                 track.player.context.patience.switch(on=message["patient"])
@@ -255,11 +266,15 @@ class JourneyGenerator:
 
     async def _play(self, track: _Track, scheduled: int) -> None:
         stalled = self._stalled
-        outcome = await track.player.play(track.marks.mark(track.marks.number(scheduled)))
+        mark = track.marks.mark(track.marks.number(scheduled))
+        trail = Trail(trace_id_of(mark))
+        outcome = await track.player.play(mark, trail=trail)
         took = self._look_at_clock() - scheduled
         held_up = 2 * (self._stalled - stalled) > took and outcome.status is not Status.BAD
         self._record(track, scheduled, took, outcome, UNMEASURED if held_up else 0)
         del self._open[asyncio.current_task()]  # type: ignore[arg-type]  # this runs in a task
+        if not (outcome.ok or held_up):
+            track.failures.add(scheduled, scheduled + took, outcome, trail)
 
     def _record(self, track: _Track, due: int, took: int, outcome: Pass, flags: int) -> None:
         flags |= outcome.request | (ACKNOWLEDGED if outcome.acknowledged else 0)

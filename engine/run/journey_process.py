@@ -1,6 +1,6 @@
 """The runner's side of the process that performs the journeys."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import asdict
 from pathlib import Path
 
@@ -10,6 +10,7 @@ from engine.journeys.effects import READ_TIMEOUT
 from engine.run.effect_watch import LATE_READINGS
 from engine.run.observer_specs import JourneysSpec
 from engine.run.observers import START_TIMEOUT, Child
+from engine.run.window import FaultWindow
 from engine.target import Target
 
 FIRST_PASSES = 10  # in a row, for which the start leaves time
@@ -27,6 +28,9 @@ class JourneyProcess:
         self._child: Child | None = None
         self._ready = False
         self._is_patient = False
+        self._reported: set[tuple[str, str]] = (
+            set()
+        )  # each fault's id with the states that the child knows of
         names = {journey.name for journey in experiment.journeys}
         self._may_wait = names.isdisjoint(condition.probe for condition in experiment.abort_when)
 
@@ -65,6 +69,16 @@ class JourneyProcess:
     def follow(self, service: Target) -> None:
         if self._child:
             self._child.follow(service)
+
+    def follow_faults(self, windows: Iterable[FaultWindow]) -> None:
+        """Reports the times of injections and rollbacks, after which the child stores the first failed requests."""
+        if not self._child:
+            return
+        for window in windows:
+            if window.injected_at and (window.id, window.state) not in self._reported:
+                self._reported.add((window.id, window.state))
+                times = {time for time in (window.injected_at, window.healed_at()) if time}
+                self._child.tell({"faults_changed": list(times)})
 
     def be_patient(self, *, on: bool) -> None:
         """See `engine.journeys.patience`. Never where a journey can abort the run: its failures would come late."""

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from engine import document, drivers, exchange, experiment, inspection, units
+from engine import _tracing, document, drivers, exchange, experiment, inspection, units
 from engine.errors import BadInput, EngineError, Problem
 from engine.events import Event
 from engine.experiment import Experiment, journeys, plan, sizes
@@ -57,6 +57,7 @@ def _print_findings(result: Result) -> None:
         "Expectations": [_row(judgement) for judgement in (*result.expectations, *result.checks)],
         "Evidence": [_row(judgement) for judgement in result.evidence],
         "First errors": list(map(str, causes)),
+        "First failed requests": _failed_requests(result) if result.verdict is not Verdict.HELD else [],
         "Measured at the entry address": list(dict.fromkeys(p.entry for p in result.probes if p.entry)),
         "Lost and duplicated marks": wrong_marks(result.journeys),
         "Output of the load": result.load_output.splitlines(),
@@ -68,6 +69,25 @@ def _print_findings(result: Result) -> None:
     for title, lines in parts.items():
         if lines:
             print(title, *lines, sep="\n  ")
+
+
+def _failed_requests(result: Result) -> list[str]:
+    """One for each journey and fault. The pulses of a fault count as one."""
+    faults = {fault.id: fault.line for fault in result.faults}
+    shown: dict[str, list[str]] = {}
+    for journey in result.journeys:
+        for under in journey.faults:
+            lasting = None if under.recovered else under.first_failure_after
+            for when, failed in (("", under.first_failure), ("after the rollback of ", lasting)):
+                if failed:
+                    title = f"{journey.name}, {when}{faults[under.fault]}"
+                    trace = _tracing.link(failed.trace_id) or failed.trace_id
+                    lines = [*failed.text.splitlines(), *([f"Trace: {trace}"] if trace else [])]
+                    where = f" on {failed.node}" if failed.node else ""
+                    shown.setdefault(
+                        title, [f"{title} (at {failed.at:.2f} s{where})", *(f"| {line}" for line in lines)]
+                    )
+    return [line for lines in shown.values() for line in lines]
 
 
 def _row(judgement: Judgement) -> str:

@@ -407,6 +407,7 @@ class _Run:
         while not self.injector.settled():
             self.journeys.be_patient(on=self.injector.awaits_timeouts)
             self.injector.tick(began)
+            self.journeys.follow_faults(self.injector.windows)
             self.tick()
             for window in self.injector.may_end_early():
                 if window.id not in watches:

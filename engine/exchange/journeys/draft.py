@@ -14,7 +14,7 @@ from engine.json_object import Json
 OF_THE_CLIENT = re.compile(  # headers about a browser, its cache or one connection
     r"sec-.*|if-(none-match|modified-since)|accept-(encoding|language)|user-agent|referer|origin|priority|dnt|pragma"
     r"|cache-control|upgrade-insecure-requests|te|connection|proxy-connection|content-length|transfer-encoding|expect"
-    r"|host|authority|alt-used|postman-token|traceparent|sentry-trace|baggage",
+    r"|host|authority|alt-used|postman-token|traceparent|tracestate|sentry-trace|baggage",
     re.IGNORECASE,
 )
 _BARE_VARIABLE = re.compile(rf'("(?:[^"\\]|\\.)*+")|{VARIABLE.pattern}')

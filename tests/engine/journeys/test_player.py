@@ -116,7 +116,8 @@ async def test_another_host_gets_no_login(app: Application) -> None:
         assert (await play(app, *steps, setup=[LOGIN], services=[shop])).ok
 
     assert app.asked[-1].headers["X-Api-Key"] == "k"
-    assert [sorted(asked.headers) for asked in other.asked] == [["Accept", "Host", "User-Agent"]] * 2
+    usual = ["Accept", "Host", "User-Agent"]
+    assert [sorted(asked.headers) for asked in other.asked] == [usual, [*usual, "traceparent"]]
 
 
 async def test_the_boards_own_redis_is_not_reached_by_url_or_redirect(

@@ -118,8 +118,31 @@ def test_lost_and_duplicated_marks_are_those_of_the_applications_ledger(
         kind: sorted(marks) for kind, marks in ledger.items()
     }
     assert [(under.lost, under.duplicated) for under in result.journeys[0].faults] == [(1, 2)]
+    for mark in effect.marks:
+        (sent,) = (asked for asked in app.asked if mark.mark.encode() in asked.body)
+        assert mark.trace_id == sent.headers["traceparent"].split("-")[1]
     _print_findings(result)
     assert ledger["lost"][0] in capsys.readouterr().out
+
+
+def test_a_result_has_the_first_failed_request_under_a_fault_and_after_it(
+    folder: Path, app: Application, capsys: pytest.CaptureFixture[str]
+) -> None:
+    def fail() -> None:
+        app.routes["POST /orders"] = lambda asked: Answer(500, asked.headers["traceparent"].encode())
+
+    faults = [{"for": "1s", "pause": {"nodes": "all"}}]
+    recovery = {"timeout": "2s", "stable": "500ms"}
+    result = perform(folder, app, {"active": fail}, journeys=[ORDER], faults=faults, recovery=recovery)
+
+    (fault,), (under,) = result.faults, result.journeys[0].faults
+    first, after = under.first_failure, under.first_failure_after
+    assert fault.injected_at <= first.at <= after.at > fault.healed_at
+    _print_findings(result)
+    printed = capsys.readouterr().out
+    for failure in (first, after):
+        assert failure.text.startswith(f"POST /orders\n500 Internal Server Error\n00-{failure.trace_id}-")
+        assert f"Trace: {failure.trace_id}" in printed
 
 
 def test_a_journey_that_keeps_failing_aborts_the_run_and_names_its_step(

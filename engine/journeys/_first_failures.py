@@ -1,0 +1,81 @@
+"""Stores the first failed requests of a journey after each injection and each rollback."""
+
+import contextlib
+from collections import deque
+from collections.abc import Iterable
+from dataclasses import replace
+from pathlib import Path
+from typing import NamedTuple
+
+import orjson
+
+from engine.journeys import recorded
+from engine.journeys._trail import Trail
+from engine.journeys.player import Pass, Player
+from engine.journeys.sites import Origin
+from engine.wire.words import MAX_READ
+
+RECENT = 256  # failed passes that stay in memory, because the runner reports a change after it has happened
+
+
+class _Failed(NamedTuple):
+    began: int
+    ended: int
+    outcome: Pass
+    trail: Trail
+
+
+class FirstFailures:
+    """For each change, stores the first failed pass that ended after it and the first that began after it.
+
+    Only these are decoded and masked. Times are monotonic ns.
+    """
+
+    def __init__(self, journey: int, player: Player, directory: Path) -> None:
+        self._journey = journey
+        self._player = player
+        self._file = directory / recorded.FAILURES
+        self._recent: deque[_Failed] = deque(maxlen=RECENT)
+        self._changes: set[int] = set()
+        self._wanted: set[tuple[int, int]] = set()  # the earliest start and end of each pass to be stored
+
+    def faults_changed(self, times: Iterable[int]) -> None:
+        new = set(times) - self._changes
+        self._changes |= new
+        self._wanted |= {(began, time) for time in new for began in (0, time)}
+        for failed in self._recent:
+            self._store_if_first(failed)
+
+    def add(self, began: int, ended: int, outcome: Pass, trail: Trail) -> None:
+        trail.request = trail.request[:MAX_READ]
+        if trail.answer and len(trail.answer.body) > MAX_READ:
+            trail.answer = replace(trail.answer, body=trail.answer.body[:MAX_READ])
+        self._recent.append(_Failed(began, ended, outcome, trail))
+        self._store_if_first(self._recent[-1])
+
+    def _store_if_first(self, failed: _Failed) -> None:
+        met = {
+            (began, ended) for began, ended in self._wanted if failed.began >= began and failed.ended >= ended
+        }
+        if not met:
+            return
+        self._wanted -= met
+        player, trail = self._player, failed.trail
+        line = player.journey.requests[failed.outcome.request].line
+        secrets = (secret for user in player.users for secret in player.context.secrets(user, {}))
+        row: recorded.FailedPass = {
+            "journey": self._journey,
+            "began": failed.began,
+            "ended": failed.ended,
+            "node": self._node_at(trail.origin) if trail.origin else "",
+            "text": trail.text(line, failed.outcome.error.removeprefix(f"{line}: "), secrets),
+            "trace_id": trail.sent_trace_id,
+        }
+        with contextlib.suppress(OSError), self._file.open("ab") as file:  # a verdict does not need it
+            file.write(orjson.dumps(row) + b"\n")
+
+    def _node_at(self, origin: Origin) -> str:
+        services = self._player.sites.services.values()
+        nodes = (node for service in services for node in service.nodes if node.address)
+        names = (node.name for node in nodes if (node.host.lower(), node.port) == (origin.host, origin.port))
+        return next(names, origin.authority)
