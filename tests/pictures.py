@@ -64,6 +64,7 @@ def _take(board: Board, page: Page) -> None:
     board.command.wait_for("Demo finished", 600)
     page.goto(f"{board.url}/assessments/1/")
     expect(page.locator(".finding svg").first).to_be_visible()
+    expect(page.locator(".finding .location").first).to_be_in_viewport()
     page.screenshot(path=IMAGES / "assessment.png")
 
 

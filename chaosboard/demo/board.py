@@ -89,4 +89,6 @@ def _assess(url: str, say: Say) -> bool:
     say(f"{SHOP}: {report.headline if is_done else assessment.reason or 'still running'}  {page}")
     for finding in report.findings:
         say(f"  {finding.title}: {finding.text}")
+        if finding.location:
+            say(f"    Location: {finding.location}")
     return is_done

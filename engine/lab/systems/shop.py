@@ -169,9 +169,12 @@ class Shop(System):
         return text.replace("GET /health", "GET /alive").replace("timeout server 10s", patience)
 
     def api_command(self, address: str) -> tuple[str, ...]:
+        """The API runs in the folder of its code, since the location of a finding is relative to that."""
+        code = ROOT / "engine" / "lab" / "serving" / "shopping"
         return (
             sys.executable, "-m", "gunicorn", "--bind", address, "--workers", "1",
             "--threads", "8" if self.small else "32", "--graceful-timeout", "1",
+            *(() if self.small else ("--chdir", str(code))),
             "engine.lab.serving.shop:application",
         )  # fmt: skip
 
