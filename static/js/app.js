@@ -24,13 +24,6 @@ function countDown() {
   }
 }
 
-/** On narrow screens, scrolls the navigation to the link of this page. */
-function showWhere() {
-  const here = document.querySelector('.nav [aria-current]')
-  const nav = here?.parentElement
-  if (nav) nav.scrollLeft = here.offsetLeft - nav.offsetLeft - (nav.clientWidth - here.offsetWidth) / 2
-}
-
 function onClick(event) {
   if (event.target.closest('[data-theme-toggle]')) return toggleTheme()
   const opener = event.target.closest('[data-dialog]')
@@ -69,7 +62,6 @@ matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => {
 
 tellTimes()
 countDown()
-showWhere()
 keepFresh()
 listen()
 setInterval(countDown, 200)
