@@ -17,13 +17,11 @@ def of_finding(stored: Json, seen: Collection[str]) -> Json:
     """Keeps only what comes from the services that are named in `seen`."""
     service, evidence = stored["service"], stored.get("evidence", ())
     hidden = [excerpt for excerpt in evidence if (excerpt.get("service") or service) not in seen]
-    if service in seen and not hidden:
-        return stored
-    shown = stored | {"evidence": [excerpt for excerpt in evidence if excerpt not in hidden], "cause": ""}
-    if stored.get("library"):  # any excerpt may have named it, and its fix names it too
+    shown = stored | {"evidence": [excerpt for excerpt in evidence if excerpt not in hidden]}
+    if service in seen and all(excerpt["type"] == "response" for excerpt in hidden):
+        return shown  # no other field draws on the response of another service
+    if stored.get("library"):  # its fix names it too
         usual = getattr(rules.named(stored["kind"]), "fix", "")
-        shown |= {"library": "", "fix": usual.format(service=service, dependency=stored["dependency"])}
-    if service not in seen or any(excerpt["type"] != "response" for excerpt in hidden):
-        has_details = hidden or stored.get("location") or stored.get("missing")
-        shown |= {"location": None, "missing": WITHHELD if has_details else ""}
-    return shown
+        shown["fix"] = usual.format(service=service, dependency=stored["dependency"])
+    has_details = hidden or stored.get("location") or stored.get("missing")
+    return shown | {"cause": "", "library": "", "location": None, "missing": WITHHELD if has_details else ""}

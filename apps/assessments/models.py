@@ -12,7 +12,7 @@ from apps.runs.models import ASSESSMENT
 from engine.assessment import result
 
 
-@per_reader(plan=veiled.column, report=veiled.column, options=veiled.column, reason=veiled.reason)
+@per_reader(plan=veiled.column, report=veiled.report, options=veiled.column, reason=veiled.reason)
 class Assessment(models.Model):
     """The plan for an entry service, and what its runs have shown: see `engine.assessment`."""
 
@@ -112,7 +112,7 @@ class Attempt(models.Model):
         return f"run {self.run_id} of assessment {self.assessment_id}"
 
 
-@per_reader(key=veiled.column, data=veiled.column)
+@per_reader(key=veiled.column, data=veiled.finding)
 class Finding(models.Model):
     """A weakness of an application. Each assessment of the entry service that finds it updates the same row."""
 
@@ -157,9 +157,7 @@ class Finding(models.Model):
         return f"{self.pk}: {self.data['kind']} of {self.target}"
 
     def get_absolute_url(self) -> str:
-        if self.assessment_id is None:
-            return reverse("targets:detail", args=[self.target_id])
-        return f"{reverse('assessments:detail', args=[self.assessment_id])}#finding-{self.pk}"
+        return reverse("assessments:finding", args=[self.pk])
 
     @property
     def shown(self) -> result.Finding:

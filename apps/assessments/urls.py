@@ -13,6 +13,7 @@ urlpatterns = [
     path("assessments/<int:pk>/resume/", views.resume, name="resume"),
     path("assessments/<int:pk>/restart/", views.restart, name="restart"),
     path("findings/", views.findings, name="findings"),
+    path("findings/<int:pk>/", views.finding, name="finding"),
     path("findings/<int:pk>/again/", views.again, name="again"),
     path("findings/<int:pk>/accept/", views.accept, name="accept"),
     path("findings/<int:pk>/reopen/", views.reopen, name="reopen"),

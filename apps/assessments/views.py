@@ -9,7 +9,7 @@ from django.utils.http import url_has_allowed_host_and_scheme
 from django.views.decorators.http import require_http_methods, require_POST, require_safe
 
 from apps import paging
-from apps.assessments import pages, pages_plan, paper, services
+from apps.assessments import pages, pages_charts, pages_plan, paper, services
 from apps.assessments.models import Assessment, Finding
 from apps.runs.filters import number
 from apps.runs.models import Run
@@ -23,6 +23,7 @@ FILES: dict[str, tuple[str, str, Callable[[Assessment], str | bytes]]] = {
     "markdown": (".md", "text/markdown; charset=utf-8", lambda a: formats.markdown(services.report_of(a))),
     "json": (".json", "application/json", lambda a: formats.as_json(services.report_of(a))),
     "junit": (".junit.xml", "application/xml", lambda a: formats.junit(services.report_of(a))),
+    "sarif": (".sarif", "application/sarif+json", lambda a: formats.sarif(services.report_of(a))),
 }
 
 
@@ -144,6 +145,16 @@ def findings(request: HttpRequest) -> HttpResponse:
     return render(request, "assessments/findings.html", {**context, "states": Finding.State.choices})
 
 
+@require_safe
+def finding(request: HttpRequest, pk: int) -> HttpResponse:
+    row = get_object_or_404(Finding.objects.select_related("target__environment"), pk=pk)
+    found = row.shown
+    card = pages.Card(found, row, pages_charts.drawings([found]).get(found.key))
+    linked = {found.run} if Run.objects.filter(pk=row.run_id).exists() else set()
+    context = {"row": row, "finding": found, "card": card, "linked": linked}
+    return render(request, "assessments/finding.html", context)
+
+
 @require_POST
 def again(request: HttpRequest, pk: int) -> HttpResponse:
     row = get_object_or_404(Finding, pk=pk)
@@ -180,4 +191,4 @@ def _back(request: HttpRequest, row: Finding) -> HttpResponse:
     """To the top of the page with the form, where the message is."""
     back = request.headers.get("Referer", "")
     is_ours = url_has_allowed_host_and_scheme(back, request.get_host())
-    return redirect(back if is_ours else row.get_absolute_url().partition("#")[0])
+    return redirect(back if is_ours else row.get_absolute_url())

@@ -38,6 +38,7 @@ NO_PAGES = {
     "status:replace_link", "status:delete", "searches:begin", "searches:stop",
     "assessments:stop", "assessments:resume", "assessments:restart", "assessments:again", "assessments:accept",
     "assessments:reopen",
+    "assessments:finding",  # needs a finding: test_finding_page.py measures it
     # parts of pages
     "searches:progress", "monitors:latency", "changes", "targets:check", "experiments:draw", "experiments:preview",
     "schedules:preview", "runs:violation", "targets:links", "experiments:ways", "assessments:progress",

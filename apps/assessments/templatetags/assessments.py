@@ -1,19 +1,24 @@
 """Assessments and findings in pages."""
 
+import re
 from collections.abc import Iterable
 from typing import NamedTuple
 
 from django import template
+from django.http import HttpRequest
+from django.utils.html import format_html, format_html_join
+from django.utils.safestring import SafeString
 
-from apps.assessments import services
+from apps.assessments import _excerpts, _standing, services
 from apps.assessments.models import Assessment, Finding
 from apps.assessments.pages_matrix import fault_name
 from apps.targets.models import Target
-from engine.assessment import kinds, result
+from engine.assessment import formats, kinds, result
 from engine.assessment.plan_parts import NotTested
 
 register = template.Library()
 register.filter("fault_name", fault_name)
+register.simple_tag(_excerpts.listing)
 MAX_LISTED = 5  # findings, on the overview and on the page of a service
 PILLS = {kinds.CRITICAL: "bad", kinds.HIGH: "bad", kinds.MEDIUM: "warn"}
 
@@ -35,6 +40,33 @@ def severity_pill(severity: str) -> str:
 def grade(finding: result.Finding) -> str:
     """The word on a finding's pill."""
     return finding.class_ if finding.is_risk else finding.severity
+
+
+@register.filter
+def with_code(text: str) -> SafeString:
+    """Shows what stands between backticks as code. No other markup counts."""
+    parts = enumerate(re.split(r"`([^`]+)`", text))
+    return format_html_join(
+        "", "{}", ([format_html("<code>{}</code>", part) if i % 2 else part] for i, part in parts)
+    )
+
+
+@register.filter
+def cause(finding: result.Finding) -> str:
+    """Highlights the location, where the cause names it."""
+    if not finding.location or finding.location not in finding.cause:
+        return finding.cause
+    return format_html('{}<code class="location">{}</code>{}', *finding.cause.rpartition(finding.location))
+
+
+@register.simple_tag
+def issue(request: HttpRequest, finding: result.Finding, row: Finding | None) -> str:
+    return formats.issue(finding, request.build_absolute_uri(row.get_absolute_url()) if row else "")
+
+
+@register.simple_tag
+def standing_of(target: Target) -> _standing.Standing | None:
+    return _standing.of([target.pk]).get(target.pk)
 
 
 @register.filter

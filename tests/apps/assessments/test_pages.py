@@ -120,7 +120,7 @@ def test_a_cell_has_its_result_in_words_with_figures_and_run() -> None:
 
 
 def test_a_finding_has_the_chart_of_its_own_fault_while_the_run_has_events(admin_client, finding) -> None:
-    address = finding.get_absolute_url()
+    address = finding.assessment.get_absolute_url()
     assert '<svg class="drawn"' not in text(admin_client, address)
     readings = {"probes": {"browse": {"good": 1, "total": 1}}, "width": 1.0}
     Event.objects.bulk_create(
@@ -135,6 +135,7 @@ def test_a_finding_has_the_chart_of_its_own_fault_while_the_run_has_events(admin
     wide, narrow = re.findall(r'<svg class="drawn".*?</svg>', text(admin_client, address))
     assert wide.count('class="hurt"') == narrow.count('class="hurt"') == 1
     assert ">0 s<" not in wide
+    assert '<svg class="drawn"' in text(admin_client, finding.get_absolute_url())
 
 
 def test_open_findings_are_on_the_overview_until_they_are_accepted(admin_client, entry, finding) -> None:
