@@ -9,6 +9,7 @@ from django.http import QueryDict
 from django.utils import timezone
 
 from apps import paging
+from apps.assessments import _standing
 from apps.assessments.models import Assessment
 from apps.dashboard import attention
 from apps.live.relay import Relay
@@ -70,6 +71,7 @@ def _targets() -> QuerySet[Target]:
 
 def _services(targets: list[Target], trials_by_target: dict[int, list[Trial]]) -> list[dict[str, object]]:
     summaries, scores = uptime.summaries(targets), trials.scores(targets, trials_by_target)
+    standings = _standing.of([target.pk for target in targets])
     return [
         {
             "target": target,
@@ -77,16 +79,17 @@ def _services(targets: list[Target], trials_by_target: dict[int, list[Trial]]) -
             "monitored": summaries[target.pk],
             "uptime": summaries[target.pk].day.share,
             "score": scores[target.pk],
-            **_recovery(trials_by_target.get(target.pk, [])),
+            "standing": standings.get(target.pk),
+            **_recovery(trials_by_target.get(target.pk, []), is_assessed=target.pk in standings),
         }
         for target in targets
     ]
 
 
-def _recovery(target_trials: list[Trial]) -> dict[str, object]:
+def _recovery(target_trials: list[Trial], *, is_assessed: bool) -> dict[str, object]:
     """The recovery time of the newest trial, or in words why there is none."""
     if not target_trials:
-        return {"recovers_in": None, "recovers": "Not tested"}
+        return {"recovers_in": None, "recovers": "–" if is_assessed else "Not tested"}
     newest = target_trials[0]
     if newest.recovered_in is not None:
         return {"recovers_in": newest.recovered_in, "recovers": ""}
