@@ -27,6 +27,7 @@ FORMATS = {
     "json": (formats.as_json, "application/json"),
     "junit": (formats.junit, "application/xml"),
     "markdown": (formats.markdown, "text/markdown"),
+    "sarif": (formats.sarif, "application/sarif+json"),
 }
 PLAN, REPORT = response_schema(schema(Plan)), response_schema(schema(Report))
 OLD_REPORT = request_schema({"findings": {"type": "array", "items": {"type": "object"}}}, ["findings"])
@@ -196,7 +197,7 @@ def restart(request: HttpRequest, pk: int) -> Any:
 
 @router.get(
     "/assessments/{int:pk}/report/{form}",
-    summary="Export the report so far: json, junit, markdown, pdf",
+    summary="Export the report so far: json, junit, markdown, sarif, pdf",
     openapi_extra=REPORT,
 )
 def report(

@@ -13,12 +13,29 @@ from chaosboard.api.answers import Listed, Page, body, request_schema
 from chaosboard.api.approvals import CONFIRM, confirmation
 from chaosboard.api.assessments import STARTED, started
 from chaosboard.api.lists import page_or_all
+from engine import _tracing
+from engine.assessment import result
 
 router = Router()
 ALL = Row.objects.select_related("target")
 REASON = request_schema(
     {"reason": {"type": "string", "description": "why the risk is acceptable"}}, ["reason"]
 )
+
+
+class Excerpt(Schema):
+    type: str = Field(description="response, exit, log, stack or event")
+    service: str
+    node: str
+    at: float = Field(description="seconds on the time axis of the run")
+    text: str = Field(description="may have several lines; secrets are masked")
+    count: int = Field(description="log lines with this pattern, or threads with this stack")
+    trace_id: str = Field(description="of a response: what its request sent in `traceparent`")
+    trace_url: str = Field(description="empty without CHAOSBOARD_TRACE_URL")
+
+    @staticmethod
+    def resolve_trace_url(excerpt: result.Excerpt) -> str:
+        return _tracing.link(excerpt.trace_id) if excerpt.trace_id else ""
 
 
 class Finding(Schema):
@@ -35,6 +52,11 @@ class Finding(Schema):
     journey: str = Field(alias="data.journey")
     text: str = Field(alias="data.text")
     fix: str = Field(alias="data.fix")
+    cause: str = Field(alias="shown.cause", description="what the evidence shows, in one sentence")
+    location: str | None = Field(alias="shown.location", description="file:line in the service's own code")
+    missing: str = Field(alias="shown.missing", description="why there is no location, and how to get one")
+    library: str = Field(alias="shown.library", description="whose own setting the fix names")
+    evidence: list[Excerpt] = Field(alias="shown.evidence", description="of the services that you may see")
     severity: str = Field(alias="data.severity")
     harm: int
     run: int | None = Field(alias="run_id", description="null once it is deleted")

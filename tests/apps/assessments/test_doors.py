@@ -110,11 +110,12 @@ def status_of(shop: Target, monkeypatch: pytest.MonkeyPatch) -> Callable[..., ob
 
 
 def test_the_command_has_the_exit_statuses_of_a_file(status_of: Any, tmp_path: Path, capsys: Any) -> None:
-    out = tmp_path / "shop.json"
+    out, sarif = tmp_path / "shop.json", tmp_path / "shop.sarif"
     assert (status_of({}, "shop", "--dry-run"), Assessment.objects.count()) == (0, 0)
     assert status_of({}, "shopp") == 3
     assert "did you mean 'shop'" in capsys.readouterr().err
-    assert status_of(HARD, "shop", "--only", STEP, "--json", out) == 1
+    assert status_of(HARD, "shop", "--only", STEP, "--json", out, "--sarif", sarif) == 1
+    assert json.loads(sarif.read_text())["runs"][0]["results"][0]["ruleId"] == "hard-dependency"
     assert json.loads(out.read_text())["findings"][0]["kind"] == "hard-dependency"
     assert "down: browse failed" in capsys.readouterr().out
     assert status_of(HARD, "shop", "--only", STEP, "--baseline", out) == 0
