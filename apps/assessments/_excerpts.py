@@ -33,7 +33,9 @@ def listing(excerpt: Excerpt, location: str | None = None) -> Listing:
     lines = excerpt.text.splitlines() or [""]
     trace = _frames.read(excerpt.text) if excerpt.type in ("log", "stack") else None
     places = [f"{frame.file}:{frame.line}" for frame in trace.frames if frame.is_own] if trace else []
-    own = _own_lines(lines, places or ([location] if location else []))
+    if location and not any(place.endswith(location) for place in places):
+        places.append(location)  # the run knew the service's folder and packages, which the text may not tell
+    own = _own_lines(lines, places)
     error = trace.error if trace else ""
     kept = {*range(HEAD if own else MAX_UNFOLDED), len(lines) - 1}
     kept |= {i for i, line in enumerate(lines) if error and error in line}
