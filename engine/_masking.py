@@ -42,8 +42,8 @@ class Masker:
         return _without(text, [*self._known(text), *_secret_shapes.spans(text)])
 
     def _known(self, text: str) -> Iterator[tuple[int, int]]:
-        for secret, plain_part in self._values:
-            if plain_part in text:
+        for secret, part in self._values:
+            if part in text:
                 yield from (found.span() for found in _however_escaped(secret).finditer(text))
         for word in self._words:
             if word in text:
@@ -59,6 +59,11 @@ def secrets_in(environment: Mapping[str, str]) -> list[str]:
         if name not in ("PWD", "OLDPWD") and _secret_shapes.is_secret(name) and not _SETTING.fullmatch(value):
             found.append(value)
     return [secret for secret in dict.fromkeys(found) if len(secret) >= MIN_SECRET]
+
+
+def plain_part(secret: str) -> str:
+    """The longest part that no escaping changes: a text without it does not contain the secret."""
+    return str(max(_NEVER_ESCAPED.findall(secret), key=len, default=""))
 
 
 def may_be_secret(name: str) -> bool:
@@ -99,11 +104,11 @@ def _without(text: str, spans: list[tuple[int, int]]) -> str:
 
 @lru_cache(maxsize=256)
 def _prepared(secrets: frozenset[str]) -> tuple[set[str], list[tuple[str, str]]]:
-    """The forms that are words, and the others, each with its longest part that no escaping changes."""
+    """The forms that are words, and the others, each with its plain part."""
     forms = {form for secret in secrets for form in _forms(secret.strip())}
     forms = {form for form in forms if len(form) >= MIN_SECRET and not _DEFAULT_PASSWORD.fullmatch(form)}
     words = set(filter(_WORD.fullmatch, forms))
-    return words, [(form, max(_NEVER_ESCAPED.findall(form), key=len, default="")) for form in forms - words]
+    return words, [(form, plain_part(form)) for form in forms - words]
 
 
 def _forms(secret: str) -> Iterator[str]:

@@ -32,6 +32,10 @@ _FORMS = {
     "hooks": r"(?:hooks\.slack\.com/services|discord(?:app)?\.com/api/webhooks)/([\w/-]++)",
     "$2 $argon2 pbkdf2_": r"((?:\$2[aby]|\$argon2i?d?|pbkdf2_sha\d{1,3})\$[\w$./+=,]{20,}+)",
     "password identified": r"(?i)\b(?:password|identified (?:with \w{1,40} )?by)[ (]{1,4}E?'((?:[^'\n]|'')+)",
+    "password secret token key": r"(?i)\b(?:password|secret|token|(?:api|access|secret) key)(?: is| was| provided)?:? "
+    r"\\?[\"']?(?=\S{,40}?\d)(?=\S{,40}?[a-z])(?!cb[0-9a-f]{18})(\w[\w!#$%*+@^~-]{7,}+)(?![.:=/]\w)",
+    "auth": r"(?:\bAUTH(?: default)? (?![A-Za-z][a-z]*+\b)|'auth',\s{1,9}args: \[ (?:'\w{1,64}', )?')([^\s']++)",
+    "pdo->": r"PDO->__construct\('[^']{,200}+', '[^']{,64}+', '([^']++)",
     "curl": r"(?<!\S)(?:-u ?|--user[ =])['\"]?[^\s:]{,128}+:([^\s'\"]++)",
     "mysql mariadb": r"\b(?:mysql|mariadb)[\w-]{,8}+ [^\n]{,200}?(?<= )-p(\S++)",
     "-cli": r"\b(?:redis|valkey)-cli\b[^\n]{,200}? '?-a(?:',)? '?([^\s']++)",
@@ -79,6 +83,7 @@ _NAMED = re.compile(
 )
 _OPENING = re.compile(rf"(?:[bu]|string\(\d{{1,9}}\) |(?:Secret\w{{,6}}|Some)\()?({_QUOTE})")
 _LIST = re.compile(rf"\[([^\[\]{{\n]++)\](?!\w)|\((b?{_QUOTE}[^()\n]++)\)|\{{([^{{}}:=\n]++)\}}(?=;)")
+_OBJECT = re.compile(r"\{([^{}]++)\}")
 _SCHEME = re.compile(r"(?i)(?:basic|bearer|token|digest|negotiate|api-?key|aws4-hmac-sha256) ")
 _BARE = re.compile(
     r"(?:(?![&;,](?:amp;)?[\w.%\[\]-]{1,64}+=|[,;)\]}'\"]{1,8}+(?:\s|$)|\\{1,7}[\"n]|,\\{,7}\"|[\"'][,>]|</)[^\s\x1b])+"
@@ -90,7 +95,9 @@ _NO_VALUE = re.compile(
     r"(?i:null|none|nil|undefined|true|false|yes|no)(?![^\s,;)\]}])|[{\[](?:[\s\"'\\{}\]]|\w{1,64}[:=]|$)"
 )
 _EXPRESSION = re.compile(r"(?:await|new) |[A-Za-z_][\w.]{,80}+[(\[]")
-_ATTRIBUTE = re.compile(r"(?:self|this|os|settings|config|request|process)\.[A-Za-z_]")
+_ATTRIBUTE = re.compile(
+    r"(?:self|this|os|settings|config|request|process)\.[A-Za-z_]|\w{,20}Auth\(|<[\w.]{1,80} "
+)
 _BEFORE_HOST_OR_METHOD = ("://", ":in `", ":in '", "#")  # in a URL, or in a frame of Ruby
 _PORT_OR_LINE = re.compile(r"\d{1,5}(?!\w)|//")
 _ERROR = re.compile(
@@ -149,6 +156,8 @@ def _value(text: str, named: re.Match[str]) -> tuple[int, int] | None:
         return _matched(_up_to(opening[1]), text, _after_scheme(text, opening.end()))
     if found := _LIST.match(text, start):
         return found.span(found.lastindex or 0)
+    if name.lower().endswith(("cookies", "secrets", "token")) and (found := _OBJECT.match(text, start)):
+        return found.span(1)
     if _NO_VALUE.match(text, start) or (":" in named[0] and before.endswith(_BEFORE_HOST_OR_METHOD)):
         return None
     return _unquoted(text, start, name, "" if named["closed"] else named["sign"] or "", before)
@@ -159,7 +168,8 @@ def _unquoted(text: str, start: int, name: str, sign: str, before: str) -> tuple
     words, after_scheme = _snake_case(name), _after_scheme(text, start)
     if after_scheme == start and ":" in sign and _ERROR.match(text, start):
         return None
-    if words.endswith(("cookie", "authorization")):
+    is_one_word = text[start:after_scheme].lower() in ("basic ", "bearer ")
+    if words.endswith(("cookie", "authorization")) and not is_one_word:
         return _matched(_HEADER, text, after_scheme)
     if ":" in sign and _IS_PASSWORD.search(words):
         if not before.rpartition("\n")[2].strip() and (phrase := _matched(_REST_OF_LINE, text, start)):

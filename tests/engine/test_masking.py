@@ -58,6 +58,13 @@ Authorization: Bearer …
 authorization=Basic … status=500
 Cookie: …
 X-Api-Key: …
+Authorization: Bearer … was refused at db.py:3
+using token … for ann
+Invalid API key: …
+login with password "…" failed
+command: { name: 'auth', args: [ '…' ] }
+cookies={…}
+#0 /app/db.php(3): PDO->__construct('mysql:host=db', 'shop', '…')
 sent Bearer … to rates
 ALTER ROLE shop PASSWORD '…';
 CREATE USER shop IDENTIFIED BY '…'
