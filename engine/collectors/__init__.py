@@ -37,6 +37,7 @@ class WatchedNode:
     _notes: int = 0
     target: Target = field(default_factory=lambda: Target("", ()))  # the node's service
     secrets: NodeSecrets = field(default_factory=NodeSecrets)
+    waits_on: Sequence[str] = ()  # those of `faults` that may leave the node's calls unanswered
 
     def mask(self, text: str) -> str:
         """The text without the run's credentials, the secrets in the node's environment, and what looks secret."""

@@ -49,6 +49,7 @@ class Fault(ABC):
     continuous: ClassVar[bool] = False  # until its end, the system shows whether it is in effect
     measures: ClassVar[str] = ""  # what `effect` measures, for the fault library: `requests hit`
     sample_interval: ClassVar[float] = 0.5  # seconds between two calls of `effect`; less in a short fault
+    silences: ClassVar[bool] = False  # calls get no answer, so the run takes stacks of the callers
     sequential: ClassVar[bool] = False  # injected into one node after another
     setup: ClassVar[float] = 0.0  # seconds that an injection may take, which are no part of the duration
 

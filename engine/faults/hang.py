@@ -1,5 +1,6 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
 from engine.faults._link import _LinkFault
 from engine.parameters import param
@@ -18,6 +19,8 @@ class Hang(_LinkFault):
         help="With connect, new connections get no answer either, which tests connect timeouts.",
         choices=("read", "connect"),
     )
+
+    silences: ClassVar[bool] = True
 
     def line(self, nodes: Sequence[str]) -> str:
         what = "calls and attempts to connect" if self.at == "connect" else "calls"

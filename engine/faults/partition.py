@@ -67,6 +67,7 @@ class Partition(_PacketFault):
     )
 
     needs: ClassVar[Needs] = Either((Network, Packets))
+    silences: ClassVar[bool] = True
 
     def __new__(cls, *args: Any, **params: Any) -> "Partition":
         """What names links or a topology is a _TopologyPartition, as `Path()` is a PosixPath."""

@@ -15,6 +15,7 @@ class Pause(Fault):
     """Freeze the process (SIGSTOP). Connections stay open but get no response."""
 
     needs: ClassVar[type] = CanPause
+    silences: ClassVar[bool] = True
     measures: ClassVar[str] = "whether the process is stopped"
     ends_by_record: ClassVar[bool] = True
     continuous: ClassVar[bool] = True

@@ -34,6 +34,7 @@ class CollectorThread(threading.Thread):
         faults: Callable[[], Sequence[str]],
         ended: threading.Event,
         secrets: Mapping[tuple[str, str], NodeSecrets],
+        waits_on: Callable[[str], Sequence[str]],
     ) -> None:
         super().__init__(name=name, daemon=True)
         self.watched = {
@@ -49,6 +50,7 @@ class CollectorThread(threading.Thread):
             for node in service.nodes
         }
         self._services, self._faults, self._ended = services, faults, ended
+        self._waits_on = waits_on
         self._file = directory / collectors.file_name(name) if directory else None
         self._size = 0
         self._service = ""  # whose node is being polled
@@ -84,6 +86,7 @@ class CollectorThread(threading.Thread):
             for node in service.nodes:
                 watched = self.watched[service.name, node.name]
                 watched.node, watched.target, watched.faults = node, service, self._faults()
+                watched.waits_on = self._waits_on(service.name)
                 with suppress(EngineError):
                     method(watched)
         return time.monotonic() - began

@@ -71,6 +71,16 @@ class Injector:
         """The ids of the faults that are active now."""
         return [window.id for window in self.windows if window.state == "active"]
 
+    def waits_on(self, service: str) -> list[str]:
+        """The ids of the active faults that may leave calls of this service unanswered."""
+        ids = []
+        for window in self.windows:
+            if window.state == "active" and window.step.fault.silences:
+                callee = window.step.destination if window.step.fault.destination else self.target
+                if callee is None or callee.name != service:
+                    ids.append(window.id)
+        return ids
+
     def tick(self, began: int) -> None:
         """Starts and ends the windows that are due; `began` is when the fault phase began, in monotonic ns."""
         self._began = began

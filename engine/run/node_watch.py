@@ -31,7 +31,7 @@ class NodeWatch:
     """Looks in a thread of its own, since what is asked may be slow to answer.
 
     The collectors record into `directory`. `faults` returns the ids of the active faults. The secrets in
-    `documents` are masked, like those of the services.
+    `documents` are masked, like those of the services. `waits_on` returns the faults that make a service wait.
     """
 
     def __init__(
@@ -40,9 +40,11 @@ class NodeWatch:
         directory: Path | None = None,
         faults: Callable[[], Sequence[str]] = tuple,
         documents: Sequence[object] = (),
+        waits_on: Callable[[str], Sequence[str]] = lambda service: (),
     ) -> None:
         self._services = list(services)
         self._directory, self._faults, self._documents = directory, faults, documents
+        self._waits_on = waits_on
         self._collectors: dict[str, CollectorThread] = {}
         self._moved: SimpleQueue[tuple[Target, list[str]]] = SimpleQueue()
         self._turns: SimpleQueue[Turn] = SimpleQueue()
@@ -65,6 +67,7 @@ class NodeWatch:
                 faults=self._faults,
                 ended=self._ended,
                 secrets=secrets,
+                waits_on=self._waits_on,
             )
             self._collectors[name].start()
 
