@@ -63,6 +63,7 @@ test-systems: $(TOOLS) browser
 	@.ci/package '' mongod 'the lab' mongodb
 	@.ci/package '' opensearch 'the lab' opensearch
 	@.ci/package memcached memcached 'the test of the example plug-in'
+	@.ci/package default-jdk-headless javac 'the tests of stacks'
 	@.ci/package kubernetes-client kubectl 'the tests of the kubernetes driver' kubernetes-client
 	@.ci/package prometheus promtool 'the test of alerts'
 	@.ci/package prometheus-alertmanager prometheus-alertmanager 'the test of alerts'

@@ -6,6 +6,7 @@ host that has its state directory, or anybody who looks for our mark: see `_kube
 Mesh holds a lease of its own, and only for the absolute end of a fault.
 """
 
+import re
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -30,6 +31,7 @@ from engine.drivers._kubernetes.api import Api
 from engine.drivers._kubernetes.members import Pods
 from engine.drivers.agent import Agent
 from engine.drivers.ephemeral import Ephemeral
+from engine.drivers.pod import pids_in
 from engine.errors import EngineError, Refused
 from engine.json_object import Json
 from engine.parameters import param
@@ -143,6 +145,12 @@ class Kubernetes(Driver):
 
     def life(self, node: Node, before: str) -> Life | None:
         return pods.life(self._find(self._api(quick=True), node), before)
+
+    def local_pids(self, node: Node) -> list[int]:
+        """The processes of the application's container; empty unless the pod runs on this host."""
+        pod = self._victim(self._api(quick=True), node)
+        id = containers.running_id(pod, self._container(pod, node))
+        return pids_in(id) if re.fullmatch(r"[0-9a-f]{64}", id) else []
 
     def why_not_running(self, node: Node) -> str:
         try:

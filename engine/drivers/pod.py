@@ -83,7 +83,7 @@ class Pod(Driver):
         if why := why_not_namespace(self.namespace):
             raise Refused(why)
         for id in self._ids():
-            if pids := [pid for pid in psutil.pids() if _is_inside(pid, id)]:
+            if pids := pids_in(id):
                 return min(pids, key=lambda pid: processes.identity(pid)["started"])
         raise Unreachable(f"No container of pod {self.pod} runs on this host.", "Did the pod move?")
 
@@ -99,6 +99,11 @@ class Pod(Driver):
         if self.container:
             return [id for name, _, id in found if name == self.container]
         return [id for name, _, id in found if sidecars_last(name) == sidecars_last(found[0][0])]
+
+
+def pids_in(id: str) -> list[int]:
+    """The processes of this host that run in the container with this id."""
+    return [pid for pid in psutil.pids() if _is_inside(pid, id)]
 
 
 def _is_inside(pid: int, id: str) -> bool:

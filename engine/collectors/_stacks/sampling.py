@@ -1,0 +1,172 @@
+"""Takes one sample: the stacks of all threads in the processes of a node."""
+
+import os
+import re
+import subprocess
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import psutil
+
+from engine import _frames, drivers, kinds
+from engine.clock import now_ns
+from engine.collectors._stacks import go, jvm, python
+from engine.collectors._stacks.threads import Thread, Wait, waits
+from engine.drivers._pids import pids_of
+from engine.drivers._remote import RemoteDriver
+from engine.drivers.kubernetes import Kubernetes
+from engine.errors import EngineError, Refused, Unreachable
+from engine.host import _own_code, processes
+from engine.target import Node
+
+APPLICATIONS = ("http", "grpc", "worker", "tcp")  # kinds of service
+MAX_PROCESSES = 17  # of one node: a master and 16 workers
+MAX_FRAMES = 80
+LOG_ERRORS = "Log the errors of its calls with their stack."
+_NO_RIGHTS = "reading its process is not permitted. Run chaosboard as root, with CAP_SYS_PTRACE."
+_NO_ANSWER = "its process ended or did not answer. Run the test again."
+_OTHER_STORES = (
+    "kafka.Kafka",
+    "CassandraDaemon",
+    "PulsarBrokerStarter",
+    "-Dsolr.solr.home",
+    "-Dactivemq.home",
+)
+_WITHOUT_STACKS = {
+    "node": "Node.js keeps no stack for a call that waits.",
+    "ruby": "Ruby shows its threads only to code inside the process.",
+    "php": "PHP shows its stack only to code inside the process.",
+}
+_EVENT_LOOP = re.compile(r"/(asyncio|gevent|eventlet|trio|twisted)/|io\.netty\.")
+_SLEEP = re.compile(r"\tat (\S+/)?java\.lang\.Thread\.sleep|time\.Sleep\(")
+
+
+@dataclass
+class Stack:
+    """The threads that have the same frames."""
+
+    text: str
+    root: str
+    own: list[str]
+    trace: _frames.Trace | None
+    threads: dict[str, Wait] = field(default_factory=dict)
+
+
+@dataclass
+class Sample:
+    at: int = field(default_factory=now_ns)
+    stacks: dict[tuple[str, ...], Stack] = field(default_factory=dict)  # by their frames
+    missing: str = ""  # why a process could not be read, and the remedy
+
+    @property
+    def has_event_loop(self) -> bool:
+        return any(_EVENT_LOOP.search(stack.text) for stack in self.stacks.values())
+
+
+class Sampler:
+    """Samples one node. A process that has refused is not asked again."""
+
+    def __init__(self) -> None:
+        self._refusals: dict[int, str] = {}
+        self._packages: dict[int, list[str]] = {}
+
+    def take(self, node: Node) -> Sample:
+        try:
+            pids = _pids(node)
+        except EngineError as error:
+            return Sample(missing=str(error))
+        except (psutil.AccessDenied, PermissionError):
+            return Sample(missing=_NO_RIGHTS)
+        except (psutil.Error, OSError):
+            return Sample(missing=_NO_ANSWER)
+        sample = Sample()
+        for pid in pids:
+            try:
+                if pid not in self._refusals:
+                    self._add(sample, node, pid, pids[0])
+            except PermissionError:
+                self._refusals[pid] = _NO_RIGHTS
+            except Refused as error:
+                self._refusals[pid] = str(error)
+            except EngineError as error:
+                sample.missing = str(error)
+            except (OSError, ValueError, subprocess.TimeoutExpired):
+                sample.missing = _NO_ANSWER
+        if not sample.stacks and not sample.missing:
+            reasons = (self._refusals[pid] for pid in pids if pid in self._refusals)
+            sample.missing = next(reasons, f"it runs on none of Python, the JVM and Go. {LOG_ERRORS}")
+        return sample
+
+    def _add(self, sample: Sample, node: Node, pid: int, main: int) -> None:
+        if not (threads := [thread for thread in _threads(pid, node) if thread.frames]):
+            return
+        if pid not in self._packages:
+            self._packages[pid] = _own_code.packages(pid) or _own_code.packages(main)
+        root, by_task = processes.link(f"/proc/{pid}/cwd"), waits(pid)
+        for thread in threads:
+            if thread.frames not in sample.stacks:
+                sample.stacks[thread.frames] = _stack(thread.frames, root, self._packages[pid])
+            wait = (
+                Wait(is_idle=True) if any(map(_SLEEP.match, thread.frames[:5])) else by_task.get(thread.task)
+            )
+            sample.stacks[thread.frames].threads[f"{pid} {thread.id}"] = wait or Wait()
+
+
+def _pids(node: Node) -> list[int]:
+    driver = drivers.control(node)
+    if driver is None:
+        raise Refused("it has no driver that finds its process.", "Give the node a driver.")
+    try:
+        if isinstance(driver, Kubernetes):
+            pids = driver.local_pids(node)
+        else:
+            pids = [] if isinstance(driver, RemoteDriver) else pids_of(node)
+    except Unreachable:
+        pids = []
+    if not pids:
+        raise Unreachable("its process is not on chaosboard's host.", "Run chaosboard where the node runs.")
+    if why := processes.why_protected(pids[0]):
+        raise Refused(why)
+    return pids[:MAX_PROCESSES]
+
+
+def _threads(pid: int, node: Node) -> list[Thread]:
+    """Is empty for a process without a known runtime, such as a shell that started the application."""
+    state = processes.status(processes.identity(pid))
+    if state == "gone":
+        return []
+    if state in (psutil.STATUS_STOPPED, psutil.STATUS_TRACING_STOP) or processes.is_frozen(pid):
+        raise Unreachable("its process was paused.", "Inject the fault into its dependency only.")
+    program = os.path.basename(os.readlink(f"/proc/{pid}/exe")).removesuffix(" (deleted)")
+    if _is_store(program, Path(f"/proc/{pid}/cmdline").read_text(errors="replace").split("\0")):
+        raise Refused("it is a data store.", "Look at the stacks of its callers.")
+    if program == "java":  # a program that only embeds a JVM may end at SIGQUIT
+        return jvm.threads(pid)
+    if program.startswith(("python", "uwsgi")) or b"/libpython" in Path(f"/proc/{pid}/maps").read_bytes():
+        return python.threads(pid)
+    if go.is_go(pid):
+        return go.threads(pid, node)
+    for name, why in _WITHOUT_STACKS.items():
+        if program.startswith(name):
+            raise Refused(why, LOG_ERRORS)
+    return []
+
+
+def _is_store(program: str, words: list[str]) -> bool:
+    """A store may have been added as a plain HTTP or TCP service."""
+    stores = [name for kind, cls in kinds.REGISTRY if kind not in APPLICATIONS for name in cls.programs]
+    marks = [*(name for name in stores if not name.islower()), *_OTHER_STORES]
+    return program in stores or (
+        program == "java" and any(re.search(rf"{re.escape(mark)}\b", " ".join(words)) for mark in marks)
+    )
+
+
+def _stack(frames: tuple[str, ...], root: str, own: list[str]) -> Stack:
+    """A long stack keeps its innermost frames and those around the first one in own code."""
+    heading = ["Stack (most recent call first):"] if frames[0].startswith("  File") else []
+    trace = _frames.read("\n".join([*heading, *frames]), root, own)
+    first_own = next((i for i, frame in enumerate(trace.frames if trace else ()) if frame.is_own), 0)
+    half = MAX_FRAMES // 2
+    resume = max(half, first_own - half // 2)
+    kept = [*frames[:half], *["\t..."] * (resume > half), *frames[resume : resume + half]]
+    return Stack("\n".join([*heading, *kept]), root, own, trace)

@@ -1,0 +1,14 @@
+"""Where py-spy is installed."""
+
+import os
+import shutil
+import sys
+import sysconfig
+
+INSTALL = "pip install py-spy"
+
+
+def find() -> str | None:
+    """Looks beside this interpreter first, because its environment need not be on the PATH."""
+    folders = [os.path.dirname(sys.executable), sysconfig.get_path("scripts"), *os.get_exec_path()]
+    return shutil.which("py-spy", path=os.pathsep.join(filter(os.path.isabs, folders)))
