@@ -83,6 +83,7 @@ _NAMED = re.compile(
 )
 _OPENING = re.compile(rf"(?:[bu]|string\(\d{{1,9}}\) |(?:Secret\w{{,6}}|Some)\()?({_QUOTE})")
 _LIST = re.compile(rf"\[([^\[\]{{\n]++)\](?!\w)|\((b?{_QUOTE}[^()\n]++)\)|\{{([^{{}}:=\n]++)\}}(?=;)")
+_MASKED_ALREADY = ("[secret]", "[FILTERED]", "[REDACTED]")
 _OBJECT = re.compile(r"\{([^{}]++)\}")
 _SCHEME = re.compile(r"(?i)(?:basic|bearer|token|digest|negotiate|api-?key|aws4-hmac-sha256) ")
 _BARE = re.compile(
@@ -154,7 +155,9 @@ def _value(text: str, named: re.Match[str]) -> tuple[int, int] | None:
         return None
     if opening := _OPENING.match(text, start):
         return _matched(_up_to(opening[1]), text, _after_scheme(text, opening.end()))
-    if found := _LIST.match(text, start):
+    if (found := _LIST.match(text, start)) and found[0] in _MASKED_ALREADY:
+        return None
+    if found:
         return found.span(found.lastindex or 0)
     if name.lower().endswith(("cookies", "secrets", "token")) and (found := _OBJECT.match(text, start)):
         return found.span(1)

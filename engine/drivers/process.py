@@ -20,6 +20,7 @@ from engine.drivers._found_process import TRACE_ROOM as TRACE_ROOM
 from engine.drivers._found_process import FoundProcess
 from engine.drivers._host_nodes import Servers
 from engine.drivers._processes import wait_until, why_not_node
+from engine.drivers._started_output import keep_masked_end
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import (
     _snapshot,
@@ -138,7 +139,7 @@ class Process(FoundProcess):
             environ[state.OWNER] = str(state.root())
             log = self._file().with_suffix(".log")
             log.parent.mkdir(parents=True, exist_ok=True)
-            log.touch()
+            log.touch(mode=0o600)
             how: respawn.Launch = {
                 "argv": self.command,
                 "cwd": str(folder),
@@ -150,12 +151,15 @@ class Process(FoundProcess):
             return True
 
     def release(self, node: Node) -> None:
-        """Ends what `prepare` started."""
+        """Ends what `prepare` started, and leaves none of its output unmasked."""
         if self.command:
+            output = self._file().with_suffix(".log")
             try:
                 self.stop(self.capture(node), grace=5.0)
             except Unreachable:
-                return
+                keep_masked_end(output, self.command)
+            else:
+                output.unlink(missing_ok=True)
 
     def why_not_offered(self, capability: type) -> str:
         return cgroups.why_not_available() if capability is Limit else ""

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import IO
 
 from engine import credentials, state
+from engine._masking import Masker
 from engine.errors import Refused
 from engine.host.code_variables import runs_code
 from engine.parameters import param
@@ -176,7 +177,7 @@ class Running:
         text = tail.decode(errors="replace")
         for secret in self._secrets:
             text = text.replace(secret, HIDDEN)
-        lines = _TERMINAL_CODE.sub("", text).strip("\r\n").split("\n")
+        lines = Masker(self._secrets)(_TERMINAL_CODE.sub("", text)).strip("\r\n").split("\n")
         if len(tail) == MAX_OUTPUT:  # the first line is cut, perhaps in the middle of a secret
             del lines[0]
         return [printable(line.rstrip().rpartition("\r")[2]) for line in lines]
