@@ -42,10 +42,11 @@ from engine.target import Target
 from tests.support import kubernetes_real as real
 from tests.support.deadline import until
 from tests.support.kubernetes_real import PORT, SERVE
+from tests.support.logs import collecting, service
 from tests.support.wardens import end_warden
 
 SPACE, ACCOUNT, CONTEXT = "chaosboard-bench", "chaosboard", "bench"
-ROLES = ("view", "kill", "evict", "bare-pods", "isolate", "scale", "exec", "ephemeral")
+ROLES = ("view", "kill", "evict", "bare-pods", "isolate", "scale", "exec", "ephemeral", "logs")
 SIDECAR = "trap 'exit 0' TERM; sleep 2d & wait"
 WORKLOADS = {"web": ("deployment/web", 3), "db": ("statefulset/db", 2)}  # with their replicas
 CLUSTER_ROLES = ("view", "evict", "cordon")  # to drain a Kubernetes node
@@ -187,6 +188,8 @@ def main(names: list[str], own: bool, image: str) -> int:
             results.append(int(subprocess.run(tests, cwd=ROOT, env=environ).returncode != 0))
         if not own and (not names or "deaths" in names):
             results += [_death(fault, who, folder / "deaths") for fault, who in DEATHS]
+        if not names or "logs" in names:
+            results.append(_logs(kubectl, image))
         for number, case in enumerate(CASES):
             if case.first:
                 kubectl(*case.first.split(), f"-n={SPACE}")
@@ -331,6 +334,23 @@ def _perform(kubectl: Kubectl, folder: Path, case: Case) -> int:
         print(f"{'':<27}LEFT: {', '.join(left)}")
         for name in left:
             print(json.dumps(before.get(name)), json.dumps(kubectl.look().get(name)), sep="\n")
+    return int(not right)
+
+
+def _logs(kubectl: Kubectl, image: str) -> int:
+    """A container crashes, starts again and is deleted; 1 unless each of its lines is read once."""
+    script = "trap 'echo deleted; exit' TERM; echo began; until [ -e /end ]; do sleep 0.1; done; echo crashed; exit 1"
+    policy = '--overrides={"spec": {"dnsPolicy": "Default"}}'
+    kubectl("run", f"-n={SPACE}", "loud", f"--image={image}", policy, "--command", "--", "sh", "-c", script)
+    kubectl("wait", f"-n={SPACE}", "--for=condition=Ready", "pod/loud")
+    with collecting(service(kubernetes={"context": CONTEXT, "namespace": SPACE, "pod": "loud"})) as logs:
+        logs.wait_until_read()
+        kubectl("exec", f"-n={SPACE}", "loud", "--", "sh", "-c", "(sleep 1; : > /end) >&- 2>&- &")
+        logs.wait_for("began")
+        kubectl("delete", f"-n={SPACE}", "pod/loud")
+        counts = logs.counts()
+    right = counts == {"crashed": 1, "began": 1, "deleted": 1}
+    print(f"{'ok' if right else 'WRONG':<6}{'logs':<16}{counts}", flush=True)
     return int(not right)
 
 

@@ -8,6 +8,13 @@ rules:
   - {apiGroups: [""], resources: [services], verbs: [list]}
   - {apiGroups: [apps], resources: [deployments, statefulsets, replicasets], verbs: [get, list]}
 ---
+# The logs of pods, as evidence in reports and findings
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: chaosboard-logs}
+rules:
+  - {apiGroups: [""], resources: [pods/log], verbs: [get]}
+---
 # kill, stop, restart and rolling-restart
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -65,7 +65,7 @@ WATCHED = (
         "targets.Target", "service",
         ("name", "kind", "environment", "description", "connection", "selector", "look_every", "incident_checks",
          "incident_nodes", "certificate_days", "dashboard", "team", "paused", "maintenance_until", "optional",
-         "entry"),
+         "entry", "collects_logs", "log_files"),
         ("depends_on",),
     ),
     Watched("targets.Node", "node", ("address", "upstream", "control", "control_params", "tags", "aliases")),

@@ -230,6 +230,17 @@ class TargetForm(forms.Form):
     description = forms.CharField(
         required=False, label="Description", widget=forms.Textarea(attrs={"rows": 3})
     )
+    collects_logs = forms.BooleanField(
+        required=False,
+        label="Collect logs",
+        help_text="Runs record log lines and stacks, with secrets masked.",
+    )
+    logs = forms.CharField(
+        required=False,
+        label="More log files",
+        help_text="One path or glob per line. Needs the right to use chaosboard's host.",
+        widget=forms.Textarea(attrs={"rows": 2, "placeholder": "/var/log/shop/*.log"}),
+    )
     entry = entry_field()
     selector = forms.ChoiceField(
         required=False, label="Nodes", help_text="A selector follows nodes that move, restart or scale."
@@ -248,6 +259,8 @@ class TargetForm(forms.Form):
         if proposed:
             given = {"name": proposed.name, "kind": proposed.kind, "depends_on": list(proposed.depends_on)}
         given["entry"] = described.entry if (described := proposed or instance) else ""
+        given["collects_logs"] = described is None or described.logs is not False
+        given["logs"] = "\n".join(described.log_files) if described else ""
         super().__init__(data, initial=given)
         labels = {name: kinds.of(name).label or name for name in probes.kinds()}
         self.fields["kind"].choices = sorted(labels.items(), key=lambda choice: choice[1].casefold())
@@ -299,6 +312,8 @@ class TargetForm(forms.Form):
         data = {key: self.cleaned_data[key] for key in ("name", "kind", "description")}
         data["environment"] = self.cleaned_data["environment"] or "default"
         data |= {key: self.cleaned_data[key] for key in ("team", "entry") if key in self.data}
+        if "logs" in self.data:
+            data["logs"] = self.cleaned_data["collects_logs"] and self.cleaned_data["logs"].splitlines()
         if driver := self.cleaned_data.get("selector"):
             selector = collect(selectors()[driver], f"selector-{driver}", self.cleaned_data)
             data |= {"selector": {driver: selector}}

@@ -105,6 +105,8 @@ class Target(models.Model):
     entry_error = models.CharField(
         max_length=300, null=True, editable=False, help_text="of its last check; empty after a good one"
     )
+    collects_logs = models.BooleanField(default=True, db_default=True)
+    log_files = models.JSONField(default=list, db_default=models.Value([], models.JSONField()), blank=True)
     look_every = models.FloatField(default=LOOK_EVERY, help_text="seconds between two looks of the monitor")
     incident_checks = models.PositiveSmallIntegerField(
         default=3, db_default=3, help_text="checks in a row that open or close an incident"
@@ -156,7 +158,12 @@ class Target(models.Model):
             selector=self.selector,
             optional=tuple(self.optional_names),
             entry=self.entry,
+            logs=self.logs,
         )
+
+    @property
+    def logs(self) -> bool | tuple[str, ...]:
+        return self.collects_logs and (tuple(self.log_files) or True)
 
     def privileges(self) -> list[Privilege]:
         """What the drivers of its nodes have chaosboard do with its own rights."""

@@ -57,6 +57,8 @@ def read(data: object, instance: Target | None) -> tuple[EngineTarget, OwnFields
         rest["connection"] = instance.connection
     if instance is not None and "entry" not in data:
         rest["entry"] = instance.entry
+    if instance is not None and "logs" not in rest:
+        rest["logs"] = instance.logs
     described = None
     try:
         described = EngineTarget.from_dict(rest)

@@ -99,7 +99,7 @@ def _find(described: EngineTarget, instance: Target | None, by: By) -> EngineTar
 
 
 def _privileges(described: EngineTarget, instance: Target | None) -> list[Privilege]:
-    """What the new and changed drivers, and a new connection, have chaosboard do with its own rights.
+    """What the new and changed drivers, a new connection and new log files have chaosboard do with its own rights.
 
     `_find` has asked for those of a selector.
     """
@@ -111,7 +111,8 @@ def _privileges(described: EngineTarget, instance: Target | None) -> list[Privil
                 taken += privileges_of(node, f"nodes.{i}.driver")
     if instance is None or dump(described.connection) != instance.connection:
         taken += privileges(described.connection, "connection")
-    return taken
+    allowed = instance.log_files if instance else []
+    return taken + [Privilege("logs", "secret", path) for path in described.log_files if path not in allowed]
 
 
 def register(documents: Iterable[object], by: str = "") -> list[Target]:

@@ -51,6 +51,10 @@ SERVICE = request_schema(
         },
         "look_every": {**TEXT, "description": "check interval, for example 5s"},
         "nodes": {"type": "array", "items": NODE, "description": "leave out with a selector"},
+        "logs": {
+            "anyOf": [{"type": "boolean"}, {"type": "array", "items": TEXT}],
+            "description": "more log files or globs, with the right to use the host; false: no logs or stacks",
+        },
         "entry": {
             **TEXT,
             "description": "where clients connect, such as HAProxy: host:port or a URL; empty: at the nodes",
@@ -127,6 +131,7 @@ class Service(Schema):
     optional: list[str] = []
     journeys: Annotated[list[Json], "left out if it has none; secrets are sealed"] = []
     entry: Annotated[str, "where clients connect; left out if they connect to the nodes"] = ""
+    logs: Annotated[bool | list[str], "more log files, or false; left out by default"] = True
     entry_error: Annotated[str | None, "of its last check: empty after a good one, null before the first"] = (
         None
     )

@@ -1,7 +1,9 @@
 """Collectors: each records something of every watched node during a run, and summarizes it for the result."""
 
+import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
@@ -38,6 +40,10 @@ class WatchedNode:
     target: Target = field(default_factory=lambda: Target("", ()))  # the node's service
     secrets: NodeSecrets = field(default_factory=NodeSecrets)
     waits_on: Sequence[str] = ()  # those of `faults` that may leave the node's calls unanswered
+    shared: dict[str, Any] = field(default_factory=dict)  # as `memory`, but one for all nodes of the run
+    cleanup: ExitStack = field(default_factory=ExitStack)  # is closed when the collector ends or fails
+    injections: Callable[[], Sequence[int]] = tuple  # when each fault so far began, in monotonic ns
+    room: Callable[[], float] = field(default=lambda: math.inf)  # bytes that the collector may still record
 
     def mask(self, text: str) -> str:
         """The text without the run's credentials, the secrets in the node's environment, and what looks secret."""
@@ -77,6 +83,7 @@ class Collector(ABC):
     """
 
     interval: ClassVar[float] = 0.5  # seconds between two polls; longer if polls are slow
+    paces_itself: ClassVar[bool] = False  # it limits its own load, so slow polls don't lengthen the interval
 
     @abstractmethod
     def poll(self, watched: WatchedNode) -> None:

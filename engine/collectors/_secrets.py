@@ -5,9 +5,11 @@ import threading
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
+import psutil
+
 from engine import credentials
 from engine._masking import Masker, secrets_in
-from engine.drivers._logs import environments_of
+from engine.drivers._logs.node import main_pid
 from engine.errors import EngineError
 from engine.target import Node
 
@@ -37,9 +39,9 @@ class NodeSecrets:
         self._has_read = False
         self._lock = threading.Lock()
 
-    def read(self, node: Node) -> None:
-        """Adds the secrets in the node's environment, which can be read only while the node runs."""
-        found = {secret for environment in environments_of(node) for secret in secrets_in(environment)}
+    def add(self, environment: Mapping[str, str]) -> None:
+        """Adds the secrets in an environment of the node."""
+        found = set(secrets_in(environment))
         with self._lock:
             self._has_read = True
             if not found <= self._secrets:
@@ -47,7 +49,9 @@ class NodeSecrets:
 
     def mask(self, node: Node, text: str) -> str:
         if not self._has_read:
-            self.read(node)
+            with suppress(EngineError, psutil.Error):
+                self.add(psutil.Process(main_pid(node)).environ())
+            self._has_read = True
         with self._lock:
             masker = self._masker = self._masker or Masker(self._secrets)
         return masker(text)

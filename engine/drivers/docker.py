@@ -10,10 +10,11 @@ from typing import Any, ClassVar
 from engine.drivers import Driver, Life, Selector
 from engine.drivers import _bare_databases as databases
 from engine.drivers._docker import engine as containers
-from engine.drivers._docker import guests, limits, networks, policy, swarm
+from engine.drivers._docker import guests, limits, logs, networks, policy, swarm
 from engine.drivers._docker.engine import ACT_TIMEOUT, READ_TIMEOUT
 from engine.drivers._docker.nodes import Containers
 from engine.drivers._docker.reach import Reach, within_networks
+from engine.drivers._logs.stream import LogStream
 from engine.drivers._processes import why_not_working
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import cgroups, container_flags, group_limits, hierarchies
@@ -130,6 +131,10 @@ class Docker(Driver):
         with self._found() as (api, attrs):
             now = attrs["State"]["StartedAt"] if attrs["State"]["Running"] else ""
             return Life(now, containers.ending(api, attrs, before) if before not in ("", now) else "")
+
+    def follow_logs(self, node: Node, stream: LogStream) -> None:
+        with self._found() as (api, attrs):
+            logs.follow(api, attrs, self._url(), stream)
 
     def why_not_running(self, node: Node) -> str:
         with containers.engine(self._url(), READ_TIMEOUT) as api:

@@ -18,6 +18,7 @@ from engine.drivers._kubernetes import (
     coming_back,
     containers,
     crash,
+    logs,
     network,
     nodes,
     pods,
@@ -29,6 +30,7 @@ from engine.drivers._kubernetes import scale as scaling
 from engine.drivers._kubernetes.answers import Object, Place
 from engine.drivers._kubernetes.api import Api
 from engine.drivers._kubernetes.members import Pods
+from engine.drivers._logs.stream import LogStream
 from engine.drivers.agent import Agent
 from engine.drivers.ephemeral import Ephemeral
 from engine.drivers.pod import pids_in
@@ -151,6 +153,11 @@ class Kubernetes(Driver):
         pod = self._victim(self._api(quick=True), node)
         id = containers.running_id(pod, self._container(pod, node))
         return pids_in(id) if re.fullmatch(r"[0-9a-f]{64}", id) else []
+
+    def follow_logs(self, node: Node, stream: LogStream) -> None:
+        api = self._api(quick=True)
+        pod = self._find(api, node)
+        logs.follow(api, pod, self._container(pod, node), stream)
 
     def why_not_running(self, node: Node) -> str:
         try:

@@ -14,6 +14,8 @@ from engine.drivers import Driver, Life, Selector, _systemctl
 from engine.drivers import _bare_databases as databases
 from engine.drivers import _systemd_dependents as dependents
 from engine.drivers._host_nodes import Units
+from engine.drivers._logs import journal
+from engine.drivers._logs.stream import LogStream
 from engine.drivers._processes import wait_until, why_not_node, why_not_working
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import group_limits, networks, processes
@@ -74,6 +76,12 @@ class Systemd(Driver):
         unit = self._show()
         runs = unit["ActiveState"] == "active"
         return Life(unit["MainPID"] if runs else "", "" if runs else _systemctl.ending(unit))
+
+    def follow_logs(self, node: Node, stream: LogStream) -> None:
+        unit = self._show()
+        if why := self._why_not_inject(unit, node):
+            raise Refused(f"The journal is not read. {why}")
+        journal.follow(self.user_manager, unit["Id"], stream)
 
     def why_not_running(self, node: Node) -> str:
         unit = self._show()

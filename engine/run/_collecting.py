@@ -4,7 +4,7 @@ import json
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from engine import collectors
@@ -35,8 +35,11 @@ class CollectorThread(threading.Thread):
         ended: threading.Event,
         secrets: Mapping[tuple[str, str], NodeSecrets],
         waits_on: Callable[[str], Sequence[str]],
+        injections: Callable[[], Sequence[int]] = tuple,
     ) -> None:
         super().__init__(name=name, daemon=True)
+        self._cleanup = ExitStack()
+        shared: Json = {}
         self.watched = {
             (service.name, node.name): WatchedNode(
                 service.name,
@@ -45,6 +48,10 @@ class CollectorThread(threading.Thread):
                 tell,
                 target=service,
                 secrets=secrets[service.name, node.name],
+                shared=shared,
+                cleanup=self._cleanup,
+                injections=injections,
+                room=lambda: MAX_RECORDING - self._size,
             )
             for service in services
             for node in service.nodes
@@ -63,11 +70,14 @@ class CollectorThread(threading.Thread):
             while not self._ended.wait(pause):
                 spent = self._call(collector.poll)
                 self._append("")  # an empty recording says that all nodes were polled
+                spent = 0.0 if collector.paces_itself else spent
                 pause = max(collector.interval, min(spent / MAX_LOAD, MAX_INTERVAL) - spent)
             self._call(collector.finish)
         except (Exception, SystemExit) as error:
             self._error = shorten(f"{type(error).__name__}: {error}", MAX_ERROR)
             self._discard()
+        finally:
+            self._cleanup.close()
 
     def problem(self, deadline: float) -> str:
         """Waits for the last poll until `deadline`, in monotonic seconds. Returns what went wrong, or ""."""

@@ -81,6 +81,10 @@ class Injector:
                     ids.append(window.id)
         return ids
 
+    def injections(self) -> list[int]:
+        """When each fault so far began, in monotonic ns."""
+        return [window.injected_at for window in self.windows if window.injected_at]
+
     def tick(self, began: int) -> None:
         """Starts and ends the windows that are due; `began` is when the fault phase began, in monotonic ns."""
         self._began = began

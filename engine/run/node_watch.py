@@ -32,6 +32,7 @@ class NodeWatch:
 
     The collectors record into `directory`. `faults` returns the ids of the active faults. The secrets in
     `documents` are masked, like those of the services. `waits_on` returns the faults that make a service wait.
+    `injections` returns when each fault so far began.
     """
 
     def __init__(
@@ -41,10 +42,11 @@ class NodeWatch:
         faults: Callable[[], Sequence[str]] = tuple,
         documents: Sequence[object] = (),
         waits_on: Callable[[str], Sequence[str]] = lambda service: (),
+        injections: Callable[[], Sequence[int]] = tuple,
     ) -> None:
         self._services = list(services)
         self._directory, self._faults, self._documents = directory, faults, documents
-        self._waits_on = waits_on
+        self._waits_on, self._injections = waits_on, injections
         self._collectors: dict[str, CollectorThread] = {}
         self._moved: SimpleQueue[tuple[Target, list[str]]] = SimpleQueue()
         self._turns: SimpleQueue[Turn] = SimpleQueue()
@@ -68,6 +70,7 @@ class NodeWatch:
                 ended=self._ended,
                 secrets=secrets,
                 waits_on=self._waits_on,
+                injections=self._injections,
             )
             self._collectors[name].start()
 

@@ -190,7 +190,12 @@ class _Run:
         self.injector = Injector(experiment, target, state, run_id, self.report.fault)
         documents = [experiment.to_dict(), *(service.to_dict() for service in named)]
         self.nodes = NodeWatch(
-            self.services, directory, self.injector.active, documents, self.injector.waits_on
+            self.services,
+            directory,
+            self.injector.active,
+            documents,
+            self.injector.waits_on,
+            self.injector.injections,
         )
         self.interventions = InterventionHandler(
             interventions, self.injector, self.report, experiment.recovery.timeout

@@ -21,6 +21,7 @@ from tests.support.deadline import until
 PM2 = ROOT / "tests" / "clients" / "node_modules" / ".bin" / "pm2"
 SERVER = """
 const server = require('http').createServer((_, answer) => answer.end(`${process.pid}`));
+console.error('loaded');
 (function listen() {
     if (require('fs').existsSync(`${__filename}.hold`)) setTimeout(listen, 100);
     else server.listen(+process.env.PORT, '127.0.0.1');

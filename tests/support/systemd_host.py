@@ -54,6 +54,10 @@ UNITS = {
     "apart.service": "[Service]\nExecStart=/bin/sleep 1005\nPrivateNetwork=yes\n",
     "worker@.service": f"[Service]\nExecStart={sys.executable} -S -m http.server %i --bind 127.0.0.2\n",
     "queue@.service": "[Service]\nExecStart=/bin/sleep 100%i\n",
+    "systemd-journald.service": "[Service]\nType=notify\nExecStart=/lib/systemd/systemd-journald\n"
+    "StandardOutput=null\nTemporaryFileSystem=/var/log\n",
+    "loud.service": "[Service]\nExecStart=/bin/sh -c 'while sleep 0.1; do echo Error: $$DB_PASSWORD; "
+    'echo "    at rate (/app.js:1:2)"; done\'\nEnvironment=DB_PASSWORD=rhubarb7\nStandardOutput=journal\n',
     "dbus.socket": "[Unit]\nDefaultDependencies=no\n[Socket]\nListenStream=/run/dbus/system_bus_socket\n",
     "dbus.service": "[Unit]\nRequires=dbus.socket\n[Service]\nType=notify\nExecStart=/usr/bin/dbus-daemon --system "
     "--address=systemd: --nofork --nopidfile --systemd-activation --syslog-only\n",

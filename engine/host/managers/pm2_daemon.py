@@ -27,6 +27,7 @@ class App:
     status: str
     pid_file: str
     clustered: bool
+    logs: tuple[str, ...] = ()  # the files of its stdout and stderr
 
 
 @_snapshot.once
@@ -52,6 +53,7 @@ def apps(path: str) -> list[App]:
             env["status"],
             env["pm_pid_path"],
             env.get("exec_mode") == "cluster_mode",
+            tuple(env[key] for key in ("pm_out_log_path", "pm_err_log_path") if env.get(key)),
         )
         for row, env in rows
         if isinstance(row["pm_id"], int)  # during a reload, the old instance has the id `_old_0`

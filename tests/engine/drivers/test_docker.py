@@ -4,6 +4,7 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -28,8 +29,9 @@ from engine.target import Node, Target
 from engine.target.capabilities import Isolate, Limit, Pause
 from engine.undo import _exited
 from tests.support.deadline import until
-from tests.support.docker_engine import DockerEngine
+from tests.support.docker_engine import IMAGE, DockerEngine
 from tests.support.heartbeat import heartbeat
+from tests.support.logs import collecting, service
 from tests.support.wardens import end_warden
 from tests.support.windows import performed
 
@@ -650,3 +652,23 @@ def test_the_warden_heals_all_of_it_when_who_hurt_is_killed(engine: DockerEngine
     assert len(engine.interfaces(pid)) == 1
     assert endpoints(isolated).keys() == before.keys()
     end_warden(state)
+
+
+@pytest.mark.parametrize("tty", [False, True])
+def test_the_log_is_followed_through_a_restart_and_a_replacement(engine: DockerEngine, tty: bool) -> None:
+    def run(word: str) -> Any:
+        script = f"trap 'echo bye $DB_PASSWORD >&2; exit' TERM; echo {word}; sleep 600 & wait"
+        how = {"tty": tty, "environment": {"DB_PASSWORD": "rhubarb7"}, "network_mode": "none"}
+        return engine.client.containers.run(IMAGE, ["sh", "-c", script], name="web", detach=True, **how)
+
+    first, before = run("began"), set(threading.enumerate())
+    until(first.logs)
+    with collecting(service(docker={"container": "web", "base_url": engine.url})) as logs:
+        logs.wait_until_read()
+        first.restart()
+        logs.wait_for("began")
+        first.remove(force=True)
+        run("replaced")
+        logs.wait_for("replaced")
+        assert logs.counts() == {"bye …": 1, "began": 1, "replaced": 1}
+    until(lambda: set(threading.enumerate()) <= before)

@@ -18,6 +18,7 @@ from engine.undo import _exited
 from tests.support.deadline import until
 from tests.support.injections import injected, one_process, prepared
 from tests.support.injections import state as state
+from tests.support.logs import collecting
 from tests.support.pm2 import PM2, Pm2, running_pm2
 
 pytestmark = pytest.mark.systems
@@ -42,12 +43,14 @@ def pm2(daemon: Pm2) -> Iterator[Pm2]:
 
 
 @in_every_mode
-def test_pm2_replaces_a_killed_app(pm2: Pm2, state: Path, settings: dict) -> None:
+def test_pm2_replaces_a_killed_app_and_its_log_is_read(pm2: Pm2, state: Path, settings: dict) -> None:
     app = pm2.start("shop", **settings)
     before = app.copies()
-    kill = injected(state, one_process(app.port), "one", "kill")
-    until(lambda: kill.effect().ended)
-    healed = kill.roll_back()
+    with collecting(one_process(app.port)) as logs:
+        kill = injected(state, one_process(app.port), "one", "kill")
+        until(lambda: kill.effect().ended)
+        healed = kill.roll_back()
+        logs.wait_for("loaded")
     assert ("started by pm2 after" in healed.text, healed.own_wait) == (True, 0)
     until(app.runs_once)
     assert not app.copies() & before

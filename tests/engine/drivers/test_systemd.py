@@ -399,3 +399,25 @@ def listening(service: dict[str, Any]) -> dict[str, bool]:
         node["name"]: bool(node["address"]) and ".invalid:" not in node["address"]
         for node in service["nodes"]
     }
+
+
+READS_JOURNAL = """
+import sys
+from tests.support.logs import collecting, service
+for driver in ({"systemd": {"unit": "loud"}}, {"process": {"pid": int(sys.argv[1])}}):
+    with collecting(service(**driver)) as logs:
+        logs.wait_for("Error: …\\n    at rate (/app.js:1:2)")
+        print(logs.rows()[0]["source"])
+"""
+
+
+@ONE
+def test_the_journal_is_read_for_a_unit_and_for_its_process(host: Booted, tmp_path: Path) -> None:
+    host.systemctl("start", "dbus", "systemd-journald")
+    host.systemctl("start", "loud")
+    try:
+        command = host.inside(sys.executable, "-c", READS_JOURNAL, host.shown("loud", "MainPID"))
+        environ = {**os.environ, "PYTHONPATH": str(ROOT), "CHAOSBOARD_STATE": str(tmp_path)}
+        assert subprocess.check_output(command, text=True, env=environ) == "journal of loud.service\n" * 2
+    finally:
+        host.systemctl("stop", "loud", "systemd-journald")

@@ -1,0 +1,115 @@
+"""The log files of one node. A file that several nodes write to is read for one of them, or for none."""
+
+import os
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+from engine.drivers._logs import outputs
+from engine.drivers._logs.reading import Chunk
+from engine.drivers._logs.tail import CLOCK_TICK, Key, Tail, created_at, key_of
+from engine.target import MAX_LOG_FILES
+
+HOLDERS_MAX_AGE = 1.0  # seconds for which the nodes share one scan of all processes
+
+
+@dataclass
+class Claims:
+    """What the nodes of one run know of each other."""
+
+    files: list["LogFiles"] = field(default_factory=list)
+    _holders: dict[str, list[tuple[int, str]]] = field(default_factory=dict)
+    _expires: float = 0.0
+
+    def holders(self, path: str) -> list[tuple[int, str]]:
+        if time.monotonic() > self._expires:
+            self._holders, self._expires = outputs.of_services(), time.monotonic() + HOLDERS_MAX_AGE
+        return self._holders.get(path, [])
+
+
+class LogFiles:
+    def __init__(self, service: str, claims: Claims) -> None:
+        self.service = service
+        self.problem = ""
+        self.has_read = False
+        self._claims = claims
+        self._tails: dict[Key, Tail] = {}
+        self._pids: set[int] = set()  # that had one of the files open
+        self._strangers: dict[str, dict[int, str]] = {}  # by the path of each file that the node has open
+        self._named: set[str] = set()
+        self._began = time.time_ns()
+        self._is_started = False
+        claims.files.append(self)
+
+    def add_output(self, path: str, link: str, family: Sequence[int]) -> None:
+        if self._add(path, link, is_new=False):
+            self._pids.update(family)
+            self._strangers[path] = outputs.strangers(self._claims.holders(path), family)
+
+    def add_named(self, pattern: str) -> None:
+        paths = [path for path in outputs.named(pattern) if key_of(path)][:MAX_LOG_FILES]
+        if not paths:
+            self.problem = f"{pattern} matches no regular file that chaosboard may read. Correct `logs`."
+        for path in paths:
+            self._named.add(path)
+            self._add(path, path, is_new=True)
+
+    def _add(self, path: str, link: str, *, is_new: bool) -> bool:
+        """`is_new`: whether a file that appears later counts as created then, if the file system can't tell."""
+        if (key := key_of(link)) is None or key in self._tails:
+            return False
+        if len(self._tails) >= MAX_LOG_FILES:
+            rotated = (t for t in self._tails.values() if t.is_at_path and key_of(t.path) != t.key)
+            if (oldest := next(rotated, None)) is None:
+                return False
+            del self._tails[oldest.key]
+        if self._is_started and (created := created_at(link)):
+            is_new = created > self._began - CLOCK_TICK
+        try:
+            self._tails[key] = Tail(path, link, key, from_start=self._is_started and is_new)
+        except PermissionError:
+            self.problem = f"chaosboard may not read {path}. Give its user the right to."
+        except OSError:
+            return False
+        return key in self._tails
+
+    def read(self) -> Iterator[Chunk]:
+        """The first call reads nothing, because other nodes have not claimed their files yet."""
+        if not self._is_started:
+            self._is_started = True
+            return
+        for tail in list(self._tails.values()):
+            with suppress(OSError):  # a new file in the place of a rotated one
+                if (
+                    tail.is_at_path
+                    and os.stat(tail.path).st_uid == tail.owner
+                    and not os.path.islink(tail.path)
+                ):
+                    self._add(tail.path, tail.path, is_new=True)
+        for tail in list(self._tails.values()):
+            sharing = [files for files in self._claims.files if files._has(tail)]
+            if other := self._other_writer(tail, sharing):
+                self.problem = f"{other} also writes to {tail.path}. Give each service its own log file."
+                continue
+            if max(sharing, key=lambda files: tail.path in files._strangers) is self:
+                yield from tail.read()
+            if tail.is_binary:
+                self.problem = f"{tail.path} is not text. Name the log files under `logs`."
+            self.has_read |= not tail.is_binary
+            if tail.is_gone and key_of(tail.path):
+                del self._tails[tail.key]
+
+    def _has(self, tail: Tail) -> bool:
+        return tail.key in self._tails or (tail.is_at_path and tail.path in self._strangers)
+
+    def _other_writer(self, tail: Tail, sharing: Sequence["LogFiles"]) -> str:
+        names = [files.service for files in sharing if files.service != self.service]
+        if tail.path not in self._named:
+            strangers = self._strangers.get(tail.path, {})
+            names += [name for pid, name in strangers.items() if not any(pid in f._pids for f in sharing)]
+        return names[0] if names else ""
+
+    def close(self) -> None:
+        for tail in self._tails.values():
+            tail.close()

@@ -1,0 +1,177 @@
+"""All logs of one node: what its driver follows, the files of its processes, and those that its service names."""
+
+import json
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from functools import partial
+
+import psutil
+
+from engine.drivers import _systemctl
+from engine.drivers._base import control
+from engine.drivers._found_process import FoundProcess
+from engine.drivers._logs import journal, outputs
+from engine.drivers._logs.files import Claims, LogFiles
+from engine.drivers._logs.reading import Chunk
+from engine.drivers._logs.stream import Logs, LogStream
+from engine.drivers._pids import pids_of
+from engine.drivers._remote import RemoteDriver
+from engine.errors import EngineError, Refused, Unreachable
+from engine.host import _own_code, processes
+from engine.target import Node, Target
+from engine.target.capabilities import Host
+
+SEARCH_INTERVAL = 2.0  # seconds between two searches for new processes and files, at least
+SEARCH_LOAD = 0.005  # the share of a processor that the searches of one node may use
+MAX_PROCESSES = 32  # of one node, whose files are examined
+MAX_PROGRAMS = 4  # processes of one node, whose packages are read
+FORWARDERS = {"docker-proxy", "rootlesskit", "rootlessport", "conmon", "pasta", "ssh", "kubectl", "socat"}
+NAME_THEM = "Name log files of this host under `logs`."
+
+
+class NodeLogs:
+    """`learn` is given the node's environment before any line that may quote it."""
+
+    def __init__(
+        self, service: Target, node: Node, claims: Claims, learn: Callable[[Mapping[str, str]], None]
+    ) -> None:
+        self.node = node  # the caller keeps it current
+        self.root = ""  # the node's working directory
+        self.own: set[str] = set()  # the application's own packages
+        self._named, self._learn, self._problem = service.log_files, learn, ""
+        self._files = LogFiles(service.name, claims)
+        self._main: processes.Identity | None = None
+        self._pids: list[int] = []
+        self._search_at = 0.0
+        self._environment: Mapping[str, str] = {}
+        driver = control(node)
+        self._stream = LogStream(self._follow) if isinstance(driver, Logs) else None
+        self._has_processes = isinstance(driver, Host) or not self._stream
+
+    @property
+    def is_read(self) -> bool:
+        return self._files.has_read or bool(self._stream and self._stream.has_connected)
+
+    @property
+    def missing(self) -> str:
+        """Why no log has been read, and what to do."""
+        of_stream = self._stream and (
+            self._stream.problem or "The log did not open in time. Try a longer run."
+        )
+        return "" if self.is_read else self._files.problem or of_stream or self._problem
+
+    def read(self, *, is_last: bool = False) -> Iterator[Chunk]:
+        if time.monotonic() >= self._search_at or (is_last and self._named):
+            began = time.thread_time()
+            self._search()
+            pause = (time.thread_time() - began) / SEARCH_LOAD
+            self._search_at = time.monotonic() + max(SEARCH_INTERVAL, pause)
+        if self._stream:
+            chunks = self._stream.read()
+            self.root = self._stream.root or self.root
+            if self._environment != self._stream.environment:
+                self._environment = self._stream.environment
+                self._learn(self._environment)
+            yield from chunks
+        yield from self._files.read()
+
+    def close(self) -> None:
+        self._files.close()
+        if self._stream:
+            self._stream.close()
+
+    def _follow(self, stream: LogStream) -> None:
+        if isinstance(driver := control(self.node), Logs):
+            if not stream.has_connected and (
+                pids := getattr(driver, "local_pids", getattr(driver, "pids", None))
+            ):
+                with suppress(EngineError):
+                    self._add_packages(pids(self.node))
+            driver.follow_logs(self.node, stream)
+
+    def _add_packages(self, pids: list[int]) -> None:
+        self.own = self.own.union(*map(_own_code.packages, pids[:MAX_PROGRAMS]))
+
+    def _search(self) -> None:
+        try:
+            if self._has_processes:
+                self._search_processes()
+        except (EngineError, psutil.Error, OSError) as error:
+            unseen = f"The process of {self.node.name} can't be examined. {NAME_THEM}"
+            self._problem = self._problem or (str(error) if isinstance(error, EngineError) else unseen)
+            self._has_processes = self._main is not None or not isinstance(error, Refused)
+        for pattern in self._named:
+            self._files.add_named(pattern)
+
+    def _search_processes(self) -> None:
+        found = []
+        if self._main is None or processes.status(self._main) == "gone":
+            pid = self._find()
+            found = outputs.of_pm2(pid, self.node.control_params.get("port"))
+            self._main = processes.identity(pid)
+            self._examine(pid)
+        family = [self._main["pid"], *processes.descendants(self._main["pid"])]
+        for pid in set(family[:MAX_PROCESSES]) - set(self._pids):
+            with suppress(psutil.Error, ValueError, AttributeError):
+                self._learn(environment := psutil.Process(pid).environ())
+                of_pm2 = json.loads(environment.get("pm2_env", "{}"))  # the variables of its cluster mode
+                self._learn({name: value for name, value in of_pm2.items() if isinstance(value, str)})
+        if not self._pids:
+            self._add_packages(family)
+        self._pids = family[:MAX_PROCESSES]
+        for path, link in (*found, *outputs.of_family(self._pids)):
+            self._files.add_output(path, link, family)
+            if self.node.control == "lab" and path.endswith(
+                ".out"
+            ):  # Valkey opens its log anew for each line
+                for beside in outputs.named(f"{path.removesuffix('.out')}.log"):
+                    self._files.add_output(beside, beside, family)
+
+    def _find(self) -> int:
+        """The main process. One that faults may not target, such as chaosboard's database, is not read either."""
+        node, driver = self.node, control(self.node)
+        if isinstance(driver, RemoteDriver):
+            raise Refused(f"The {node.control} driver does not read logs.", "Read them on the node's host.")
+        if driver and driver.offers(Host):
+            pid = main_pid(node)
+            why = driver.why_not_inject(node)
+        else:
+            host, port = node.own_endpoint
+            holder = processes.holder(port) if node.protocol == "tcp" and processes.is_local(host) else None
+            if holder is None or node.control == "toxiproxy" or not _serves(holder, host, port):
+                raise Refused(f"No process of {node.name} is known.", "Choose a driver, or set `logs`.")
+            pid = processes.main_process(holder)
+            why = processes.why_not_inject(pid)
+        if why:
+            raise Unreachable(f"The log of {node.name} is not read. {why}")
+        return pid
+
+    def _examine(self, pid: int) -> None:
+        self.root = processes.link(f"/proc/{pid}/cwd")
+        output = processes.link(f"/proc/{pid}/fd/2")
+        kinds = {"pipe:": "a pipe", "socket:": "a socket", "/dev/pts": "a terminal", "/dev/null": "/dev/null"}
+        where = next(
+            (words for start, words in kinds.items() if output.startswith(start)), "no readable file"
+        )
+        self._problem = (
+            f"{self.node.name} writes its output to {where}. Redirect it to a file, or set `logs`."
+        )
+        if output.startswith("socket:") and not self._stream:
+            user, unit = _systemctl.unit_of(pid)
+            self._stream = LogStream(partial(journal.follow, user, unit)) if unit else None
+
+
+def main_pid(node: Node) -> int:
+    """Without the capture that `pids_of` makes of a plain process, which may ask its server. Raises EngineError."""
+    driver = control(node)
+    return driver.find(node) if isinstance(driver, FoundProcess) else pids_of(node)[0]
+
+
+def _serves(pid: int, host: str, port: int) -> bool:
+    """Whether the process answers at this address itself. Another address of this host may have the same port."""
+    process = psutil.Process(pid)
+    if process.name() in FORWARDERS or process.name().startswith("PM2"):
+        return False
+    hosts = {"0.0.0.0", "::", *(("127.0.0.1", "::1") if host == "localhost" else (host,))}
+    return any(tuple(one.laddr) in {(h, port) for h in hosts} for one in process.net_connections("tcp"))

@@ -1,0 +1,108 @@
+"""Which files are the logs of a process, and which other processes write to them."""
+
+import glob
+import os
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from itertools import islice
+from pathlib import Path
+
+import psutil
+
+from engine import credentials
+from engine.host import processes
+from engine.host.managers import pm2, pm2_daemon
+
+MAX_DESCRIPTORS = 256  # that are examined of one process; it opens its logs early
+MAX_MATCHES = 1000  # of one glob
+_LOG = re.compile(
+    r"[/._-](?:logs?|(?:std)?(?:out|err)|output|errors?)(?:[._-]\d{4}-?\d\d-?\d\d[\d_-]*)?(?:\.(?:txt|jsonl?))?$"
+    r"|/logs?/[^/]+$|^/var/log/",
+    re.IGNORECASE,
+)
+_DATA = re.compile(  # databases and brokers call their data a log too
+    r"/(?:\d{6}|\d{9,})\.log$|/log\.[\da-f]+$|/(?:pg_)?wal/[^/]+$|[.-]bin\.(?:\d+|index)$"
+    r"|[/._-](?:aof|wal|appendonly|(?:bin|commit|op|redo|trans|txn)-?log)(?:[._-][^/]*)?$|\.(?:db|rdb|dat|sqlite3?)$",
+    re.IGNORECASE,
+)
+_ROTATED = re.compile(r"\.(?:\d{1,3}|gz|bz2|xz|zst|zip)$|\.log-\d{8}$")
+
+
+def descriptors(pid: int) -> dict[str, str]:
+    """What the process has open, by the link in /proc."""
+    try:
+        with os.scandir(f"/proc/{pid}/fd") as entries:
+            return {entry.path: processes.link(entry.path) for entry in islice(entries, MAX_DESCRIPTORS)}
+    except OSError:
+        return {}
+
+
+def _has_flag(link: str, flags: int) -> bool:
+    with suppress(OSError, IndexError):
+        return bool(int(Path(link.replace("/fd/", "/fdinfo/")).read_text().split()[3], 8) & flags)
+    return False
+
+
+def of_family(pids: Sequence[int]) -> Iterator[tuple[str, str]]:
+    """Path and link of each log. The stdout of a child needs the name of a log, since it may be a dump."""
+    for pid in pids:
+        for link, path in descriptors(pid).items():
+            if not path.startswith("/") or _DATA.search(path):
+                continue
+            number = int(os.path.basename(link))
+            is_log = number == 2 or (number == 1 and pid == pids[0]) or _LOG.search(path)
+            if is_log and _has_flag(link, os.O_WRONLY | os.O_RDWR if number in (1, 2) else os.O_APPEND):
+                yield path, link
+
+
+def of_pm2(pid: int, port: int | None) -> list[tuple[str, str]]:
+    """The files to which pm2 writes the output of an app. Raises EngineError."""
+    if (manager := pm2.find(pid, port)) is None:
+        return []
+    apps = [app for app in pm2_daemon.apps(manager.socket) if app.id in manager.ids]
+    paths = {os.path.realpath(path) for app in apps for path in app.logs}
+    writers = [manager.daemon["pid"], *(app.pid for app in apps)]
+    return [(path, link) for one in writers for link, path in descriptors(one).items() if path in paths]
+
+
+def named(pattern: str) -> list[str]:
+    """The files that an entry of `logs` names, the latest first. Never one with chaosboard's own secrets."""
+    pattern, found = os.path.expanduser(pattern), {}
+    for path in [pattern] if os.path.exists(pattern) else islice(glob.iglob(pattern), MAX_MATCHES):
+        with suppress(OSError):
+            status = os.stat(path)
+            # The service's user must not lead chaosboard to another user's file by a symbolic link.
+            links = {part.lstat().st_uid for part in (Path(path), *Path(path).parents) if part.is_symlink()}
+            is_allowed = links <= {0, os.geteuid(), status.st_uid} and not credentials._is_own(Path(path))
+            if is_allowed and (path == pattern or not (_ROTATED.search(path) or _DATA.search(path))):
+                found[os.path.realpath(path)] = status.st_mtime
+    return sorted(found, key=found.__getitem__, reverse=True)
+
+
+def of_services() -> dict[str, list[tuple[int, str]]]:
+    """By path, the pid and link of each process that has the file open and also has a socket, as services do."""
+    holders: dict[str, list[tuple[int, str]]] = {}
+    for pid in psutil.pids():
+        held = descriptors(pid)
+        if any(path.startswith("socket:") and not link.endswith("/0") for link, path in held.items()):
+            for link, path in held.items():
+                if path.startswith("/"):
+                    holders.setdefault(path, []).append((pid, link))
+    return holders
+
+
+def strangers(holders: Sequence[tuple[int, str]], family: Sequence[int]) -> dict[int, str]:
+    """The holders that write to the file and are no member, supervisor or copy of the family, with their names."""
+    related = {*family, *processes.ancestors(family[0])} - {os.getpid()}
+    writers = {
+        pid for pid, link in holders if pid not in related and _has_flag(link, os.O_WRONLY | os.O_RDWR)
+    }
+    programs = {_program(pid) for pid in family} if writers else set()
+    return {pid: processes.short(pid) for pid in writers if _program(pid) not in programs}
+
+
+def _program(pid: int) -> tuple[str, ...]:
+    with suppress(psutil.Error):
+        return psutil.Process(pid).cwd(), *psutil.Process(pid).cmdline()
+    return ()
