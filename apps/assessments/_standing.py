@@ -1,33 +1,43 @@
 """What assessments say about each service. Most services that they test get no verdict and no score."""
 
-from collections import defaultdict
-from collections.abc import Collection
-from dataclasses import dataclass
+from collections.abc import Iterable
+from typing import Any, NamedTuple
 
-from django.db.models import Max, Q
+from django.db.models import Func, IntegerField, Max, OuterRef, Q, Subquery
 
 from apps.assessments.models import Assessment, Finding
 
 
-@dataclass
-class Standing:
-    """The findings that name a service as their entry, as their dependency, or as the one to change."""
+class Standing(NamedTuple):
+    """Counts the findings that name a service as their entry, as their dependency, or as the one to change."""
 
-    open: int = 0
-    accepted: int = 0
-    must_change: bool = False
+    total: int
+    open: int
+    accepted: int
+    must_change: int
 
 
-def of(keys: Collection[int]) -> dict[int, Standing]:
-    """Has those of the services that an assessment has tested, by key."""
-    standings = defaultdict(Standing, {key: Standing() for key in _measured()})
-    rows = Finding.objects.filter(Q(target__in=keys) | Q(service__in=keys) | Q(dependency__in=keys))
-    for state, entry, service, dependency in rows.values_list("state", "target", "service", "dependency"):
-        for key in {entry, service, dependency}:
-            standings[key].open += state == Finding.State.OPEN
-            standings[key].accepted += state == Finding.State.ACCEPTED
-        standings[service].must_change |= state == Finding.State.OPEN
-    return {key: standings[key] for key in keys if key in standings}
+def counts() -> dict[str, Subquery]:
+    """Annotations for a query of services."""
+    key, number = OuterRef("pk"), Func("pk", function="COUNT", output_field=IntegerField())
+    naming = Finding.objects.filter(Q(target=key) | Q(service=key) | Q(dependency=key)).order_by()
+    counted = {
+        "total": naming,
+        "open": naming.filter(state=Finding.State.OPEN),
+        "accepted": naming.filter(state=Finding.State.ACCEPTED),
+        "must_change": naming.filter(state=Finding.State.OPEN, service=key),
+    }
+    return {f"findings_{name}": Subquery(rows.values(number=number)) for name, rows in counted.items()}
+
+
+def of(targets: Iterable[Any]) -> dict[int, Standing]:
+    """Takes services with their `counts`, and returns those that an assessment has tested, by key."""
+    measured = _measured()
+    return {
+        target.pk: Standing(*(getattr(target, f"findings_{name}") for name in Standing._fields))
+        for target in targets
+        if target.findings_total or target.pk in measured
+    }
 
 
 def _measured() -> set[int]:

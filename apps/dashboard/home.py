@@ -66,12 +66,12 @@ def _targets() -> QuerySet[Target]:
         f"assessed_{name}": Subquery(assessed.values(name)[:1]) for name in ("pk", "verdict", "finished_at")
     }
     targets = Target.objects.select_related("environment").prefetch_related("nodes")
-    return targets.annotate(**last, first_trial=trials.oldest())
+    return targets.annotate(**last, **_standing.counts(), first_trial=trials.oldest())
 
 
 def _services(targets: list[Target], trials_by_target: dict[int, list[Trial]]) -> list[dict[str, object]]:
     summaries, scores = uptime.summaries(targets), trials.scores(targets, trials_by_target)
-    standings = _standing.of([target.pk for target in targets])
+    standings = _standing.of(targets)
     return [
         {
             "target": target,

@@ -66,7 +66,7 @@ def issue(request: HttpRequest, finding: result.Finding, row: Finding | None) ->
 
 @register.simple_tag
 def standing_of(target: Target) -> _standing.Standing | None:
-    return _standing.of([target.pk]).get(target.pk)
+    return _standing.of(Target.objects.filter(pk=target.pk).annotate(**_standing.counts())).get(target.pk)
 
 
 @register.filter
