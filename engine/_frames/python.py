@@ -9,8 +9,9 @@ _FRAME = re.compile(r'File "([^"]+)", line (\d+),? in (\S+)')
 _GROUP_MARGIN = re.compile(r"^ *[|+] ")
 _LIBRARIES = r"/(?:site-packages|dist-packages|[^/]+\.(?:egg|whl))/"
 _STANDARD = r"/lib(?:64)?/(?:python|pypy)\d[\d.]*t?(?:\.zip)?/"
+# Python 3.13 calls a constructor through a frame whose file is `__init__`.
 _FOREIGN = re.compile(
-    rf"{_LIBRARIES}|{_STANDARD}|^<|\.(pyx|pxi|c)$|^src/gevent/|(^|/)(_?vendor(ed)?|third_party|__pypackages__)/"
+    rf"{_LIBRARIES}|{_STANDARD}|^<|^__init__$|\.(pyx|pxi|c)$|^src/gevent/|(^|/)(_?vendor(ed)?|third_party|__pypackages__)/"
 )
 # These files give away a folder that `pip install --target` has filled.
 _WELL_KNOWN = re.compile(

@@ -69,8 +69,9 @@ def _python(process: _Process) -> Iterator[str]:
             re.findall(r"^from (\w+)", process.read(words[1]), re.MULTILINE) if "bin/" in words[1] else []
         )
         programs = [word.partition(".")[0] for flag, word in pairwise(words) if flag == "-m"] or imported
-        prefixes = [os.path.dirname(words[0]), *process.environment.get("PATH", "").split(":")]
-        folder = next((f for f in prefixes if process.path(os.path.join(f, words[0])).is_file()), "")
+        path = process.environment.get("PATH", "").split(":")
+        on_path = (folder for folder in path if process.path(f"{folder}/{words[0]}").is_file())
+        folder = os.path.dirname(words[0]) or next(on_path, "")
         library = process.path(os.path.join(folder, "../lib"))
         for name in filter(str.isidentifier, programs[:1]):
             if any(library.glob(f"python*/site-packages/{name}-*.dist-info/direct_url.json")):

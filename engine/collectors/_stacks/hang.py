@@ -6,10 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 
-from engine.collectors._stacks.sampling import LOG_ERRORS, Sample, Stack
+from engine.collectors._stacks.sampling import LOG_ERRORS, Frames, Sample, Stack
 from engine.json_object import Json
 
-Frames = tuple[str, ...]
 STALLED = 10.0  # seconds without a wakeup
 _WAITS_FOR_WORK = re.compile(
     r"(threading|queue|sched|selectors|socketserver|asyncio|subprocess)\..*|Object\.wait|LockSupport\..*"
@@ -69,7 +68,7 @@ class Hang:
 
     def _is_new(self, frames: Frames, stack: Stack) -> bool:
         count, peer = len(stack.threads), _peer(stack)
-        if any(wait.is_idle for wait in stack.threads.values()):
+        if not peer and any(wait.is_idle for wait in stack.threads.values()):
             return False
         first = next(sample for sample in self.during if sample.stacks)
         if peer and not first.missing and count > max(1, _count(first, frames)):

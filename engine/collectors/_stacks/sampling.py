@@ -40,10 +40,12 @@ _WITHOUT_STACKS = {
 _EVENT_LOOP = re.compile(r"/(asyncio|gevent|eventlet|trio|twisted)/|io\.netty\.")
 _SLEEP = re.compile(r"\tat (\S+/)?java\.lang\.Thread\.sleep|time\.Sleep\(")
 
+Frames = tuple[_frames.Frame, ...]
+
 
 @dataclass
 class Stack:
-    """The threads that have the same frames."""
+    """The threads that have the same frames up to the first one in own code, whichever route led there."""
 
     text: str
     root: str
@@ -55,7 +57,7 @@ class Stack:
 @dataclass
 class Sample:
     at: int = field(default_factory=now_ns)
-    stacks: dict[tuple[str, ...], Stack] = field(default_factory=dict)  # by their frames
+    stacks: dict[Frames, Stack] = field(default_factory=dict)
     missing: str = ""  # why a process could not be read, and the remedy
 
     @property
@@ -103,13 +105,14 @@ class Sampler:
         if pid not in self._packages:
             self._packages[pid] = _own_code.packages(pid) or _own_code.packages(main)
         root, by_task = processes.link(f"/proc/{pid}/cwd"), waits(pid)
+        distinct = dict.fromkeys(thread.frames for thread in threads)
+        read = {frames: _stack(frames, root, self._packages[pid]) for frames in distinct}
         for thread in threads:
-            if thread.frames not in sample.stacks:
-                sample.stacks[thread.frames] = _stack(thread.frames, root, self._packages[pid])
+            stack = sample.stacks.setdefault(*read[thread.frames])
             wait = (
                 Wait(is_idle=True) if any(map(_SLEEP.match, thread.frames[:5])) else by_task.get(thread.task)
             )
-            sample.stacks[thread.frames].threads[f"{pid} {thread.id}"] = wait or Wait()
+            stack.threads[f"{pid} {thread.id}"] = wait or Wait()
 
 
 def _pids(node: Node) -> list[int]:
@@ -161,12 +164,13 @@ def _is_store(program: str, words: list[str]) -> bool:
     )
 
 
-def _stack(frames: tuple[str, ...], root: str, own: list[str]) -> Stack:
+def _stack(frames: tuple[str, ...], root: str, own: list[str]) -> tuple[Frames, Stack]:
     """A long stack keeps its innermost frames and those around the first one in own code."""
     heading = ["Stack (most recent call first):"] if frames[0].startswith("  File") else []
     trace = _frames.read("\n".join([*heading, *frames]), root, own)
-    first_own = next((i for i, frame in enumerate(trace.frames if trace else ()) if frame.is_own), 0)
+    parsed = trace.frames if trace else ()
+    first_own = next((i for i, frame in enumerate(parsed) if frame.is_own), len(parsed))
     half = MAX_FRAMES // 2
     resume = max(half, first_own - half // 2)
     kept = [*frames[:half], *["\t..."] * (resume > half), *frames[resume : resume + half]]
-    return Stack("\n".join([*heading, *kept]), root, own, trace)
+    return parsed[: first_own + 1], Stack("\n".join([*heading, *kept]), root, own, trace)
