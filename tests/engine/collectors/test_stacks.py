@@ -107,7 +107,15 @@ def new(rows: list[Json]) -> list[tuple[object, ...]]:
 
 @pytest.mark.parametrize("threads", [1, 3])
 def test_only_the_held_calls_of_a_gunicorn_worker_are_new(scene: Scene, threads: int) -> None:
-    options = ["--threads", threads, "--timeout", 0, "--bind", f"127.0.0.1:{scene.port}"]
+    options = [
+        "--threads",
+        threads,
+        "--timeout",
+        0,
+        "--no-control-socket",
+        "--bind",
+        f"127.0.0.1:{scene.port}",
+    ]
     scene.start(sys.executable, "-m", "gunicorn", *options, "prices", cwd=waiting_apps.FOLDER)
     rows = scene.hang(threads)
     assert new(rows) == [(waiting_apps.location("prices.py"), "requests.get", threads, scene.peer)]

@@ -139,6 +139,17 @@ def run_in_db_0(server: Server, id: str) -> None:
     server.cluster.patch("pods", "shop", "db-0", {"status": {"containerStatuses": [status]}})
 
 
+def test_a_pod_has_local_processes_only_if_its_container_runs_here(
+    docker_engine: DockerEngine, container: Any, server: Server, params: dict[str, Any]
+) -> None:
+    driver = Kubernetes(pod="db-0", **params)
+    run_in_db_0(server, container.id)
+    assert docker_engine.inner(container.attrs["State"]["Pid"]) in driver.local_pids(NODE)
+    for other in ("0" * 64, ""):
+        run_in_db_0(server, other)
+        assert driver.local_pids(NODE) == []
+
+
 @pytest.mark.parametrize("way", ["agent", "image"])
 @pytest.mark.parametrize(("name", "code"), [("KILL", 137), ("TERM", 0)])
 def test_kill_signals_the_container_and_leaves_its_restart_to_the_kubelet(

@@ -51,10 +51,10 @@ def test_a_real_traceback_gives_the_own_line_of_its_deepest_cause(
     [
         (python("/opt/venv/bin/gunicorn <module>", f"{SITE}/gunicorn/arbiter.py run"), None),
         (python("/srv/shop/manage.py main", "/srv/shop/.venv/lib/python3.12/site-packages/x.py f"), None),
-        (python("/srv/shop/bin/server price", "<string> f", "uvloop/loop.pyx run"), "bin/server:7"),
+        (python("/srv/shop/bin/server price", "__init__ f", "uvloop/loop.pyx run"), "bin/server:7"),
         (python("/srv/shop/./a.py f", "/deps/unheard/b.py f", "/deps/urllib3/response.py read"), "a.py:7"),
         (python("/srv/shop/a.py f", "/srv/shop/requests/api.py get"), "a.py:7"),
-        (python("/srv/shop2/a.py f"), "/srv/shop2/a.py:7"),
+        (python("/srv/shop2/a.py f", "<string> f"), "/srv/shop2/a.py:7"),
         ('  File \x1b[35m"/srv/shop/a.py"\x1b[0m, line \x1b[35m7\x1b[0m, in \x1b[35mf\x1b[0m', "a.py:7"),
         (java("org.unheard.Client.get(Client.java:2)", "com.shop.Prices.rate(Prices.java:4)"), None),
         (java("org.unheard.Client.get(Client.java:2)", "App.lambda$main$0(App.java:4)"), "App.java:4"),
@@ -103,6 +103,12 @@ def test_only_own_code_becomes_the_location(text: str, location: str | None) -> 
 def test_the_packages_of_the_process_tell_own_code_from_libraries(text: str, own: str, location: str) -> None:
     traces = read(text, ROOT), read(text, ROOT, [own])
     assert [trace.location for trace in traces if trace] == [None, location]
+
+
+def test_a_process_that_runs_inside_an_installed_package_owns_its_files() -> None:
+    trace = read(python(f"{SITE}/shop/prices.py rate", f"{SITE}/requests/api.py get"), f"{SITE}/shop")
+    assert trace
+    assert trace.location == "prices.py:7"
 
 
 @pytest.mark.parametrize("text", ["", "{", "GET /a.js:3 200", "started\n  at 10:41:07", '{"a":' + "[" * 2000])

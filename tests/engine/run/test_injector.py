@@ -231,3 +231,12 @@ def test_a_kill_counts_from_its_signal_and_not_from_the_start_of_its_actor(
     injector.close()
     end_warden(tmp_path)
     assert reported["injecting"] + took[0] <= (injector.windows[0].injected_at or 0) <= reported["active"]
+
+
+def test_only_other_services_wait_and_only_on_an_active_fault_that_silences(tmp_path: Path) -> None:
+    experiment = Experiment.from_dict(DOCUMENT)
+    injector = Injector(experiment, experiment.targets[0], tmp_path, "r", print)
+    assert injector.waits_on("web") == []
+    for window in injector.windows:
+        window.state = "active"
+    assert (injector.waits_on("web"), injector.waits_on("t")) == (["f0"], [])
