@@ -30,13 +30,14 @@ _NEVER_ESCAPED = re.compile(r"[A-Za-z0-9_.-]+")
 _ESCAPES = {" ": r"\+", "'": "&apos;|''", "\n": r"\\{1,4}n", "\r": r"\\{1,4}r", "\t": r"\\{1,4}t"}
 _SETTING = re.compile(r"\d{1,5}|(?:/[a-z0-9_.-]+)+/?")  # a number or a file in a variable such as TLS_KEY
 _MAY_BE_SECRET = re.compile("auth|code|cookie|cred|jwt|key|pass|pw|secret|session|sig|token", re.IGNORECASE)
+_of_process: set[str] = set()
 
 
 class Masker:
     """Replaces the `secrets`, however they are escaped, and all that has the shape of a secret. Takes linear time."""
 
     def __init__(self, secrets: Iterable[str] = ()) -> None:
-        self._words, self._values = _prepared(frozenset(secrets))
+        self._words, self._values = _prepared(frozenset(secrets) | _of_process)
 
     def __call__(self, text: str) -> str:
         return _without(text, [*self._known(text), *_secret_shapes.spans(text)])
@@ -48,6 +49,11 @@ class Masker:
         for word in self._words:
             if word in text:
                 yield from _outside_code(word, text)
+
+
+def mask_in_this_process(secrets: Iterable[str]) -> None:
+    """Adds secrets to each later `Masker`. Only for a process that serves a single run."""
+    _of_process.update(secrets)
 
 
 def secrets_in(environment: Mapping[str, str]) -> list[str]:

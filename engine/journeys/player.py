@@ -50,7 +50,11 @@ class Player:
     """
 
     def __init__(
-        self, journey: Journey, services: Sequence[Target], listener: Callable[[Sent], None] | None = None
+        self,
+        journey: Journey,
+        services: Sequence[Target],
+        listener: Callable[[Sent], None] | None = None,
+        on_secret: Callable[[str, User], None] | None = None,
     ) -> None:
         self.journey = journey
         self.retry_after = 0.0  # the most seconds that a rate limit has asked for
@@ -64,6 +68,7 @@ class Player:
             service.name,
             journey.timeout,
             listener=listener,
+            on_secret=on_secret,
             login_paths=login_paths(journey.setup),
         )
         self.users = [User(number) for number in range(journey.users or max(USERS, len(service.nodes)))]
@@ -143,7 +148,7 @@ class Player:
 
     async def _perform_setup(self, user: User, trace_id: str) -> None:
         """Starts without cookies: many login pages redirect a visitor who still has a session."""
-        mark, visitor = self._setup_marks.next(), User(user.number)
+        mark, visitor = self._setup_marks.next(), User(user.number, is_visitor=True)
         trail = Trail(trace_id or trace_id_of(mark))
         values = {TRAIL: trail, "mark": mark, "mark_number": as_integer(mark), "uuid": str(uuid.uuid4())}
         try:

@@ -49,6 +49,7 @@ class User:
     logins: int = 0  # how often its setup succeeded
     logged_in: bool = False
     login: "asyncio.Task[None] | None" = None  # that is under way
+    is_visitor: bool = False  # it performs the setup for another user
 
 
 class Sent(NamedTuple):
@@ -72,6 +73,9 @@ class Context:
     revealed: set[str] = field(default_factory=set)
     listener: Callable[[Sent], None] | None = None
     login_paths: frozenset[str] = frozenset()
+    on_secret: Callable[[str, User], None] | None = (
+        None  # is told of each token and cookie that a user obtains
+    )
 
     def secrets(self, user: User, values: Values) -> set[str]:
         """All that may not be shown: what was revealed, what the login kept, and cookies."""
@@ -117,6 +121,9 @@ class Sender:
         self._good = self._statuses or range(200, 300 if self._follows else 400)
         self._condition = expected.condition(request.check)
         self._keepers = [(name, text, keeping.keeper(text)) for name, text in request.keep.items()]
+        self._kept_secrets = {
+            name for name, text in request.keep.items() if any(map(SECRET_FIELD.search, (name, text)))
+        }
         self._keeps_cookie = any(text.startswith("cookie:") for text in request.keep.values())
 
     def _template(self) -> Template:
@@ -273,6 +280,9 @@ class Sender:
                     trail.origin, trail.request, trail.answer = endpoint.origin, data, answer
                 if self._context.listener:
                     self._context.listener(Sent(self.request, endpoint, data, answer, values))
+            if answer.cookies and self._context.on_secret:
+                for secret in header_secrets(b"", answer):
+                    self._context.on_secret(secret, user)
             if answer.cookies and user.logins == logins:  # a late answer must not bring the old session back
                 user.cookies = user.cookies or Cookies()
                 user.cookies.keep(site.name, path.partition(b"?")[0].decode(), answer.cookies)
@@ -307,6 +317,9 @@ class Sender:
             values[name] = value = keeper(answer, user.cookie)
             if value is None:
                 raise Failure(f"can't keep {name}: the answer has no {text}")
+            is_secret = user.is_visitor or name in self._kept_secrets
+            if is_secret and self._context.on_secret and isinstance(value, str) and len(value) >= MIN_SECRET:
+                self._context.on_secret(value, user)
 
 
 def _on_one_line(text: str) -> bytes:

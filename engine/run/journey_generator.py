@@ -26,7 +26,7 @@ from engine.errors import EngineError
 from engine.experiment import Pace
 from engine.experiment import journeys as documents
 from engine.garbage import keep_pauses_short
-from engine.journeys import Journey, _capacity, _rate_limits, recorded
+from engine.journeys import Journey, _capacity, _obtained, _rate_limits, recorded
 from engine.journeys._first_failures import FirstFailures
 from engine.journeys._trail import Trail, trace_id_of
 from engine.journeys.effects import EffectReader
@@ -55,9 +55,20 @@ HURRY_TIMEOUT = 3.0  # seconds for the open passes of a run that ends early, and
 class _Track:
     """One journey with its users, its marks and its effects."""
 
-    def __init__(self, number: int, journey: Journey, services: Sequence[Target], directory: Path) -> None:
+    def __init__(
+        self,
+        number: int,
+        journey: Journey,
+        services: Sequence[Target],
+        directory: Path,
+        secrets_pipe: int | None = None,
+    ) -> None:
+        def report(secret: str, user: User) -> None:
+            if secrets_pipe is not None:
+                _obtained.report(secrets_pipe, secret, of_login=user.is_visitor)
+
         self.number = number
-        self.player = Player(journey, services)
+        self.player = Player(journey, services, on_secret=report)
         self.marks = Marks.new()
         self.failures = FirstFailures(number, self.player, directory)
         self.readers = [EffectReader(effect, self.player, self.marks) for effect in journey.effects]
@@ -101,11 +112,14 @@ class JourneyGenerator:
         directory: Path,
         rate_factor: float = 1.0,
         pace: Pace | None = None,
+        secrets_pipe: int | None = None,
     ) -> None:
         self._directory = directory
         self._rate_factor = rate_factor
         self._tickers: list[Ticker] = []
-        self._tracks = [_Track(i, journey, services, directory) for i, journey in enumerate(journeys)]
+        self._tracks = [
+            _Track(i, journey, services, directory, secrets_pipe) for i, journey in enumerate(journeys)
+        ]
         self._pace = pace
         self._own_load: Json = {}  # see `recorded.START`
         for reader in (reader for track in self._tracks for reader in track.readers):
@@ -332,7 +346,12 @@ async def main(pipe: ParentPipe, spec: JourneysSpec) -> None:
     journeys = [documents.read(journey) for journey in spec["journeys"]]
     pace = Pace(**fields) if (fields := spec.get("pace")) else None
     generator = JourneyGenerator(
-        journeys, services, Path(spec["directory"]), spec.get("rate_factor", 1.0), pace
+        journeys,
+        services,
+        Path(spec["directory"]),
+        spec.get("rate_factor", 1.0),
+        pace,
+        spec.get("secrets_pipe"),
     )
     pipe.ending(generator.follow).add_done_callback(lambda _: os._exit(0))
     try:

@@ -1,11 +1,13 @@
 """The runner's side of the process that performs the journeys."""
 
+import os
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import asdict
 from pathlib import Path
 
 from engine.errors import EngineError
 from engine.experiment import Experiment
+from engine.journeys._obtained import ObtainedSecrets
 from engine.journeys.effects import READ_TIMEOUT
 from engine.run.effect_watch import LATE_READINGS
 from engine.run.observer_specs import JourneysSpec
@@ -26,6 +28,7 @@ class JourneyProcess:
         self._services = services
         self._directory = directory
         self._child: Child | None = None
+        self.secrets = ObtainedSecrets()
         self._ready = False
         self._is_patient = False
         self._reported: set[tuple[str, str]] = (
@@ -46,7 +49,12 @@ class JourneyProcess:
                 "rate_factor": self._rate_factor,
                 "pace": asdict(self._pace) if self._pace else None,
             }
-            self._child = Child("engine.run.journey_generator", spec, state, self._directory / "children.log")
+            pipe = spec["secrets_pipe"] = self.secrets.open()
+            try:
+                log = self._directory / "children.log"
+                self._child = Child("engine.run.journey_generator", spec, state, log, (pipe,))
+            finally:
+                os.close(pipe)
 
     def wait_until_ready(self, meanwhile: Callable[[], None]) -> None:
         """Raises EngineError with the server's words where a journey or an effect does not work."""
@@ -69,6 +77,10 @@ class JourneyProcess:
     def follow(self, service: Target) -> None:
         if self._child:
             self._child.follow(service)
+
+    def mask(self, secrets: set[str]) -> None:
+        if self._child:
+            self._child.mask(secrets)
 
     def follow_faults(self, windows: Iterable[FaultWindow]) -> None:
         """Reports the times of injections and rollbacks, after which the child stores the first failed requests."""
@@ -96,6 +108,7 @@ class JourneyProcess:
 
     def check(self) -> None:
         """Raises EngineError where the process has died."""
+        self.secrets.read()
         if self._child and not self._child.alive():
             raise EngineError(
                 "The journey generator stopped, so the run has no data.", self._child.last_words()
@@ -124,4 +137,5 @@ class JourneyProcess:
             return [str(error)]
         finally:
             child.kill()
+            self.secrets.close()
         return []

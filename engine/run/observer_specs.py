@@ -52,5 +52,6 @@ class JourneysSpec(ObserverSpec):
 
     services: list[TargetDocument]  # beside the target: those that the journeys name
     journeys: list[Json]
+    secrets_pipe: NotRequired[int]  # see `engine.journeys._obtained`
     rate_factor: float  # until the parent ends the surge
     pace: NotRequired[Json | None]  # the fields of `Pace`

@@ -33,10 +33,13 @@ class Child:
     It ends at once when its standard input ends, that is when the run's own process has died.
     """
 
-    def __init__(self, module: str, spec: ObserverSpec, state: Path, log: Path) -> None:
+    def __init__(
+        self, module: str, spec: ObserverSpec, state: Path, log: Path, pass_fds: tuple[int, ...] = ()
+    ) -> None:
         part = module.rpartition(".")[2]
         self.name = part.replace("_", " ")
         self.log = log
+        self._masked: set[str] = set()
         environ = {**os.environ, files.OWNER: str(state), files.PART: part}
         with open(log, "ab") as errors:
             self.process = subprocess.Popen(
@@ -46,6 +49,7 @@ class Child:
                 stderr=errors,
                 env=environ,
                 cwd=ROOT,
+                pass_fds=pass_fds,
             )
         self._send(json.dumps({**spec, "cwd": os.getcwd()}))
 
@@ -101,6 +105,12 @@ class Child:
 
     def tell(self, message: Mapping[str, object]) -> None:
         self._send(json.dumps(message))
+
+    def mask(self, secrets: set[str]) -> None:
+        """Has the child mask these secrets in the answers that it quotes."""
+        if new := secrets - self._masked:
+            self._masked |= new
+            self.tell({"mask": [secret.encode(errors="replace").decode() for secret in new]})
 
     def ask_to_stop(self) -> None:
         self._send("stop")

@@ -12,6 +12,7 @@ from typing import Any, Literal
 
 import orjson
 
+from engine._masking import mask_in_this_process
 from engine.errors import BadInput, Problem
 
 _STDIN = 0
@@ -75,7 +76,11 @@ class ParentPipe:
             if line == b"stop":
                 self._end("stop")
                 return True
-            self._listener(orjson.loads(line))
+            message = orjson.loads(line)
+            if isinstance(message, dict) and "mask" in message:
+                mask_in_this_process(message["mask"])
+            else:
+                self._listener(message)
         return False
 
     def _end(self, reason: Literal["stop", "eof"]) -> None:
