@@ -2,7 +2,7 @@
 
 import re
 import threading
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 
 import psutil
@@ -31,11 +31,16 @@ def revealed(document: object) -> Iterator[str]:
 
 
 class NodeSecrets:
-    """The secrets of the run and those in the environment of one node. All collectors share it."""
+    """The secrets of the run and those in the environment of one node. All collectors share it.
 
-    def __init__(self, of_run: frozenset[str] = frozenset()) -> None:
-        self._secrets = of_run
-        self._masker: Masker | None = None
+    `obtained` returns the tokens and cookies of journeys that a text may contain.
+    """
+
+    def __init__(
+        self, of_run: frozenset[str] = frozenset(), obtained: Callable[[str], Iterable[str]] = lambda text: ()
+    ) -> None:
+        self.known = of_run
+        self._obtained = obtained
         self._has_read = False
         self._lock = threading.Lock()
 
@@ -43,15 +48,16 @@ class NodeSecrets:
         """Adds the secrets in an environment of the node."""
         found = set(secrets_in(environment))
         with self._lock:
+            self.known |= found
             self._has_read = True
-            if not found <= self._secrets:
-                self._secrets, self._masker = self._secrets | found, None
+
+    def read(self, node: Node) -> None:
+        """Adds the secrets of the node's main process, if that runs on this host."""
+        with suppress(EngineError, psutil.Error):
+            self.add(psutil.Process(main_pid(node)).environ())
 
     def mask(self, node: Node, text: str) -> str:
         if not self._has_read:
-            with suppress(EngineError, psutil.Error):
-                self.add(psutil.Process(main_pid(node)).environ())
+            self.read(node)
             self._has_read = True
-        with self._lock:
-            masker = self._masker = self._masker or Masker(self._secrets)
-        return masker(text)
+        return Masker(self.known.union(self._obtained(text)))(text)

@@ -32,7 +32,7 @@ class NodeWatch:
 
     The collectors record into `directory`. `faults` returns the ids of the active faults. The secrets in
     `documents` are masked, like those of the services. `waits_on` returns the faults that make a service wait.
-    `injections` returns when each fault so far began.
+    `injections` returns when each fault so far began. For `obtained`, see `NodeSecrets`.
     """
 
     def __init__(
@@ -43,9 +43,14 @@ class NodeWatch:
         documents: Sequence[object] = (),
         waits_on: Callable[[str], Sequence[str]] = lambda service: (),
         injections: Callable[[], Sequence[int]] = tuple,
+        obtained: Callable[[str], Iterable[str]] = lambda text: (),
     ) -> None:
         self._services = list(services)
-        self._directory, self._faults, self._documents = directory, faults, documents
+        self._directory, self._faults = directory, faults
+        known = frozenset(revealed([*documents, *(service.to_dict() for service in self._services)]))
+        self._secrets = {
+            (s.name, node.name): NodeSecrets(known, obtained) for s in self._services for node in s.nodes
+        }
         self._waits_on, self._injections = waits_on, injections
         self._collectors: dict[str, CollectorThread] = {}
         self._moved: SimpleQueue[tuple[Target, list[str]]] = SimpleQueue()
@@ -55,11 +60,19 @@ class NodeWatch:
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._watch, name="nodes", daemon=True)
 
+    def read_secrets(self) -> None:
+        """Reads one environment of each web service before its first answer. The collectors read the others."""
+        for service in self._services:
+            for node in service.nodes[:1] if service.kind == "http" else ():
+                self._secrets[service.name, node.name].read(node)
+
+    def secrets(self) -> set[str]:
+        """The credentials of the run, and the secrets of all environments read so far."""
+        return {secret for of_node in self._secrets.values() for secret in of_node.known}
+
     def start(self) -> None:
         if any(service.selector for service in self._services):
             self._thread.start()
-        known = frozenset(revealed([*self._documents, *(service.to_dict() for service in self._services)]))
-        secrets = {(s.name, node.name): NodeSecrets(known) for s in self._services for node in s.nodes}
         for name in collectors.REGISTRY.names():
             self._collectors[name] = CollectorThread(
                 name,
@@ -68,7 +81,7 @@ class NodeWatch:
                 tell=self._turns.put,
                 faults=self._faults,
                 ended=self._ended,
-                secrets=secrets,
+                secrets=self._secrets,
                 waits_on=self._waits_on,
                 injections=self._injections,
             )

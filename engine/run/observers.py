@@ -7,7 +7,7 @@ import selectors
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 
 from engine import ROOT
@@ -149,7 +149,7 @@ class Observers:
         self.prober: Child | None = None
         self.load: Child | None = None
 
-    def start(self, state: Path, run: str) -> None:
+    def start(self, state: Path, run: str, secrets: Iterable[str] = ()) -> None:
         """Returns when both are ready. Raises EngineError."""
         kind = self.target.kind
         common: ObserverSpec = {
@@ -175,6 +175,7 @@ class Observers:
         log = self.directory / "children.log"
         checks: ProberSpec = {**common, "watched": watched, "probes": probes, "leader": leader}
         self.prober = Child("engine.run.prober", checks, state, log)
+        self.prober.mask(set(secrets))
         if self.experiment.workload:
             spec: LoadSpec = {**common, "workload": self.experiment.to_dict()["workload"]}
             self.load = Child("engine.run.load_generator", spec, state, log)

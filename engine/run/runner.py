@@ -196,6 +196,7 @@ class _Run:
             documents,
             self.injector.waits_on,
             self.injector.injections,
+            obtained=self.journeys.secrets.within,
         )
         self.interventions = InterventionHandler(
             interventions, self.injector, self.report, experiment.recovery.timeout
@@ -271,10 +272,12 @@ class _Run:
         for step in self.experiment.faults:
             foreign.require(self.state, step.kind)
         self.redirects.open(self.experiment, self.target, self.plan.duration)
+        self.nodes.read_secrets()
         self.journeys.start(self.state, self.run_id)
+        self.share_secrets()
         if (pace := self.experiment.pace) and (pace.measure or pace.max_rate):
             self.journeys.wait_until_ready(self.end_if_stopped)  # checks would take some of the capacity
-        self.observers.start(self.state, self.run_id)
+        self.observers.start(self.state, self.run_id, self.nodes.secrets())
         self.journeys.wait_until_ready(self.end_if_stopped)
         self.nodes.start()
         for service in (self.target, *self.watched):
@@ -488,10 +491,18 @@ class _Run:
             raise _Ended("aborted", f"The disk of {self.state} is full, so nothing more can be recorded.")
         self.observers.check()
         self.journeys.check()
+        self.share_secrets()
         self.load.check()
         self.follow_nodes()
         if self.faults_began and (why := why_abort(self.metrics, (now_ns() - self.faults_began) / 1e9)):
             raise _Ended("aborted", why)
+
+    def share_secrets(self) -> None:
+        """A service may repeat its secrets in the answers that journeys and probes quote."""
+        secrets = self.nodes.secrets()
+        self.journeys.mask(secrets)
+        for child in filter(None, (self.observers.prober, self.observers.load)):
+            child.mask(secrets)
 
     def end_if_stopped(self) -> None:
         why = self.stop()
