@@ -85,6 +85,7 @@ def _shared(token: str) -> Share:
     link = Share.find(token)
     if link is None:
         raise Http404
+    link.run.is_public = True
     return link
 
 

@@ -10,6 +10,7 @@ from django.utils import timezone
 
 from apps.accounts.per_reader import per_reader
 from apps.accounts.visibility import VisibleManager, everything, is_limited, once
+from apps.runs._public import PublicVeil
 from apps.runs.involved import Involved, of_run
 from apps.runs.veil import Veil
 from apps.targets import dashboard
@@ -77,6 +78,7 @@ class Run(models.Model):
     annotated = models.PositiveSmallIntegerField(default=0, db_default=0, help_text="faults that Grafana has")
 
     objects = Runs()
+    is_public = False  # set on the instance that a shared link shows
 
     class Meta:
         ordering = ["-id"]
@@ -130,7 +132,8 @@ class Run(models.Model):
         """Hides from the present reader the services of other teams."""
         if not is_limited() or self.state == self.State.QUEUED:
             return Veil()
-        return once((Veil, self.pk), lambda: Veil(self._involved()))
+        kind = PublicVeil if self.is_public else Veil
+        return once((kind, self.pk), lambda: kind(self._involved()))
 
     def of_fault(self, text: str) -> str:
         """A sentence about one of its faults, as the present reader may see it."""

@@ -13,6 +13,7 @@ from apps.targets.hidden import NEUTRAL, is_hidden, neutral
 from engine.events import StoredEvent
 from engine.json_object import Json
 from engine.text import capitalize, uncapitalize
+from engine.wire._bodies import status_only
 
 LEFT_OUT = "Only its team sees the details"
 # Keys whose values are fixed words, or about the target alone
@@ -22,6 +23,7 @@ KEPT = frozenset({
 })  # fmt: skip
 OF_THE_TARGET = ("fault", "leader", "violation", "extension", "phase")  # kinds of events
 OF_FAULTS = ("line", "text", "effect", "untested", "reach")  # keys of sentences about a fault
+FAILED_REQUESTS = ("first_failure", "first_failure_after")  # keys of a journey under a fault
 ERRORS = ("Not started: ", "Run error: ")  # how headlines begin that quote an error
 
 
@@ -37,6 +39,7 @@ class Veil:
             for s in hidden.values()
             for n, probe in enumerate(s["probes"], 1)
         }
+        self._hidden_nodes = {word for s in hidden.values() for word in (*s["nodes"], *s["addresses"])}
         seen = [s for i, s in enumerate(involved) if i not in hidden]
         self._seen = {word for s in seen for word in (s["name"], *s["nodes"])}
         self._words = self._replacements(list(hidden.values()), seen) if hidden else {}
@@ -110,17 +113,30 @@ class Veil:
                 for name, rows in stored["measurements"].items()
                 if isinstance(rows, list)
             }
+        self._withhold_responses(result)
         if stored.get("ending") == "failed":
             result["ending_reason"] = self.error(stored.get("ending_reason") or "")
             for row in result.get("evidence") or ():
                 row |= {key: self._cut(row[key]) for key in ("headline", "measured") if row.get(key)}
         return result
 
+    def _withhold_responses(self, result: Json) -> None:
+        """Changes a result whose names are replaced already. Rejections don't say which service sent them."""
+        hidden = self.names.values()
+        for journey in result.get("journeys") or ():
+            for under in journey.get("faults") or ():
+                for key in filter(under.get, FAILED_REQUESTS):
+                    is_private = journey.get("service") in hidden or under[key]["node"] in self._hidden_nodes
+                    under[key] = None if is_private else self._walk(under[key])
+        if load := result.get("own_load"):
+            load["blocked"] = status_only(load.get("blocked", ""))
+            for rejection in load.get("rejections", ()):
+                rejection["error"] = status_only(rejection["error"])
+
     def _measurement(self, row: Json) -> Json:
         """A collector may record any text, so the row of a hidden service keeps only its numbers."""
         if hidden := self.names.get(row["service"]):
-            numbers = {key: value for key, value in row.items() if isinstance(value, int | float | None)}
-            return {**numbers, "service": hidden, "node": ""}
+            return {**numbers_of(row), "service": hidden, "node": ""}
         return {key: self._all_texts(value) for key, value in row.items()}
 
     def _all_texts(self, value: Any) -> Any:
@@ -211,6 +227,10 @@ class Veil:
         ]
         blank = dict.fromkeys(("request", "error", "node", "entry"), "")
         return {**blank, "what": "checks", "text": f"A node of {name} {turn}", "nodes": servers, "steps": []}
+
+
+def numbers_of(row: Json) -> Json:
+    return {key: value for key, value in row.items() if isinstance(value, int | float | None)}
 
 
 def _forms(word: str) -> list[str]:

@@ -22,7 +22,7 @@ from engine.errors import BadInput
 from engine.events import Event
 from engine.text import shorten
 from tests.apps.runs.test_halt import hurt
-from tests.support import factories, two_teams
+from tests.support import factories, planted, two_teams
 
 pytestmark = pytest.mark.django_db
 BACKEND = "django.contrib.auth.backends.ModelBackend"
@@ -89,6 +89,18 @@ def test_measurements_of_a_hidden_service_keep_only_their_numbers(scene: Scene) 
             {**own, "target": scene.neutral, "calls": {scene.neutral: 2}},
         ],
     }
+
+
+@pytest.mark.parametrize(
+    ("service", "node", "is_shown"),
+    [("", "orders-n1", True), ("shop", "", False), ("", "web", False), ("", "10.0.0.1:80", False)],
+)
+def test_a_failed_request_stays_with_the_team_that_answered(
+    scene: Scene, service: str, node: str, is_shown: bool
+) -> None:
+    stored = planted.in_result(service, "crimson")
+    stored["journeys"][0]["faults"][0]["first_failure"]["node"] = node
+    assert ("crimson" in str(scene.read(scene.run(result=stored), "result")["journeys"])) is is_shown
 
 
 @pytest.mark.parametrize(
