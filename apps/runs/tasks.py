@@ -5,6 +5,7 @@ from celery.worker.control import control_command
 
 from apps import sites
 from apps.live import answers
+from apps.runs import _logs as _logs  # registers its task
 from apps.runs import agents, annotations, bulk_actions, halt, rejudge, retention, services
 from engine import state
 from engine.drivers import Message

@@ -19,6 +19,7 @@ urlpatterns = [
     path("runs/<int:pk>/judge/", review.judge_again, name="judge_again"),
     path("runs/<int:pk>/", views.detail, name="detail"),
     path("runs/<int:pk>/stream/", views.stream, name="stream"),
+    path("runs/<int:pk>/logs/", views.logs, name="logs"),
     path("runs/<int:pk>/abort/", views.abort, name="abort"),
     path("runs/<int:pk>/note/", views.note, name="note"),
     path("runs/<int:pk>/extend/", views.extend, name="extend"),

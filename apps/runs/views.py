@@ -2,17 +2,18 @@ from collections.abc import Callable
 from functools import partial
 
 from django.contrib import messages
-from django.http import Http404, HttpRequest, HttpResponse
+from django.http import Http404, HttpRequest, HttpResponse, JsonResponse
 from django.http.response import HttpResponseBase
 from django.shortcuts import aget_object_or_404, get_object_or_404, redirect, render
 from django.urls import reverse
 from django.utils.http import url_has_allowed_host_and_scheme, urlencode
+from django.views.decorators.cache import never_cache
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from apps.experiments import offers
 from apps.experiments.models import Experiment
 from apps.live import events as live
-from apps.runs import active_faults, interventions, services
+from apps.runs import _logs, active_faults, interventions, services
 from apps.runs.approvals import ApprovalNeeded
 from apps.runs.consumers import feed, may_follow
 from apps.runs.models import Halt, Run
@@ -63,6 +64,16 @@ async def stream(request: HttpRequest, pk: int) -> HttpResponseBase:
     return live.response(
         feed(pk, live.after(request), request.session), partial(may_follow, request.session, pk)
     )
+
+
+@require_GET
+@never_cache
+def logs(request: HttpRequest, pk: int) -> HttpResponse:
+    """The log patterns for the live page, which shows an error in their place and asks again."""
+    try:
+        return JsonResponse(_logs.following(get_object_or_404(Run, pk=pk), live.after(request)))
+    except EngineError as error:
+        return JsonResponse({"error": str(error)})
 
 
 @require_GET

@@ -1,4 +1,4 @@
-"""Every answer that a team gets about its own rows is searched for the names of another team.
+"""Every answer that a team gets about its own rows is searched for the names, logs and responses of another team.
 
 Routes, API operations, MCP tools, formats and parts of pages are taken from their registries, so that a new one is
 searched by existing.
@@ -40,7 +40,7 @@ from chaosboard.asgi import application
 from engine.run import runner
 from tests.chaosboard.test_access import OPEN, api_calls, headers_of, pages
 from tests.chaosboard.test_teams import BACKEND, PK, fill
-from tests.support import factories, two_teams
+from tests.support import factories, planted, two_teams
 from tests.support.addresses import state
 from tests.support.two_teams import HOST, NAME, SHOP
 from tests.support.websocket import Browser
@@ -158,6 +158,8 @@ def real_runs(blue: Team, red: Team, monkeypatch: pytest.MonkeyPatch) -> list[Ru
         experiment = two_teams.experiment(address, blue, red)
         failed = two_teams.performed(experiment)
     assert (failed.verdict, failed.headline[: len(NAME)]) == ("violated", NAME), failed.headline
+    Run.objects.filter(pk=failed.pk).update(result=failed.result | planted.in_result(SHOP, f"{NAME}_output"))
+    planted.record(failed, SHOP, planted.line(f"{NAME}_output"))
     monkeypatch.setattr(runner, "REACH_TIMEOUT", 0)
     experiment.target.depends_on.add(PK)
     refused = two_teams.performed(experiment)
@@ -195,7 +197,7 @@ def test_no_answer_has_a_name_of_another_team(monkeypatch: pytest.MonkeyPatch, s
     neutral, first = f"hidden-service-{Target.objects.get(name=SHOP).pk}", runs[0].pk
     telling = {asked for asked, text in answers.items() if neutral in text}
     assert telling >= {
-        *(f"GET /runs/{first}/{page}" for page in ("", "report/", "stream/", "judgements/")),
+        *(f"GET /runs/{first}/{page}" for page in ("", "report/", "stream/", "logs/", "judgements/")),
         *(f"GET /api/v1/runs/{first}/report/{form}" for form in FORMATS),
         *(f"GET {path}" for path in ("/runs/", "/runs/export/", "/search/?q=orders", shared)),
         f"GET /api/v1/experiments/{runs[0].version.experiment_id}/plan",
@@ -213,6 +215,7 @@ def test_no_answer_has_a_name_of_another_team(monkeypatch: pytest.MonkeyPatch, s
         "list_findings",
     }
     report = administrator.get(f"/api/v1/runs/{first}/result").json()
+    assert f"{NAME}_output" in administrator.get(f"/runs/{first}/logs/").text
     assert report["recovery"]["service"] == SHOP
     assert f"{NAME} ledger is gone" in report["causes"][-1]["error"] + report["causes"][0]["error"]
     assert client.get(f"/api/v1/runs/{first}/result").json()["verdict"] == report["verdict"] == "violated"

@@ -41,7 +41,7 @@ NO_PAGES = {
     "assessments:finding",  # needs a finding: test_finding_page.py measures it
     # parts of pages
     "searches:progress", "monitors:latency", "changes", "targets:check", "experiments:draw", "experiments:preview",
-    "schedules:preview", "runs:violation", "targets:links", "experiments:ways", "assessments:progress",
+    "schedules:preview", "runs:violation", "runs:logs", "targets:links", "experiments:ways", "assessments:progress",
     # files, streams and words for machines
     "runs:export", "runs:export_many", "runs:report_json", "runs:attachment", "runs:stream", "shared:file",
     "docs_picture", "audit:export", "assessments:export",
