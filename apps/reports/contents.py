@@ -9,9 +9,10 @@ from typing import Literal, TypedDict
 from django.db.models import prefetch_related_objects
 
 from apps.histories import story_page
-from apps.reports import figures, journeys
+from apps.reports import _evidence, figures, journeys
+from apps.reports._calls import of_calling_journeys
 from apps.reports.charts import Moment, charts
-from apps.reports.recommendations import Advice, advice
+from apps.reports.recommendations import TRY_MORE, Advice, advice
 from apps.reports.spread import spread
 from apps.reports.templatetags.figures import seconds
 from apps.runs.models import Run
@@ -178,7 +179,8 @@ def next_steps(run: Run, result: Result, entry: Target | None = None) -> list[Ad
     if run.assessment_id:  # which tries the other faults itself
         supported = set()
     nodes = [node.name for node in target.nodes]
-    return advice(result, run.target.kind, tested, supported, nodes, entry.name if entry else "")
+    tips = advice(result, run.target.kind, tested, supported, nodes, entry.name if entry else "")
+    return [tip for tip in tips if tip is not TRY_MORE or not run.assessment_id]
 
 
 def entry_of(run: Run, result: Result) -> Target | None:
@@ -229,7 +231,10 @@ def context(run: Run) -> dict[str, object]:
     """All that the page and every file of it show."""
     prefetch_related_objects([run], "injections", "report_notes")
     result, before, shown = report(run), earlier(run), events(run)
-    intervals = [event["data"] for event in shown if event["kind"] == "interval"]
+    measured = [event for event in shown if event["kind"] == "interval"]
+    intervals = list(of_calling_journeys((event["data"] for event in measured), result))
+    for event, interval in zip(measured, intervals, strict=True):
+        event["data"] = interval
     back, marks, entry = steady_again(result), journeys.marks(result), entry_of(run, result)
     return {
         "charts": charts(
@@ -247,6 +252,8 @@ def context(run: Run) -> dict[str, object]:
         "hidden": run.veil.watched,
         "figures": figures.figures(result),
         "advice": next_steps(run, result, entry),
+        "needs_action": result.verdict != "held" and not run.assessment_id,
+        "collected": _evidence.evidence(result),
         "entry": entry,
         "injections": sorted(run.injections.all(), key=attrgetter("step", "node")),
         "notes": [note for note in run.report_notes.all() if note.kind == "decision"],
@@ -258,6 +265,7 @@ def context(run: Run) -> dict[str, object]:
             "duration": result.duration,
             "faults": [fault.to_dict() for fault in result.faults],
             "events": shown,
+            "logs": _evidence.log_marks(result),
             "back": back and asdict(back),
             "effects": [{"journey": j.name, **e.to_dict()} for j in result.journeys for e in j.effects],
         },

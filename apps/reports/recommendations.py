@@ -41,6 +41,9 @@ class Advice:
     assess: bool = False
 
 
+TRY_MORE = Advice("All expectations passed. Try a longer fault, more nodes or more load.")
+
+
 def advice(
     result: Result,
     kind: str,
@@ -74,7 +77,7 @@ def advice(
         tips += [Advice(TRIES[fault], fault=fault) for fault in untested]
     if not tips and result.verdict is not Verdict.HELD and result.evidence:
         return [Advice("Fix the cause above and run the experiment again.")]
-    return tips[:SHOWN] or [Advice("All expectations passed. Try a longer fault, more nodes or more load.")]
+    return tips[:SHOWN] or [TRY_MORE]
 
 
 def _remedy(result: Result, kind: str, finding: Finding) -> Remedy:

@@ -14,9 +14,9 @@ const NAMED_TURNS = 3 // of nodes that ended or started, which are named on the 
 const RIGHT = 10 // px to the right of the axis
 
 export class Charts {
-  /** Draws the charts of `ledger` into `root`. `live`: the axis covers the whole plan. */
-  constructor(root, ledger, { live = false } = {}) {
-    Object.assign(this, { root, ledger, live, drawnAt: 0, timer: null, divs: {}, zoom: null, moment: null, stale: new Set(), drawing: false, again: false, cost: 0 })
+  /** Draws the charts of `ledger` into `root`. `live`: the axis covers the whole plan. `plots`: the charts to draw. */
+  constructor(root, ledger, { live = false, plots = PLOTS } = {}) {
+    Object.assign(this, { root, ledger, live, plots, drawnAt: 0, timer: null, divs: {}, zoom: null, moment: null, stale: new Set(), drawing: false, again: false, cost: 0 })
     this.near = live ? new IntersectionObserver((seen) => this._seen(seen), { rootMargin: '300px 0px' }) : null
     document.addEventListener('themechange', () => { this.palette = null; this.draw() })
   }
@@ -45,7 +45,7 @@ export class Charts {
     this.compact = this.root.clientWidth < 560
     this.data = dataOf(this.ledger)
     this.upTo = this.ledger.last
-    const shown = PLOTS.filter((plot) => plot.has(this.data))
+    const shown = this.plots.filter((plot) => plot.has(this.data))
     this.lowest = shown.at(-1).name
     return shown
   }

@@ -13,7 +13,7 @@ const WRITERS = {
   extension: (data) => ['hurt-text', data.text],
   violation: (data) => ['bad-text', `Consistency violation: ${data.why || data.kind}`],
   fact: (data) => [{ violated: 'bad-text', unknown: 'warn-text' }[data.value?.verdict] ?? 'ok-text', data.text],
-  verdict: (data) => [data.verdict === 'violated' ? 'bad-text' : 'strong', `${shown(data.verdict)}: ${data.headline}`],
+  verdict: (data, passed) => [data.verdict === 'violated' ? 'bad-text' : 'strong', `${(data.verdict === 'held' && passed) || shown(data.verdict)}: ${data.headline}`],
 }
 
 const faultClass = (state) => ({ stuck: 'bad-text', unverified: 'warn-text' }[state] ?? 'hurt-text')
@@ -24,7 +24,9 @@ function leaderText({ node, sees, reachable }) {
 }
 
 export class EventLog {
-  constructor(list) {
+  /** `passed` replaces the word Passed. */
+  constructor(list, passed = '') {
+    this.passed = passed
     this.list = list
     this.states = new Map() // the last logged state of each fault
   }
@@ -51,7 +53,7 @@ export class EventLog {
   }
 
   _row({ n, at, kind, data }) {
-    const words = WRITERS[kind]?.(data)
+    const words = WRITERS[kind]?.(data, this.passed)
     if (!words || (kind === 'fault' && this._known(data))) return null
     const [tone, text, more] = words
     const row = make('li', '', make('time', 'num muted', moment(at)), make('span', tone, text, more ? make('small', 'muted', ` ${more}`) : ''))

@@ -137,6 +137,22 @@ function markTraces({ marks }, c) {
   })
 }
 
+const LEVELS = { error: ['diamond', 'red'], warning: ['triangle-up', 'amber'], info: ['circle-open', 'muted'] }
+const MAX_HOVER = 90 // characters
+
+/** One lane for the first line of each new log pattern, and one for exits and restarts. */
+function logTraces({ logMarks, exits }, c) {
+  const marks = [
+    ...logMarks.toReversed().map(({ at, level, line: text }) => ({ at, text, lane: 'logs', sign: LEVELS[level] ?? LEVELS.info })),
+    ...exits.map(({ at, text, running }) => ({ at, text, lane: 'exits', sign: running ? ['triangle-right', 'slate'] : ['x', 'red'] })),
+  ]
+  return [{
+    ...base, mode: 'markers', x: marks.map(({ at }) => Math.max(at, 0)), y: marks.map(({ lane }) => lane), cliponaxis: false,
+    marker: { size: 9, symbol: marks.map(({ sign }) => sign[0]), color: marks.map(({ sign }) => c[sign[1]]) },
+    customdata: marks.map(({ text }) => plain(text.length > MAX_HOVER ? `${text.slice(0, MAX_HOVER)}…` : text)), hovertemplate: '%{customdata}<extra></extra>',
+  }]
+}
+
 function viewInWords({ node, sees, reachable, start, end }) {
   const what = !reachable ? 'not responding' : sees ? `leader is ${plain(sees)}` : 'no leader'
   return `${plain(node)}: ${what}<br>${start.toFixed(2)} s to ${end === null ? 'now' : `${end.toFixed(2)} s`}`
@@ -153,8 +169,13 @@ export const PLOTS = [
     traces: markTraces, hovermode: 'closest', height: () => 64,
     yaxis: { type: 'category', categoryorder: 'array', categoryarray: Object.keys(SIGNS), range: [1.6, -0.6], tickmode: 'array', tickvals: Object.keys(SIGNS), ticktext: ['lost', 'twice'] },
   },
+  {
+    name: 'logs', title: 'Logs and exits', subtitle: 'new log patterns, exits and restarts', has: ({ logMarks, exits }) => logMarks.length + exits.length > 0,
+    traces: logTraces, hovermode: 'closest', height: () => 64,
+    yaxis: { type: 'category', categoryorder: 'array', categoryarray: ['logs', 'exits'], range: [1.6, -0.6], tickmode: 'array', tickvals: ['logs', 'exits'] },
+  },
   { name: 'latency', title: 'Latency', subtitle: 'per check', has: () => true, traces: latencyTraces, yaxis: { ...rising, ticksuffix: ' ms' } },
-  { name: 'calls', title: 'Outgoing calls', subtitle: 'for each pass of a journey', has: (data) => hasCalls(data) && data.journeys, traces: (data, c) => callTraces(data, c, 'per_pass', '%{y:.1f} for each pass'), yaxis: rising },
+  { name: 'calls', title: 'Outgoing calls', subtitle: 'for each pass, mean of all journeys', has: (data) => hasCalls(data) && data.journeys, traces: (data, c) => callTraces(data, c, 'per_pass', '%{y:.1f} for each pass'), yaxis: rising },
   { name: 'call-rate', title: 'Outgoing calls', subtitle: 'per second', has: (data) => hasCalls(data) && !data.journeys, traces: (data, c) => callTraces(data, c, 'calls', '%{y:.0f} per second'), yaxis: { ...rising, ticksuffix: '/s' } },
   { name: 'wait', title: "Caller's wait", subtitle: 'longest; red dot: the caller gave up', has: hasCalls, traces: waitTraces, yaxis: { ...rising, ticksuffix: ' s' } },
   { name: 'heat', title: 'Latency distribution', subtitle: 'darker = more requests', has: ({ intervals }) => intervals.some((i) => i.heat), traces: heatTraces, yaxis: MAGNITUDES, hovermode: 'closest' },
@@ -171,7 +192,8 @@ export const PLOTS = [
 ]
 
 /** The data of all charts, computed once. */
-export function dataOf({ intervals, lanes, at, services, effects }) {
+export function dataOf({ intervals, lanes, at, services, effects, logMarks = [], turns = [] }) {
   const marks = effects.flatMap(({ journey, name, marks: wrong }) => wrong.map((mark) => ({ ...mark, effect: `${journey}: ${name}` })))
-  return { intervals, lanes, at, services, marks, journeys: services.some(({ journey }) => journey), probes: probesOf(intervals), nodes: [...lanes.keys()] }
+  const exits = turns.filter(({ running }) => typeof running === 'boolean')
+  return { intervals, lanes, at, services, marks, logMarks, exits, journeys: services.some(({ journey }) => journey), probes: probesOf(intervals), nodes: [...lanes.keys()] }
 }

@@ -19,6 +19,7 @@ export class Ledger {
     this.violation = null
     this.gaps = [] // times without checks
     this.turns = [] // when nodes ended and started
+    this.logMarks = [] // when new log patterns first appeared; logs are not events
     this.back = null // when the service was steady again, from the report
     this.verdict = null
     this.over = false
@@ -121,7 +122,7 @@ export class Ledger {
 
   _note(data, at) {
     if (data.until !== undefined) this.gaps.push({ from: at, to: data.until })
-    if (data.node !== undefined) this.turns.push({ at, text: data.text })
+    if (data.node !== undefined) this.turns.push({ at, text: data.text, running: data.running })
   }
 
   _fact(data) {

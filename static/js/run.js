@@ -6,6 +6,7 @@ import { EventLog } from './log.js'
 import { Orders } from './interventions.js'
 import { Player } from './player.js'
 import { RunMap } from './run-map.js'
+import { ServiceLogs } from './service-logs.js'
 import { EventSocket } from './socket.js'
 import { Timeline } from './timeline.js'
 import { count, label, make, moment, percent } from './format.js'
@@ -14,12 +15,17 @@ import { pill, shown as words } from './words.js'
 const page = JSON.parse(document.getElementById('run-data').textContent)
 const byId = (id) => document.getElementById(id)
 const ledger = new Ledger()
-const log = new EventLog(byId('events'))
+const assessed = byId('verdict').dataset // what the run's assessment says in place of Passed
+const log = new EventLog(byId('events'), assessed.word ? 'Expectations met' : '')
 const timeline = new Timeline(byId('timeline'), ledger, (at) => player.go(at))
 const charts = new Charts(byId('charts'), ledger, { live: true })
 const map = new RunMap(byId('map-card'), ledger)
 const player = new Player(byId('player'), { newest: () => ledger.at, over: () => ledger.over, changed: travel })
 const orders = new Orders(ledger, () => player.moment)
+const serviceLogs = new ServiceLogs(byId('logs'), (marks) => {
+  ledger.logMarks = marks
+  if (ledger.run) charts.request()
+})
 let shown = ledger // the state that the page shows: the newest, or one of the past
 let logged = 0 // the number of events in the log of a past state; 0 for the newest
 const fresh = []
@@ -70,6 +76,7 @@ function travel(moment) {
   logged = moment === null ? 0 : events.length
   timeline.mark(moment ?? ledger.at)
   charts.mark(moment)
+  serviceLogs.until(moment)
   showMoment()
 }
 
@@ -81,10 +88,13 @@ function phaseInWords() {
   return [{ recovery: 'Recovering', fault: 'Waiting for next fault', judging: 'Analyzing results' }[shown.phase] ?? shown.phase, 'go']
 }
 
+const isReplaced = ({ verdict }) => verdict === 'held' && Boolean(assessed.word)
+const verdictPill = (verdict) => (isReplaced(verdict) ? pill(assessed.word, assessed.pill) : pill(verdict.verdict))
+
 function showHead() {
   byId('watching').textContent = socket?.watching > 1 ? ` · ${socket.watching} watching` : ''
   const [text, kind] = phaseInWords()
-  byId('phase').replaceChildren(shown.verdict ? pill(shown.verdict.verdict) : pill(text, kind))
+  byId('phase').replaceChildren(shown.verdict ? verdictPill(shown.verdict) : pill(text, kind))
   byId('wrong').hidden = !shown.violation || byId('violation').hidden
   if (byId('abort')) byId('abort').hidden = ledger.over || ledger.verdict !== null
   const { run } = shown
@@ -132,10 +142,13 @@ function showVerdict() {
   const place = byId('verdict')
   place.hidden = !verdict
   if (!verdict) return
-  place.className = `banner ${{ held: 'ok', violated: 'bad' }[verdict.verdict] ?? ''}`
+  place.className = `banner ${isReplaced(verdict) ? assessed.pill : { held: 'ok', violated: 'bad' }[verdict.verdict] ?? ''}`
   const link = make('a', 'btn primary', 'Open report')
   link.href = place.dataset.report
-  place.replaceChildren(pill(verdict.verdict), make('div', 'grow', make('strong', '', verdict.headline), make('small', 'muted block-text', verdict.details ?? '')), link)
+  const undecided = isReplaced(verdict) && !assessed.finding && 'The assessment decides whether this run shows a defect'
+  const said = isReplaced(verdict) ? [assessed.finding, verdict.headline] : [verdict.headline, assessed.finding]
+  const [first, ...rest] = [...said, verdict.details, undecided].filter(Boolean)
+  place.replaceChildren(verdictPill(verdict), make('div', 'grow', make('strong', '', first), make('small', 'muted block-text', rest.join(' · '))), link)
 }
 
 /** Loads the violation as the report shows it. If that fails, the event log still describes it. */

@@ -18,6 +18,7 @@ DRAW = """async (name) => {
     services: [{ label: `service ${name}`, probe: 'web' }],
     bands: [{ id: 'f0', from: 1, to: 5, line: `fault ${name}` }],
     turns: [{ at: 2, text: `turn ${name}` }],
+    logMarks: [{ at: 3, level: 'error', line: `line ${name}` }],
     back: { at: 6, text: `recovered ${name}` },
     at: 10, over: true, phases: [], gaps: [], effects: [],
   }
@@ -34,3 +35,5 @@ def test_a_name_is_text_in_every_label_of_a_run(page: Page) -> None:
     page.evaluate(DRAW, NAME)
     for label in ("recovered", "node", "leader", "service", "fault", "turn"):
         expect(page.locator("svg text", has_text=f"{label} {NAME}").first).to_be_attached()
+    page.evaluate("Plotly.Fx.hover('chart-logs', [{ curveNumber: 1, pointNumber: 0 }], ['xy2'])")
+    expect(page.locator("svg text", has_text=f"line {NAME}")).to_be_attached()

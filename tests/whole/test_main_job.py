@@ -13,11 +13,14 @@ from tests.support.deadline import until
 from tests.whole.conftest import Server, last_event, points, serving
 
 pytestmark = [pytest.mark.browser, pytest.mark.main_job]
+LOGGED = "ERROR <b>the oven</b> is cold"
 
 # If the file `closed` is there at its start, this server answers 503 until the file is gone.
 BAKERY = """
 import http.server, os, sys
 opens_late = os.path.exists("closed")
+if opens_late:
+    print("ERROR <b>the oven</b> is cold", file=sys.stderr, flush=True)
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.send_response(503 if opens_late and os.path.exists("closed") else 200)
@@ -84,9 +87,12 @@ def test_the_main_job(board: Board, server: Server, page: Page, tmp_path: Path) 
     seen = points(page)
     until(lambda: points(page) > seen)
     expect(page.get_by_text("kill one (SIGKILL)").first).to_be_visible()
+    expect(page.locator("#logs-new")).to_contain_text(LOGGED)
 
     page.reload()  # what was missed meanwhile is there, and it goes on
     expect(page.get_by_text("kill one (SIGKILL)").first).to_be_visible()
+    expect(page.locator("#logs-new")).to_contain_text(LOGGED)
+    expect(page.locator("#chart-logs .point").first).to_be_attached()
     before = last_event(page)
     until(lambda: last_event(page) > before)
     (tmp_path / "closed").unlink()
@@ -98,10 +104,24 @@ def test_the_main_job(board: Board, server: Server, page: Page, tmp_path: Path) 
     expect(page.locator("#why")).to_contain_text("kill one (SIGKILL)")
     expect(page.locator("#evidence .pill.ok")).to_have_count(5)
     assert page.locator("#charts").bounding_box()["y"] < 700  # on the first screen
-    page.get_by_text(re.compile(r"^\d+ expectations passed")).click()
+    expect(page.locator("#evidence-logs")).to_contain_text(LOGGED)
+    expect(page.get_by_text("Rollback verified", exact=True).first).to_be_visible()
+    page.locator(".fold > summary", has_text="Recovery").click()
     for text in ("Time to detect", "Recovery time", "Recovery after rollback", "Availability"):
-        expect(page.get_by_text(text).first).to_be_visible()
-    expect(page.locator("dd.ok-text").first).to_contain_text("Verified")
+        expect(page.locator(".figures").get_by_text(text)).to_be_visible()
     expect(page.locator("[data-points]").first).to_be_visible()
     if folder := os.environ.get("CHAOSBOARD_SCREENSHOTS"):
         page.screenshot(path=Path(folder) / "report.png", full_page=True)
+    use_the_folds(page)
+
+
+def use_the_folds(page: Page) -> None:
+    page.get_by_text("More charts").click()
+    widths = [page.locator(f"#chart-{name} svg").first.get_attribute("width") for name in ("latency", "heat")]
+    assert widths[0] == widths[1]
+    for event, is_open in (("beforeprint", True), ("afterprint", False)):
+        page.evaluate("name => dispatchEvent(new Event(name))", event)
+        expect(page.locator("#faults")).to_be_visible(visible=is_open)
+    page.get_by_role("link", name="Share").click()
+    page.get_by_role("button", name="Create link").click()
+    expect(page.locator(".share-url")).to_be_in_viewport()

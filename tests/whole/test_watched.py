@@ -56,6 +56,7 @@ def test_the_database_is_paused_and_the_report_tells_how_the_shop_took_it(
 
     page.get_by_role("link", name="Open report").click()
     expect(page.locator(".headline")).to_contain_text("shop: recovery took")
+    page.locator(".fold > summary", has_text="Recovery").click()
     spread = page.locator("#spread")
     expect(spread.get_by_role("rowheader")).to_have_count(3)
     for service in ("shop db", "shop api", "shop"):

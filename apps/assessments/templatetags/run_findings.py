@@ -1,0 +1,61 @@
+"""What an assessment found in a run, for the pages of that run.
+
+The verdict of a run is only about its expectations. A run that passes them can still show a defect.
+"""
+
+from typing import NamedTuple
+
+from django import template
+
+from apps.assessments import veiled
+from apps.assessments.models import Assessment
+from apps.runs.models import Run
+from engine import text
+from engine.assessment.result import Finding
+
+register = template.Library()
+
+
+class Assessed(NamedTuple):
+    """`word` and `pill` stand in place of Passed. They are empty where the run's own verdict is shown."""
+
+    findings: list[Finding]
+    word: str = ""
+    pill: str = ""
+
+    @property
+    def headline(self) -> str:
+        return f"{self.findings[0].title}: {self.findings[0].text.removesuffix('.')}" if self.findings else ""
+
+
+@register.simple_tag(takes_context=True)
+def assessed(context: template.Context, run: Run) -> Assessed | None:
+    """None unless the run belongs to an assessment."""
+    if not getattr(run, "assessment_id", None):
+        return None
+    is_judged, known = _assessment(context, run)
+    own = sorted((f for f in known if str(run.pk) in (f.run, *f.runs)), key=lambda f: f.is_risk)
+    findings = [veiled.public(f) if run.is_public else f for f in own]
+    defects = sum(not finding.is_risk for finding in findings)
+    if run.verdict not in ("", "held"):
+        return Assessed(findings)
+    if defects:
+        return Assessed(findings, text.count(defects, "defect"), "bad")
+    if findings:
+        return Assessed(findings, text.count(len(findings), "risk"), "warn")
+    return Assessed([]) if is_judged else Assessed([], "Completed", "unknown")
+
+
+def _assessment(context: template.Context, run: Run) -> tuple[bool, list[Finding]]:
+    """Whether the reader sees its final result, and its findings. One query serves all `runs` of a page."""
+    page = context.render_context.dicts[0]
+    known: dict[int | None, tuple[bool, list[Finding]]] = page.setdefault(__name__, {})
+    if run.assessment_id not in known:
+        listed = context.get("runs")
+        runs = [run, *listed] if isinstance(listed, list) else [run]
+        keys = {getattr(other, "assessment_id", None) for other in runs}
+        known |= {key: (False, []) for key in keys}
+        for row in Assessment.objects.filter(pk__in=keys).only("state", "report", "involved"):
+            findings = [Finding.from_dict(data) for data in row.report.get("findings", ())]
+            known[row.pk] = row.state == Assessment.State.DONE, findings
+    return known[run.assessment_id]

@@ -1,0 +1,157 @@
+"""What the services themselves showed in a run: exits, failed requests, stacks and new log patterns. Pure."""
+
+from collections.abc import Callable, Hashable, Iterable, Iterator
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from apps.runs._logs import rank, rows_of, why_missing
+from engine import _frames, _tracing, text
+from engine.json_object import Json
+from engine.judge.result import Result
+
+MAX_OPEN = 3  # entries of each kind above its fold
+MAX_LISTED = 50  # entries of each kind; the JSON export has all
+MAX_TITLE = 200  # characters
+
+
+@dataclass(frozen=True)
+class Entry:
+    """`title` is one line, and `whole` the text behind it. `quoted` says that the service wrote the title."""
+
+    at: float
+    title: str
+    about: str = ""
+    whole: str = ""
+    location: str | None = None
+    source_line: str = ""
+    level: str = ""
+    quoted: bool = False
+    trace_id: str = ""
+
+    @property
+    def trace_link(self) -> str:
+        return _tracing.link(self.trace_id) if self.trace_id else ""
+
+
+class Group(NamedTuple):
+    id: str
+    heading: str
+    open: list[Entry]
+    folded: list[Entry]
+    unlisted: int
+
+
+class Evidence(NamedTuple):
+    """`absent` says what was watched and did not occur, and `gaps` what could not be collected."""
+
+    groups: list[Group]
+    absent: list[str]
+    gaps: list[str]
+
+
+def evidence(result: Result) -> Evidence:
+    exits, stacks, logs = (rows_of(result.measurements, name) for name in ("exits", "stacks", "logs"))
+    kinds = (
+        ("exits", "Exits and restarts", list(_exits(exits))),
+        ("requests", "First failed requests", list(_requests(result))),
+        ("stacks", "Stacks", list(_stacks(stacks))),
+        ("logs", "New in the logs", list(_patterns(logs))),
+    )
+    groups = [
+        Group(name, heading, entries[:MAX_OPEN], entries[MAX_OPEN:MAX_LISTED], len(entries[MAX_LISTED:]))
+        for name, heading, entries in kinds
+        if entries
+    ]
+    absent = []
+    if "exits" in result.measurements and not exits:
+        absent.append("No exits or restarts seen.")
+    if "logs" not in result.measurements:
+        absent.append("This run has no recording of logs.")
+    elif not any(row.get("new") for row in logs) and (not logs or any("count" in row for row in logs)):
+        absent.append("No new log patterns.")
+    return Evidence(groups, absent, [*_gaps("logs", logs), *_gaps("stacks", stacks)])
+
+
+def log_marks(result: Result) -> list[Json]:
+    """The new patterns for the timeline."""
+    entries = list(_patterns(rows_of(result.measurements, "logs")))[:MAX_LISTED]
+    return [{"at": entry.at, "level": entry.level, "line": entry.title} for entry in entries]
+
+
+def _exits(rows: list[Json]) -> Iterator[Entry]:
+    """Unexpected exits of nodes come first. Runs of earlier releases have only `at` and `back_at`."""
+    for row in sorted(rows, key=lambda row: (bool(row.get("worker")), bool(row.get("caused")), row["at"])):
+        node = row.get("node") or f"A node of {row.get('service')}"
+        if row.get("worker"):
+            node, after = f"A worker of {row.get('node') or row.get('service')}", ""
+        elif row.get("back_at") is None:
+            after = "no restart seen"
+        else:
+            after = f"started again after {text.seconds(row['back_at'] - row['at'])}"
+        about = _joined(row.get("service", ""), "caused by the fault" if row.get("caused") else "", after)
+        yield Entry(row["at"], f"{node} {row.get('how') or 'ended'}", about)
+
+
+def _requests(result: Result) -> Iterator[Entry]:
+    """The first of each journey and fault. A repeated fault counts once."""
+    lines, seen = {fault.id: fault.line for fault in result.faults}, set()
+    failures = [
+        (u.first_failure, j.name, u.fault) for j in result.journeys for u in j.faults if u.first_failure
+    ]
+    for failure, journey, fault in sorted(failures, key=lambda item: item[0].at):
+        if (step := (journey, fault.partition(".")[0])) not in seen:
+            seen.add(step)
+            line = " → ".join(failure.text.split("\n", 1))
+            title = text.shorten(" ".join(line.split()), MAX_TITLE)
+            about = _joined(f"Journey {journey}", failure.node, lines.get(fault, ""))
+            whole = "" if title == line else failure.text
+            yield Entry(failure.at, title, about, whole, quoted=True, trace_id=failure.trace_id)
+
+
+def _stacks(rows: list[Json]) -> Iterator[Entry]:
+    """Those that a fault caused, the most frequent first. Threads that always wait somewhere are no evidence."""
+    new = sorted((row for row in rows if row.get("new") and row.get("text")), key=lambda row: -row["count"])
+    for same in _grouped(new, lambda row: (row["service"], row["text"])):
+        row = same[0]
+        trace = _frames.read(row["text"], row.get("root") or "")
+        title = f"{row['count']:,} of {text.count(row['total'], 'thread')} of {row['node']} waited"
+        title += f" in {trace.call}" if trace and trace.call else ""
+        title += f" for {row['peer']}" if row.get("peer") else ""
+        others = _nodes(other for other in same if other["node"] != row["node"])
+        about = _joined(row["service"], others and f"also on {others}")
+        location = trace.location if trace else None
+        yield Entry(row["at"], title, about, row["text"], location, row.get("source_line") or "")
+
+
+def _patterns(rows: list[Json]) -> Iterator[Entry]:
+    new = sorted((row for row in rows if row.get("new") and row.get("text")), key=rank)
+    for same in _grouped(new, lambda row: (row["service"], row["pattern"])):
+        row = same[0]
+        trace = _frames.read(row["text"], row.get("root") or "")
+        title = text.shorten((trace.error if trace else "") or row["text"].partition("\n")[0], MAX_TITLE)
+        about = _joined(text.count(sum(row["count"] for row in same), "time"), _nodes(same))
+        whole, location = "" if title == row["text"] else row["text"], trace.location if trace else None
+        yield Entry(row["at"], title, about, whole, location, level=row["level"], quoted=True)
+
+
+def _gaps(what: str, rows: list[Json]) -> Iterator[str]:
+    for same in _grouped((row for row in rows if row.get("missing")), why_missing):
+        yield f"No {what} of {_nodes(same)}: {why_missing(same[0])}"
+    if dropped := [row for row in rows if row.get("dropped")]:
+        lost = text.count(sum(row["dropped"] for row in dropped), "log line" if what == "logs" else "stack")
+        yield f"Dropped at a limit: {lost} of {_nodes(dropped)}."
+
+
+def _grouped(rows: Iterable[Json], key: Callable[[Json], Hashable]) -> list[list[Json]]:
+    groups: dict[Hashable, list[Json]] = {}
+    for row in rows:
+        groups.setdefault(key(row), []).append(row)
+    return list(groups.values())
+
+
+def _nodes(rows: Iterable[Json]) -> str:
+    return ", ".join(dict.fromkeys(row["node"] or row["service"] for row in rows))
+
+
+def _joined(*parts: str) -> str:
+    return " · ".join(filter(None, parts))
