@@ -37,7 +37,7 @@ _KINDS = {
     "E": r"[\w.$:\\]{0,200}(?:Error|Exception|Timeout)\b(?!\()|(?:\w+\.)+[A-Z][\w$]*(?::|$)|PHP Fatal",  # an exception
 }  # "p" is any other line, and "j" one of JSON
 _KIND = re.compile("|".join(f"(?P<{letter}>{pattern})" for letter, pattern in _KINDS.items()))
-_PYTHON = r"T(?:[sj]{0,5}[ifuz])*(?:[sj]{0,5}E|(?<=[ifu])p)?(?:b?[iu])*"
+_PYTHON = r"T{1,9}(?:[sj]{0,5}[ifuz])*(?:[sj]{0,5}E|(?<=[ifu])p)?(?:b?[iu])*"
 _FRAMES = r"(?:[fiu]|b?c(?:[pb]{0,4}f)?)*"
 _MESSAGE = re.compile(
     rf"(?P<lead>[spE]b?(?=T)|[sp]b?(?=[ER]))?(?P<trace>{_PYTHON}(?:[pEbisj]{{0,8}}Cb*{_PYTHON})*"
@@ -46,6 +46,7 @@ _MESSAGE = re.compile(
     rf"|(?:[ER][pibu]{{0,5}}|[^bj])[ci]{{0,9}}f{_FRAMES}(?:b*V)?|R)"
     r"|[bj]|.[iuo]{0,50}"
 )
+_SQL_CLAUSE = re.compile("(?:FROM|WHERE|(?:ORDER|GROUP) BY|HAVING) ")  # SQLAlchemy quotes the statement
 _KEY_BODY = re.compile(r"\s*(?:[A-Za-z0-9+/=]*|(?:Proc-Type|DEK-Info): .*)\s*")
 
 
@@ -82,7 +83,7 @@ class LogReader:
         if len(self._rest) > MAX_RAW_LINE:
             text, self._rest, self._is_cut = f"{text}{self._rest[:MAX_RAW_LINE]}\n", "", True
         for line in cleaned(text).split("\n")[:-1]:
-            self._add(line, at)
+            self._add(line.rstrip(), at)
         yield from self.settled(0)
         if len(self._lines) > MAX_LINES:
             self._lines[MAX_LINES // 2 : -MAX_LINES // 2] = [_Line("i", "  …", "  …", at)]
@@ -133,6 +134,8 @@ class LogReader:
         is_padded = kind == "i" and (last is None or last.kind in "spj")
         if prefix and (is_unrelated or is_padded):
             kind = "s"
+        if kind == "p" and last and last.kind == "i" and _SQL_CLAUSE.match(body):
+            kind = "i"
         if kind == "R":  # Ruby prints the cause of an error like another error, right below it
             place = body.partition(":in ")[0]
             if last and (last.kind, last.at) == ("f", at) and place != self._ruby_error:

@@ -14,6 +14,7 @@ from engine.collectors._log_reader import LogReader, Message
 SAMPLES = Path(__file__).parents[1] / "frames" / "samples"
 TRACES = {path.stem: path.read_text().strip("\n") for path in sorted(SAMPLES.glob("*.txt"))}
 PYTHON = 'Traceback (most recent call last):\n  File "/srv/app.py", line 7, in rate\nTimeoutError: timed out'
+TRACES["sqlalchemy"] = f"{PYTHON}\n[SQL: SELECT a\nFROM b]\n(Background on this error at: there)"
 
 
 def messages(text: str, size: int = 100) -> list[Message]:
@@ -29,7 +30,7 @@ def patterns(*texts: str) -> set[str]:
 
 @pytest.mark.parametrize("name", TRACES)
 def test_a_traceback_stays_whole_behind_any_prefix(name: str) -> None:
-    trace = TRACES[name]
+    trace = "\n".join(line.rstrip() for line in TRACES[name].split("\n"))
     for prefix in (
         "",
         "2026-03-01T10:00:00: ",
@@ -38,7 +39,7 @@ def test_a_traceback_stays_whole_behind_any_prefix(name: str) -> None:
         "[10:00: INFO/W-1] ",
     ):
         lines = f"listening\n{trace}\nlistening\n{trace}\nlistening".split("\n")
-        found = messages("".join(f"{prefix}{line}\r\n" for line in lines))
+        found = messages("".join(f"{prefix}{line} \r\n" for line in lines))
         assert [m.text.removeprefix(prefix) for m in found] == [*["listening", trace] * 2, "listening"]
         assert found[1].is_trace
 
