@@ -156,7 +156,7 @@ class Observation:
         """Returns the exits of the service's nodes, from the injection until the next fault."""
         start = self.fault.injected_at
         end = min((f.injected_at for f in self.result.faults if f.injected_at > start), default=math.inf)
-        rows = self.result.measurements.get("exits", ())
+        rows = [row for row in self.result.measurements.get("exits", ()) if not row.get("worker")]
         return [row for row in rows if row["service"] == service and start <= row["at"] < end]
 
     def crashes(self, service: str) -> list[Json]:

@@ -81,4 +81,5 @@ def left_blocked(result: Result) -> str:
 
 def left_exited(result: Result) -> bool:
     """Whether a node was gone at the end. If the next run works, something has started it: it did not recover."""
-    return any(row["back_at"] is None for row in result.measurements.get("exits", ()))
+    rows = result.measurements.get("exits", ())
+    return any(row["back_at"] is None and not row.get("worker") for row in rows)

@@ -73,6 +73,7 @@ class NodeRecording:
 
     entries: Sequence[Entry]
     faults: Sequence[Json] = ()
+    own_faults: Sequence[Json] = ()  # those among them that were injected into this node
 
 
 @dataclass(frozen=True)

@@ -1,37 +1,66 @@
-from dataclasses import dataclass
-from itertools import pairwise
+from dataclasses import asdict, dataclass
 
-from engine import drivers
 from engine.clock import now_ns
-from engine.collectors import Collector, NodeRecording, WatchedNode
+from engine.collectors import Collector, NodeRecording, WatchedNode, _exit_rows
+from engine.drivers import Life
+from engine.drivers._exit_watch import ExitWatch
 from engine.json_object import Json
+
+MAX_EXITS = 1000  # recorded of one node, and as many of its workers
+MAX_EXTRA_NOTES = 20  # about workers and short lives, which must leave room for the notes that set `running`
 
 
 @dataclass(frozen=True)
 class Exits(Collector):
-    """When a node ended (`at`), and when it was started again (`back_at`). Exits that a fault caused count too."""
+    """When and how a node or one of its workers ended, and when the node was started again."""
 
     def poll(self, watched: WatchedNode) -> None:
-        before, driver = watched.memory.get("life"), drivers.control(watched.node)
-        life = driver.life(watched.node, before or "") if driver else None
-        if life is None or life.id == before:
-            return
-        watched.memory["life"] = life.id
-        at = now_ns() - int(life.age * 1e9)
-        watched.record({"life": life.id}, at=at)
-        if before is not None:
-            what = "ended" if not life.id else "restarted" if before else "started again"
-            how = f": {life.ended}" if life.ended else ""
-            watched.note(f"{watched.node.name} {what}{how}", at=at, running=bool(life.id))
+        _poll(watched, last=False)
+
+    def finish(self, watched: WatchedNode) -> None:
+        _poll(watched, last=True)
 
     def summarize(self, recording: NodeRecording) -> list[Json]:
-        rows = []
-        for i, (before, after) in enumerate(pairwise(recording.entries), 1):
-            back = next((entry for entry in recording.entries[i : i + 2] if entry.data["life"]), None)
-            # A process that only closed its port for a while comes back with the same life.
-            if not before.data["life"] or (back and back.data == before.data):
-                continue
-            at = min(after.at, back.at) if back else after.at  # the successor may be older than the poll
-            if at >= 0:
-                rows.append({"at": at, "back_at": back.at if back else None})
-        return rows
+        return _exit_rows.rows(recording)
+
+
+def _poll(watched: WatchedNode, *, last: bool) -> None:
+    memory = watched.memory
+    if "watch" not in memory:
+        memory.update(watch=ExitWatch(watched.node), recorded={False: 0, True: 0}, noted=set(), extra_notes=0)
+    life, exits = memory["watch"].poll(watched.node, last=last)
+    new: dict[str, Json] = {}
+    for end in exits:
+        new[end.life] = _exit_rows.merge(new.get(end.life, {}), asdict(end))
+        memory["recorded"][end.worker] += 1
+        if memory["recorded"][end.worker] <= MAX_EXITS:
+            facts = {key: getattr(end, key) for key in _exit_rows.UNKNOWN}
+            lived = None if end.started is None else (end.at - end.started) / 1e9
+            watched.record({"exit": end.life, "lived": lived, **facts}, at=end.at)
+    if life is not None and life.id != memory.get("life"):
+        _record_turn(watched, life, new.get(memory.get("life", "")))
+    for id, row in new.items():
+        is_recycled = row["worker"] and row["status"] == 0
+        if not is_recycled and id not in memory["noted"] and memory["extra_notes"] < MAX_EXTRA_NOTES:
+            memory["noted"].add(id)
+            memory["extra_notes"] += 1
+            subject = f"A worker of {watched.node.name}" if row["worker"] else watched.node.name
+            watched.note(f"{subject} {_exit_rows.how(row)}", at=row["at"])
+
+
+def _record_turn(watched: WatchedNode, life: Life, end: Json | None) -> None:
+    """Records that the node has another life now, or none. `end` is the exit of the life before."""
+    before, at = watched.memory.get("life"), now_ns() - int(life.age * 1e9)
+    watched.memory["life"] = life.id
+    watched.record({"life": life.id}, at=at)
+    if before is None:
+        return
+    if end:
+        watched.memory["noted"].add(before)
+        what = _exit_rows.how(end) + (" and restarted" if life.id else "")
+    elif before:
+        what = ("restarted" if life.id else "ended") + (f": {life.ended}" if life.ended else "")
+    else:
+        what = "started again"
+    at = end["at"] if end and not life.id else at
+    watched.note(f"{watched.node.name} {what}", at=at, running=bool(life.id))

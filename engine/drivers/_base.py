@@ -2,12 +2,13 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import ClassVar
 
 from engine import parameters
 from engine.errors import BadInput, EngineError, Problem
 from engine.host import _snapshot
+from engine.host._exit_status import Exit
 from engine.parameters import Privilege, build
 from engine.registry import Registry
 from engine.target import Node
@@ -42,11 +43,14 @@ class Life:
     """A node from a start to its end. `id` is "" while it does not run.
 
     `ended` says how the one before ended, and `age` is in seconds; both if known.
+    `pid` is the main process, if that is on this host. `exits` are the latest ones that the node's manager remembers.
     """
 
     id: str
     ended: str = ""
     age: float = 0.0
+    pid: int = field(default=0, compare=False)
+    exits: tuple[Exit, ...] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True)

@@ -37,6 +37,7 @@ class Message(TypedDict, total=False):
     copy: Json | None
     signal: str
     timed: bool
+    last: bool
 
 
 class RemoteAnswer(TypedDict, total=False):
@@ -55,6 +56,7 @@ class RemoteAnswer(TypedDict, total=False):
     effect: Json  # the fields of Effect
     delay: float  # the seconds of Delayed
     copy: Json
+    watch: Json  # the life and the exits of a node
     python: str
     host: str
 
@@ -67,6 +69,7 @@ ANSWER_TIMEOUTS = {  # seconds, by what is asked: injecting and rolling back wai
     "refusal": 5.0,
     "victim": 5.0,
     "runs": 5.0,
+    "exits": 5.0,
 }
 
 

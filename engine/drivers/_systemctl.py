@@ -9,6 +9,7 @@ from pathlib import Path
 
 from engine.errors import EngineError, Unreachable
 from engine.host import _snapshot
+from engine.host._exit_status import Exit, signal_name
 
 GROUPS = Path("/sys/fs/cgroup")
 SHOWN = (
@@ -24,6 +25,9 @@ SHOWN = (
     "DropInPaths",
     "Result",
     "ExecMainStatus",
+    "ExecMainCode",
+    "ExecMainPID",
+    "ExecMainExitTimestampMonotonic",
     "InvocationID",
     "Job",
     "Transient",
@@ -132,6 +136,16 @@ def ending(unit: dict[str, str]) -> str:
         "timeout": "timeout",
         "watchdog": "watchdog timeout",
     }.get(unit["Result"], "")
+
+
+def last_exit(unit: Unit) -> tuple[Exit, ...]:
+    """The exit of the main process, if there is one. systemd forgets it at the next start."""
+    code, number = int(unit["ExecMainCode"] or 0), int(unit["ExecMainStatus"] or 0)
+    if not code:
+        return ()
+    status, signal = (number, None) if code == os.CLD_EXITED else (None, signal_name(number))
+    at = int(unit["ExecMainExitTimestampMonotonic"]) * 1000
+    return (Exit(unit["ExecMainPID"], at, None, status, signal, unit["Result"] == "oom-kill" or None),)
 
 
 def pids(group: str) -> list[int]:

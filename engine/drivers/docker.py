@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 from engine.drivers import Driver, Life, Selector
 from engine.drivers import _bare_databases as databases
 from engine.drivers._docker import engine as containers
-from engine.drivers._docker import guests, limits, logs, networks, policy, swarm
+from engine.drivers._docker import guests, limits, lives, logs, networks, policy, swarm
 from engine.drivers._docker.engine import ACT_TIMEOUT, READ_TIMEOUT
 from engine.drivers._docker.nodes import Containers
 from engine.drivers._docker.reach import Reach, within_networks
@@ -129,8 +129,7 @@ class Docker(Driver):
 
     def life(self, node: Node, before: str) -> Life | None:
         with self._found() as (api, attrs):
-            now = attrs["State"]["StartedAt"] if attrs["State"]["Running"] else ""
-            return Life(now, containers.ending(api, attrs, before) if before not in ("", now) else "")
+            return lives.life(api, attrs, before)
 
     def follow_logs(self, node: Node, stream: LogStream) -> None:
         with self._found() as (api, attrs):

@@ -115,7 +115,7 @@ class Process(FoundProcess):
         except Unreachable:
             return Life("")
         age = (processes.ticks() - process["started"]) / processes.TICKS_PER_SECOND
-        return Life(f"{process['pid']} {process['started']}", age=age)
+        return Life(f"{process['pid']} {process['started']}", age=age, pid=process["pid"])
 
     def starts(self) -> bool:
         return bool(self.command)

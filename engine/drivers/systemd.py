@@ -74,8 +74,9 @@ class Systemd(Driver):
 
     def life(self, node: Node, before: str) -> Life | None:
         unit = self._show()
-        runs = unit["ActiveState"] == "active"
-        return Life(unit["MainPID"] if runs else "", "" if runs else _systemctl.ending(unit))
+        if unit["ActiveState"] in _systemctl.UP:
+            return Life(unit["MainPID"], pid=int(unit["MainPID"] or 0))
+        return Life("", _systemctl.ending(unit), exits=_systemctl.last_exit(unit))
 
     def follow_logs(self, node: Node, stream: LogStream) -> None:
         unit = self._show()

@@ -6,6 +6,7 @@ import select
 import subprocess
 import sys
 import threading
+from collections import deque
 from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Required, TypedDict
@@ -18,6 +19,8 @@ from engine.host import restartable, standing, start_directory, under_exec
 from engine.host.command_lines import REMEDY, given
 from engine.host.processes import Identity, describe, identity, link, status, wait_for_exec
 from engine.state import OWNER, PART, usual_umask
+
+_children: "deque[tuple[Identity, subprocess.Popen[bytes]]]" = deque(maxlen=256)  # the latest of `start`
 
 
 class Launch(TypedDict, total=False):
@@ -113,8 +116,14 @@ def start(launch: Launch, pid_file: Path | None = None) -> Identity:
                 f"{launch['argv'][0]} could not be started: {why}.", "Start it by hand."
             ) from None
     started = identity(child.pid)
+    _children.append((started, child))
     threading.Thread(target=_reap, args=[child], daemon=True).start()
     return started
+
+
+def exit_code(process: Identity) -> int | None:
+    """The exit status, or the negative signal, of a process that `start` has started here; else None."""
+    return next((child.returncode for started, child in list(_children) if started == process), None)
 
 
 def _reap(child: "subprocess.Popen[bytes]") -> None:

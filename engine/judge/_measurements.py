@@ -50,8 +50,12 @@ def _rows(run: Recording, name: str) -> list[Json]:
     for line in LineTail(run.directory / collectors.file_name(name)).read():
         entry = Entry(run.at(line["time"]), line["data"])
         by_node.setdefault((line["service"], line["node"]), []).append(entry)
+
+    def own_faults(service: str, node: str) -> list[Json]:
+        return [fault for fault in faults if service == run.target.name and node in fault["nodes"]]
+
     return [
         {**row, "service": service, "node": node}
         for (service, node), entries in by_node.items()
-        for row in collector.summarize(NodeRecording(entries, faults))
+        for row in collector.summarize(NodeRecording(entries, faults, own_faults(service, node)))
     ]

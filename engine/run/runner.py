@@ -521,10 +521,13 @@ class _Run:
                 self.injector.target = service  # so that a node means the same pod to its probe and its fault
             for text in texts:
                 self.report.emit("note", level="info", text=text, service=service.name)
-        hit = {node for window in self.injector.windows if window.state != "planned" for node in window.nodes}
         for name, node, wanted in self.nodes.scaled():
             text = f"{node}: {'wanted again' if wanted else 'no longer wanted, its workload was scaled down'}"
             self.report.emit("note", level="info", text=text, node=node, service=name, wanted=wanted)
+        self._report_turns()
+
+    def _report_turns(self) -> None:
+        hit = {node for window in self.injector.windows if window.state != "planned" for node in window.nodes}
         for turn in self.nodes.turns():
             level = "info" if turn.node in hit else "warn"
             which = {"node": turn.node, "service": turn.service}
@@ -544,6 +547,7 @@ class _Run:
         for problem in self.nodes.problems():
             self.report.emit("note", level="warn", text=problem)
         if self.report.started is not None:
+            self._report_turns()
             self.metrics.end(measured_until)
             self.report.measurements(self.metrics, final=True)
         self.redirects.close()

@@ -6,6 +6,7 @@ Each message is one JSON mapping and has one answer; `engine.drivers.RemoteDrive
     {"do": "refusal", "node": …}                     -> {"why": ""}
     {"do": "victim", "node": …}                      -> {"what": "pid 4711, etcd --name n1"}
     {"do": "runs", "node": …}                        -> {"why": ""}          as Driver.why_not_running
+    {"do": "exits", "id": …, "node": …, "last": false} -> {"watch": …}   the exits since the last message with this id
     {"do": "ready", "node": …}                       -> {"started": false}   as Driver.prepare, and its release
     {"do": "release", "node": …}                     -> {}
     {"do": "prepare", "record": …, "node": …, "peers": […]} -> {}      the undo record is on this host's disk
@@ -34,7 +35,7 @@ from pathlib import Path
 
 from engine import state as files
 from engine import undo
-from engine.drivers import Driver, Message, RemoteAnswer, control
+from engine.drivers import Driver, Message, RemoteAnswer, _exit_watch, control
 from engine.errors import BadInput, EngineError, Refused, to_answer
 from engine.host import hierarchies
 from engine.parameters import build
@@ -76,6 +77,10 @@ def _victim(state: Path, message: Message) -> RemoteAnswer:
 def _runs(state: Path, message: Message) -> RemoteAnswer:
     node = _node(message)
     return {"why": (control(node) or Driver()).why_not_running(node)}
+
+
+def _exits(state: Path, message: Message) -> RemoteAnswer:
+    return {"watch": _exit_watch.serve(message["id"], _node(message), last=message.get("last", False))}
 
 
 def _ready(state: Path, message: Message) -> RemoteAnswer:
@@ -200,6 +205,7 @@ _DO: dict[str, Callable[[Path, Message], RemoteAnswer]] = {
     "refusal": _refusal,
     "victim": _victim,
     "runs": _runs,
+    "exits": _exits,
     "ready": _ready,
     "release": _release,
     "prepare": _prepare,

@@ -8,7 +8,6 @@ import re
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from datetime import datetime
 from pathlib import Path
 from signal import SIGKILL
 from typing import Any
@@ -224,19 +223,6 @@ def _ps(api: Any, attrs: Attrs, columns: str) -> dict[int, list[str]]:
     except docker.errors.APIError:
         return {}
     return {int(row[0]): row[1:] for row in rows or []}
-
-
-def ending(api: Any, attrs: Attrs, since: str) -> str:
-    """How the container ended last since it was started at `since`, from what its engine remembers; "" if unknown."""
-    wanted = {"container": attrs["Id"], "event": ["die", "oom"]}
-    times = (datetime.fromisoformat(text).timestamp() for text in (since, api.info()["SystemTime"]))
-    start, now = (f"{seconds:.6f}" for seconds in times)
-    seen = list(api.events(since=start, until=now, filters=wanted, decode=True))
-    code = next(
-        (e["Actor"]["Attributes"].get("exitCode") for e in reversed(seen) if e["Action"] == "die"), None
-    )
-    memory = "out of memory" if any(e["Action"] == "oom" for e in seen) else ""
-    return ", ".join(filter(None, [memory, f"exit code {code}" if code else ""]))
 
 
 def name_of(attrs: Attrs) -> str:

@@ -2,13 +2,17 @@
 
 import os
 import re
-from collections.abc import Iterable
+import time
+from collections.abc import Iterable, Iterator
+from datetime import datetime
 from pathlib import Path
 
+from engine.clock import now_ns
 from engine.drivers import Life
 from engine.drivers._kubernetes.answers import Object, Place
 from engine.drivers._kubernetes.api import Api
 from engine.errors import Unreachable
+from engine.host._exit_status import Exit, signal_name
 
 PLURALS = {"deployment": "deployments", "statefulset": "statefulsets"}
 PROTECTED = ("kube-system", "kube-public", "kube-node-lease")  # without their pods, the cluster itself fails
@@ -206,14 +210,35 @@ def life(pod: Object, before: str) -> Life:
     uid, name = pod["metadata"]["uid"], pod["metadata"]["name"]
     containers = (pod.get("status") or {}).get("containerStatuses") or []
     now = f"{uid} {sum(c.get('restartCount', 0) for c in containers)}"
+    exits = tuple(_exits(containers, before, now))
     if before in ("", now):
-        return Life(now)
+        return Life(now, exits=exits)
     if not before.startswith(f"{uid} "):
         return Life(now, f"new pod {name}")
     ends = [end for c in containers if (end := (c.get("lastState") or {}).get("terminated"))]
     last: Object = max(ends, key=lambda end: str(end.get("finishedAt", "")), default={})
     out_of_memory = "out of memory, " if last.get("reason") == "OOMKilled" else ""
-    return Life(now, f"{out_of_memory}exit code {last['exitCode']}" if "exitCode" in last else "")
+    return Life(
+        now, f"{out_of_memory}exit code {last['exitCode']}" if "exitCode" in last else "", exits=exits
+    )
+
+
+def _exits(containers: list[Object], before: str, now: str) -> Iterator[Exit]:
+    """The exits of the container that ended last. Until the kubelet restarts it, the pod keeps its life `now`."""
+
+    def ends(container: Object) -> list[Object]:
+        states = (container.get(key) or {} for key in ("state", "lastState"))
+        return [end for state in states if (end := state.get("terminated")) and end.get("finishedAt")]
+
+    last: Object = max(containers, key=lambda one: [end["finishedAt"] for end in ends(one)], default={})
+    is_down = bool({"terminated", "waiting"} & set(last.get("state") or {}))
+    lives = [now] * is_down + [before] * (before not in ("", now))
+    for id, end in zip(lives, ends(last), strict=False):
+        # Kubernetes cuts the time to seconds. The end of that second never precedes the cause of the exit.
+        ago = time.time() - datetime.fromisoformat(end["finishedAt"]).timestamp() - 1
+        signal = signal_name(end["signal"]) if end.get("signal") else None
+        out_of_memory = end.get("reason") == "OOMKilled"
+        yield Exit(id, now_ns() - int(ago * 1e9), None, end.get("exitCode"), signal, out_of_memory)
 
 
 def why_not_ready(pod: Object) -> str:

@@ -6,6 +6,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Iterator
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -30,6 +31,7 @@ from engine.target.capabilities import Isolate, Limit, Pause
 from engine.undo import _exited
 from tests.support.deadline import until
 from tests.support.docker_engine import IMAGE, DockerEngine
+from tests.support.exits import watching
 from tests.support.heartbeat import heartbeat
 from tests.support.logs import collecting, service
 from tests.support.wardens import end_warden
@@ -672,3 +674,19 @@ def test_the_log_is_followed_through_a_restart_and_a_replacement(engine: DockerE
         logs.wait_for("replaced")
         assert logs.counts() == {"bye …": 1, "began": 1, "replaced": 1}
     until(lambda: set(threading.enumerate()) <= before)
+
+
+def test_each_exit_under_a_restart_policy_has_its_status(engine: DockerEngine) -> None:
+    script = "[ -e /go ] && exit 3; until [ -e /go ]; do sleep 0.1; done; x=x; while :; do x=$x$x; done; true"
+    limits = {"mem_limit": "16m", "memswap_limit": "16m"}
+    policy = {"Name": "on-failure", "MaximumRetryCount": 2}
+    container = engine.run("web-1", script, restart_policy=policy, **limits)
+    with watching("docker", **asdict(driver_of(engine, "web-1"))) as watch:
+        container.exec_run(["sh", "-c", ": > /go"], detach=True)
+        until(lambda: status(container) == "exited")
+        watch.wait_for(3)
+    assert [(row["how"], row["back_at"] is None) for row in watch.rows()] == [
+        ("ran out of memory", False),
+        ("exited with status 3", False),
+        ("exited with status 3", True),
+    ]

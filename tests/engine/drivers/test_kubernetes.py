@@ -506,6 +506,11 @@ def test_a_container_that_ran_out_of_memory_is_told() -> None:
         "status": {"containerStatuses": [{"restartCount": 1, "lastState": ended}]},
     }
     assert pods.life(pod, "u1 0") == drivers.Life("u1 1", "out of memory, exit code 137")
+    (end,) = pods.life(pod, "u1 0").exits
+    assert (end.life, end.status, end.out_of_memory) == ("u1 0", 137, True)
+    assert pods.life(pod, "u1 1").exits == ()
+    pod["status"]["containerStatuses"][0]["state"] = {"waiting": {"reason": "CrashLoopBackOff"}}
+    assert [end.life for end in pods.life(pod, "u1 1").exits] == ["u1 1"]
 
 
 def test_a_policy_whose_answer_was_lost_is_ours(server: Server, cluster: Cluster, db: Kubernetes) -> None:

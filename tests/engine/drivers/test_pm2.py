@@ -16,6 +16,7 @@ from engine.inspection.sources.processes import _found_by
 from engine.run import _exited_nodes
 from engine.undo import _exited
 from tests.support.deadline import until
+from tests.support.exits import watching
 from tests.support.injections import injected, one_process, prepared
 from tests.support.injections import state as state
 from tests.support.logs import collecting
@@ -46,9 +47,10 @@ def pm2(daemon: Pm2) -> Iterator[Pm2]:
 def test_pm2_replaces_a_killed_app_and_its_log_is_read(pm2: Pm2, state: Path, settings: dict) -> None:
     app = pm2.start("shop", **settings)
     before = app.copies()
-    with collecting(one_process(app.port)) as logs:
+    with collecting(one_process(app.port)) as logs, watching("process", port=app.port) as watch:
         kill = injected(state, one_process(app.port), "one", "kill")
         until(lambda: kill.effect().ended)
+        assert watch.wait_for(1)[0]["how"] == "was killed by SIGKILL"
         healed = kill.roll_back()
         logs.wait_for("loaded")
     assert ("started by pm2 after" in healed.text, healed.own_wait) == (True, 0)
@@ -173,3 +175,13 @@ def test_a_fault_that_changes_the_environment_is_refused_before_it_stops_the_app
     app = pm2.start("shop")
     with pytest.raises(Refused, match="pm2 starts pid"):
         prepared(state, one_process(app.port), "one", "clock-skew", rate=2)
+
+
+def test_further_instances_of_a_cluster_count_as_workers(pm2: Pm2) -> None:
+    app = pm2.start("shop", **CLUSTER)
+    with watching("process", port=app.port) as watch:
+        second = app.listed()[1]["pid"]
+        until(lambda: second in watch.workers())
+        os.kill(second, signal.SIGKILL)
+        until(lambda: not psutil.pid_exists(second))
+    assert [(row["worker"], row["signal"]) for row in watch.rows()] == [(True, "SIGKILL")]

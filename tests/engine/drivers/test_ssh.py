@@ -27,6 +27,7 @@ from engine.target import Node
 from engine.undo import remote, store, warden
 from tests.engine.drivers.test_process import Napper
 from tests.support.deadline import until
+from tests.support.exits import watching
 from tests.support.root import needs_root
 from tests.support.sshd import PASSWORD, USER, Sshd, keygen
 from tests.support.wardens import end_warden
@@ -355,3 +356,9 @@ def says(sshd: Sshd, seen: dict[str, Any]) -> str:
 def test_local_must_name_one_driver() -> None:
     with pytest.raises(EngineError, match="local must name one driver"):
         drivers.control(Node("one", "h:1", control="ssh", control_params={"host": "h", "local": {}}))
+
+
+def test_an_exit_on_the_other_host_has_its_signal(sshd: Sshd, napper: Napper, python: str) -> None:
+    with watching("ssh", **node(sshd, napper, python).control_params) as watch:
+        os.kill(napper.pid, signal.SIGUSR1)
+        until(lambda: [row["signal"] for row in watch.wait_for(1)] == ["SIGUSR1"])

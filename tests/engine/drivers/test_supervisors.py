@@ -21,6 +21,7 @@ from engine.run.node_watch import NodeWatch, Turn
 from engine.target import Node, Target
 from engine.undo import warden
 from tests.support.deadline import until
+from tests.support.exits import watching
 from tests.support.heartbeat import heartbeat
 from tests.support.wardens import end_warden
 from tests.support.windows import performed
@@ -222,3 +223,14 @@ def test_one_that_is_kept_down_runs_again_when_all_that_kept_it_down_is_killed(
     (now,) = supervised.pids()
     assert processes.ancestors(now)[0] == supervised.supervisor.pid
     end_warden(state)
+
+
+@pytest.mark.parametrize("supervised", ["loop", "supervisord"], indirect=True)
+def test_a_crash_loop_that_never_listens_is_counted(supervised: Supervised, tmp_path: Path) -> None:
+    with watching("process", port=supervised.port) as watch:
+        (tmp_path / "serve.py").write_text("import time\ntime.sleep(0.1)\nraise SystemExit(3)")
+        os.kill(supervised.first, signal.SIGUSR1)
+        first, second = watch.wait_for(2)[:2]
+    assert (first["signal"], second["status"]) == ("SIGUSR1", 3)
+    assert first["at"] <= first["back_at"] < second["at"]
+    assert watch.rows()[-1]["back_at"] is None

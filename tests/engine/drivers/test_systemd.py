@@ -421,3 +421,19 @@ def test_the_journal_is_read_for_a_unit_and_for_its_process(host: Booted, tmp_pa
         assert subprocess.check_output(command, text=True, env=environ) == "journal of loud.service\n" * 2
     finally:
         host.systemctl("stop", "loud", "systemd-journald")
+
+
+@ONE
+@pytest.mark.parametrize(("unit", "sources"), [("always", 1), ("late", 2)])
+def test_the_kernel_and_systemd_report_the_exit_of_a_unit(
+    host: Booted, far: FarEnd, unit: str, sources: int
+) -> None:
+    def poll() -> dict[str, Any]:
+        return far.ask("exits", id="run", node=node(unit))["watch"]
+
+    pid, exits = poll()["life"][0], []
+    host.systemctl("kill", "--signal=USR1", unit)
+    until(lambda: exits.extend(poll()["exits"]) or len(exits) >= sources)
+    host.systemctl("reset-failed", unit)
+    host.systemctl("restart", unit)
+    assert [(end["life"], end["signal"]) for end in exits] == [(pid, "SIGUSR1")] * sources

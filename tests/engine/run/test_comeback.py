@@ -147,6 +147,7 @@ def test_a_process_that_exits_after_its_rollback_is_started_once_more(app: App, 
     assert "it had exited again after its first start" in result.faults[0].text
     first = result.measurements["exits"][0]
     assert (first["service"], first["node"], first["back_at"] >= first["at"]) == ("web", "one", True)
+    assert (first["how"], first["caused"]) == ("was killed by SIGKILL", True)
 
 
 def test_the_rollback_of_a_process_that_keeps_exiting_fails(app: App, state: Path) -> None:

@@ -1,0 +1,106 @@
+"""The rows of `exits`. Its recording has the lives that polls saw, and the exits that a kernel or manager reported."""
+
+import math
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+
+from engine.collectors import Entry, NodeRecording
+from engine.json_object import Json
+
+UNKNOWN: Json = {"status": None, "signal": None, "out_of_memory": None, "worker": False}
+# Faults that always end their node, and faults that do so with some drivers or parameters.
+ENDING = (
+    "kill",
+    "stop",
+    "restart",
+    "rolling-restart",
+    "crash-loop",
+    "evict",
+    "corrupt-files",
+    "truncate-files",
+)
+MAY_END = ("kill-process", "scale", "cordon", "clock-skew", "clock-strobe", "chaos-mesh", "exec", "action")
+STOPPED = (None, "SIGKILL", "SIGTERM", "SIGINT", 0, 130, 137, 143)  # how a process ends that is told to
+MAX_DELAY = 3.0  # seconds by which a poll may see an exit late
+
+
+def rows(recording: NodeRecording) -> list[Json]:
+    lives = [entry for entry in recording.entries if "life" in entry.data]
+    by_life: dict[str, Json] = {}
+    for at, data in recording.entries:
+        if "exit" in data:
+            started = None if data["lived"] is None else at - data["lived"]
+            by_life[data["exit"]] = merge(
+                by_life.get(data["exit"], {}), {**data, "at": at, "started": started}
+            )
+    exits = [{**UNKNOWN, **turn, **by_life.pop(id, {})} for id, turn in _turns(lives)]
+    exits += [
+        {**end, "back_at": None if end["worker"] else _next_life(lives, end)} for end in by_life.values()
+    ]
+    exits.sort(key=lambda end: end["at"])
+    for end, following in pairwise(end for end in exits if not end["worker"]):
+        starts = (end["back_at"], following.get("started"), following["at"])
+        end["back_at"] = min(start for start in starts if start is not None)
+    for fault in recording.own_faults:
+        for end in _caused_by(fault, exits):
+            end["caused"] = True
+    return [
+        {
+            "at": end["at"],
+            "back_at": None if end["back_at"] is None else round(max(end["at"], end["back_at"]), 6),
+            **{key: end[key] for key in UNKNOWN},
+            "how": how(end),
+            "caused": "caused" in end,
+        }
+        for end in exits
+        if end["at"] >= 0
+    ]
+
+
+def merge(first: Json, second: Json) -> Json:
+    """Two reports of one exit as one. Docker reports a signal as a status, so a known signal replaces the status."""
+    merged = second | {key: value for key, value in first.items() if value is not None}
+    merged["out_of_memory"] = second["out_of_memory"] or merged["out_of_memory"]
+    return merged | {"status": None} if merged["signal"] else merged
+
+
+def how(end: Json) -> str:
+    """Completes a sentence that begins with the name of the node."""
+    if end["out_of_memory"]:
+        return "ran out of memory"
+    if end["signal"]:
+        return f"was killed by {end['signal']}"
+    return "ended" if end["status"] is None else f"exited with status {end['status']}"
+
+
+def _turns(lives: Sequence[Entry]) -> Iterator[tuple[str, Json]]:
+    """The id and the times of each life whose end a poll saw."""
+    for i, (before, after) in enumerate(pairwise(lives), 1):
+        back = next((entry for entry in lives[i : i + 2] if entry.data["life"]), None)
+        # A process that only closed its port for a while comes back with the same life.
+        if not before.data["life"] or (back and back.data == before.data):
+            continue
+        at = min(after.at, back.at) if back else after.at  # the successor may be older than the poll
+        yield before.data["life"], {"at": at, "back_at": back.at if back else None}
+
+
+def _next_life(lives: Sequence[Entry], end: Json) -> float | None:
+    """When the node ran again after an exit that no poll saw. The last life counts even if it began earlier."""
+    others = [entry for entry in lives if entry.data["life"] not in ("", end["exit"])]
+    return next((entry.at for entry in others if entry.at >= end["at"] or entry is lives[-1]), None)
+
+
+def _caused_by(fault: Json, exits: Sequence[Json]) -> Iterator[Json]:
+    """A successor that fails by itself while the fault lasts is not among them."""
+    name, until = fault["name"], fault.get("healed_at") or math.inf
+    is_due = name in ENDING
+    for end in exits:
+        if not fault["injected_at"] <= end["at"] <= until + (MAX_DELAY if is_due else 0):
+            continue
+        was_stopped = (end["signal"] or end["status"]) in STOPPED or f"({end['signal']})" in fault["line"]
+        if end["out_of_memory"]:
+            if name in ("memory", "throttle"):
+                yield end
+        elif is_due or (was_stopped and name in ENDING + MAY_END):
+            yield end
+        is_due = is_due and end["worker"]
