@@ -1,6 +1,7 @@
 """Tells a kill by the kernel's out-of-memory killer from any other SIGKILL, by the kernel's counters."""
 
 import signal
+import time
 from collections import deque
 from contextlib import suppress
 from pathlib import Path
@@ -9,7 +10,9 @@ from engine.errors import EngineError
 from engine.host import hierarchies
 
 HOST = Path("/proc/vmstat")
+PF_EXITING = 4  # among the flags in /proc/PID/stat
 CHILD_KILLED = 128 + signal.SIGKILL  # the status of a shell whose command was killed
+SAMPLE_INTERVAL = 0.4  # seconds, at least
 SAMPLES = 3  # the counter rises at the kill, and a large process takes a while to end
 
 
@@ -20,6 +23,7 @@ class OomKills:
         self._membership = ""
         self._file = HOST
         self._inode = 0
+        self._sampled_at = 0.0
         self._on_host: deque[int | None] = deque(maxlen=SAMPLES)
         self._in_group: deque[int | None] = deque(maxlen=SAMPLES)
         self._explained = 0  # the value of the group's counter up to which each kill has its exit
@@ -27,6 +31,9 @@ class OomKills:
     def sample(self, pid: int) -> None:
         with suppress(EngineError, OSError):
             self._find_group(pid)
+        if self._in_group and (time.monotonic() - self._sampled_at < SAMPLE_INTERVAL or _is_ending(pid)):
+            return
+        self._sampled_at = time.monotonic()
         self._on_host.append(_count(HOST))
         self._in_group.append(_count(self._file))
 
@@ -34,6 +41,8 @@ class OomKills:
         membership = hierarchies.read(Path(f"/proc/{pid}/cgroup"))
         if membership and (membership != self._membership or self._inode != _inode(self._file.parent)):
             group = hierarchies.place(pid, "memory")
+            if _is_ending(pid):
+                return  # cgroup v1 shows it in the root group then
             files = [group / "memory.events", group / "memory.oom_control"] if group else []
             self._file = next((file for file in files if _count(file) is not None), HOST)
             self._membership, self._inode, self._explained = membership, _inode(self._file.parent), 0
@@ -56,6 +65,12 @@ class OomKills:
             self._explained = max(before, self._explained) + 1
             return True
         return None
+
+
+def _is_ending(pid: int) -> bool:
+    with suppress(OSError, IndexError):
+        return bool(int(Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[6]) & PF_EXITING)
+    return True
 
 
 def _count(file: Path) -> int | None:
