@@ -31,6 +31,7 @@ PASSWORD = "rhubarb-7-crumble"
 SERVER = """
 import http.server, os, signal, sys
 signal.signal(signal.SIGCONT, lambda *_: os.write(2, f"ERROR db rejects {os.environ['DB_PASSWORD']}\\n".encode()))
+http.server.HTTPServer.request_queue_size = 1024  # a repeated SYN would blur the recovery time
 http.server.HTTPServer(("127.0.0.1", int(sys.argv[1])), http.server.SimpleHTTPRequestHandler).serve_forever()
 """
 # A process of its own, so that the lines also come during the fault and its rollback.

@@ -22,6 +22,7 @@ _VALUE = re.compile(
 )
 _VALUES = re.compile(r"<\*>(?:[-+:.,/ ]{1,3}<\*>)+")
 _PLACE = re.compile(r"\w{0,3}\.(?:py\", line |(?:[cm]?[jt]sx?|java|kt|scala|go|rb|php)[:(])\d+|>\", line \d+")
+_ID = re.compile("[0-9a-f][0-9a-f-]{7,}")
 _DIGITS = bytes.maketrans(b"123456789", b"000000000")
 
 
@@ -49,7 +50,7 @@ class Patterns:
             return self._find(message, _bounded(message.gist, 1), faults)
         gist = message.gist[:MAX_LINE]
         status = STATUS.search(gist)
-        key = hash((gist.encode().translate(_DIGITS), status and status[1]))
+        key = hash((_ID.sub("0", gist).encode().translate(_DIGITS), status and status[1]))
         if (pattern := self._recent.get(key)) is None and (pattern := self._find(message, gist, faults)):
             if len(self._recent) >= MAX_REMEMBERED:
                 self._recent.clear()

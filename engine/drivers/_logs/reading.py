@@ -22,8 +22,11 @@ class Pacer:
 
     def __init__(self) -> None:
         self._due = time.monotonic() + WORK
+        self._used = 0.0  # the thread's processor time at the last check
 
     def __call__(self) -> None:
         if time.monotonic() > self._due:
-            time.sleep(REST)  # leaves the GIL to the other threads
+            if time.thread_time() - self._used > WORK / 2:  # otherwise the thread has mostly waited
+                time.sleep(REST)  # leaves the GIL to the other threads
+            self._used = time.thread_time()
             self._due = time.monotonic() + WORK
