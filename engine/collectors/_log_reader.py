@@ -31,7 +31,8 @@ _KINDS = {
     r"|Emitted '\w+' event",  # goes on with a cause
     "z": r"\s+\+-{36}$",  # ends an exception group
     "u": r"\s*\^+\s*$",  # underlines source code
-    "i": r"\s|\"?[}\]]+,? *$|\[(?:signal |SQL: |parameters: )|\(Background on this|(?:DETAIL|HINT): |LINE \d",
+    "i": r"\s|\"?[}\]]+,? *$|\[(?:signal |SQL: |parameters: )|\(Background on this|(?:DETAIL|HINT): |LINE \d"
+    r"|For more information check: |Multiple connection attempts failed|- host: ",  # indented, or more of an error
     "H": r"(?:/|node:|file:|\[\w+\])\S*:\d+$",  # where Node.js threw an uncaught error
     "V": r"Node\.js v\d",
     "E": r"[\w.$:\\]{0,200}(?:Error|Exception|Timeout)\b(?!\()|(?:\w+\.)+[A-Z][\w$]*(?::|$)|PHP Fatal",  # an exception

@@ -18,6 +18,10 @@ from engine.json_object import Json
 MAX_NODES = 50  # whose logs one run reads
 QUIET = 400_000_000  # ns without a further line, after which a traceback is complete
 SKIM_AFTER, SKIP_AFTER = 0.3, 0.8  # processor seconds of one poll: then only errors are read, then nothing
+LATE_AFTER, FLOOD = (
+    0.75,
+    2**17,
+)  # seconds and characters: on a busy host, a poll beyond both reads only errors
 # Bytes of the recording that an entry must leave free, so that noise never takes the room of a new error.
 RESERVE_OF_NOISE, RESERVE_OF_COUNTS, RESERVE_OF_ERRORS = 10 * 2**20, 6 * 2**20, 2**20
 
@@ -124,12 +128,15 @@ class _NodeLog:
     def _read(self, pace: Pacer | None) -> None:
         """The last read comes after the last rollback, and needs no `pace`."""
         self._logs.node, began = self._watched.node, time.thread_time()
+        late_at, size = time.monotonic() + LATE_AFTER, 0
         passed: dict[str, str] = {}  # by source, the chunk that was just skipped: an error may begin in it
         wanted = 0  # chunks that are still read after one with an alarm
         for source, text, at, skipped in self._logs.read(is_last=pace is None):
             reader = self._readers.setdefault(source, LogReader())
             spent = time.thread_time() - began
-            wanted = 3 if spent < SKIM_AFTER or (spent < SKIP_AFTER and may_alarm(text)) else wanted - 1
+            size += len(text)
+            is_behind = spent >= SKIM_AFTER or (size > FLOOD and time.monotonic() > late_at)
+            wanted = 3 if not is_behind or (spent < SKIP_AFTER and may_alarm(text)) else wanted - 1
             if skipped or wanted <= 0:
                 self._count(source, reader.skip(), pace)
             self._dropped += skipped

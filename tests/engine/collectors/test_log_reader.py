@@ -14,6 +14,7 @@ from engine.collectors._log_reader import LogReader, Message
 SAMPLES = Path(__file__).parents[1] / "frames" / "samples"
 TRACES = {path.stem: path.read_text().strip("\n") for path in sorted(SAMPLES.glob("*.txt"))}
 PYTHON = 'Traceback (most recent call last):\n  File "/srv/app.py", line 7, in rate\nTimeoutError: timed out'
+TRACES["httpx"] = f"{PYTHON}\nFor more information check: there"
 TRACES["sqlalchemy"] = f"{PYTHON}\n[SQL: SELECT a\nFROM b]\n(Background on this error at: there)"
 
 

@@ -187,18 +187,22 @@ def test_encodings_colors_and_long_lines(log: Path, encoding: str) -> None:
     assert (len(long), short) == (MAX_LINE, "Zürich: 5 €")
 
 
-@pytest.mark.parametrize("limit", ["patterns", "time", "room"])
+@pytest.mark.parametrize("limit", ["patterns", "time", "busy host", "room"])
 def test_an_error_survives_a_flood(log: Path, monkeypatch: pytest.MonkeyPatch, limit: str) -> None:
     with collecting(service(logs=str(log))) as collected:
         collected.inject()
         if limit == "time":
             monkeypatch.setattr(logs, "SKIM_AFTER", 0)
+        if limit == "busy host":
+            monkeypatch.setattr(logs, "LATE_AFTER", 0)
+            monkeypatch.setattr(logs, "FLOOD", 0)
         if limit == "room":
             collected.nodes[0].room = lambda: logs.RESERVE_OF_ERRORS
         append(log, *noise("INFO", 3000), "ERROR db is gone", *noise("INFO", 3000))
         *rows, last = collected.rows()
     assert "ERROR db is gone" in [row["text"] for row in rows]
     assert len(rows) <= MAX_PATTERNS + 1
+    assert (rows[0]["text"] == "INFO ggg met ggg") == (limit == "patterns")
     assert last["dropped"] + sum(row["count"] for row in rows) == 6001
 
 

@@ -24,6 +24,7 @@ from engine.target import Node, Target
 from engine.target.capabilities import Filter, Packets, Shaping
 from tests.support.deadline import DEADLINE, until
 from tests.support.labs import missing, need_namespaces
+from tests.support.logs import collecting
 
 pytestmark = pytest.mark.systems
 
@@ -99,9 +100,11 @@ def test_a_node_that_was_killed_is_started_again_where_it_was(
     node, state = nodes[1], Path(os.environ["CHAOSBOARD_STATE"])
     home, killed = network_of(node), psutil.Process(_driver(node).find(node))
     assert home == f"net:[{record.networks['n2']}]"
-    injected = undo.inject(state, undo.prepare(state, "r", "f0", "kill", Kill(signal="KILL"), node, 60))
-    until(lambda: not alive(killed))
-    healed = undo.heal(state, injected.id)
+    with collecting(Target("etcd", (node,))) as logs:
+        injected = undo.inject(state, undo.prepare(state, "r", "f0", "kill", Kill(signal="KILL"), node, 60))
+        until(lambda: not alive(killed))
+        healed = undo.heal(state, injected.id)
+        until(logs.poll)  # the new process logs its start
     assert healed
     assert healed.state == "clean", healed.text
     assert network_of(node) == home
