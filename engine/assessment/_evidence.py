@@ -60,7 +60,7 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
         finding,
         evidence=evidence,
         location=source.location if source else None,
-        cause=_cause(source) if source else "",
+        cause=_cause(source, logs) if source else "",
     )
     if not finding.location:
         finding = replace(finding, missing=_missing(finding, observation, source))
@@ -133,7 +133,7 @@ def _limited(excerpts: Sequence[Excerpt]) -> tuple[Excerpt, ...]:
     return tuple(kept)
 
 
-def _cause(source: _Source) -> str:
+def _cause(source: _Source, logs: Sequence[_Source]) -> str:
     row, trace = source.row, source.trace
     place = f" at {source.location}" if source.location else ""
     place += f", in {trace.call}" if place and trace and trace.call else ""
@@ -142,7 +142,9 @@ def _cause(source: _Source) -> str:
     if not trace and row["level"] == "info":
         return ""
     error = text.shorten((trace and trace.error) or row["text"].partition("\n")[0], MAX_ERROR)
-    times = f" {row['count']:,} times" if row["count"] > 1 else ""
+    others = (log.row for log in logs if log.row["node"] != row["node"] and log.location == source.location)
+    count = row["count"] + sum(other["count"] for other in others if other["pattern"] == row["pattern"])
+    times = f" {count:,} times" if count > 1 else ""
     return f"{row['service']} logged “{error}”{times}{place}."
 
 
