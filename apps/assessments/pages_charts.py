@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from apps.assessments.pages_matrix import fault_name
 from apps.reports import contents, journeys
+from apps.reports._calls import of_calling_journeys
 from apps.reports.charts import Chart, charts
 from apps.runs.models import Run
 from engine.assessment import kinds, rules
@@ -30,7 +31,8 @@ def drawings(findings: Iterable[Finding], most: int = MAX_CHARTS) -> dict[str, D
     runs = Run.objects.select_related("version__experiment", "target").in_bulk({f.run for f in first})
     drawn = {}
     for pk, run in runs.items():
-        result, intervals = contents.report(run), contents.intervals(run)
+        result = contents.report(run)
+        intervals = list(of_calling_journeys(contents.intervals(run), result))
         for finding in first:
             if finding.run == str(pk) and (drawing := _drawing(finding, result, intervals)):
                 drawn[finding.key] = drawing
