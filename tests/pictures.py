@@ -62,6 +62,7 @@ def _take(board: Board, page: Page) -> None:
     expect(page.get_by_text("Looking for running services")).to_have_count(0)
     page.screenshot(path=IMAGES / "add-service.png", clip={"x": 0, "y": 0, "width": 1440, "height": 470})
     board.command.wait_for("Demo finished", 600)
+    page.set_viewport_size({"width": 1440, "height": 920})  # down to the fix of the second finding
     page.goto(f"{board.url}/assessments/1/")
     expect(page.locator(".finding svg").first).to_be_visible()
     expect(page.locator(".finding .location").first).to_be_in_viewport()
