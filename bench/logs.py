@@ -29,10 +29,13 @@ MAX_DIFFERENCE = 0.05  # seconds
 MAX_GROWTH = 5 * 2**20  # bytes in the second half of the long run
 PASSWORD = "rhubarb-7-crumble"
 SERVER = """
-import http.server, os, signal, sys
+import contextlib, os, signal, socket, sys
 signal.signal(signal.SIGCONT, lambda *_: os.write(2, f"ERROR db rejects {os.environ['DB_PASSWORD']}\\n".encode()))
-http.server.HTTPServer.request_queue_size = 1024  # a repeated SYN would blur the recovery time
-http.server.HTTPServer(("127.0.0.1", int(sys.argv[1])), http.server.SimpleHTTPRequestHandler).serve_forever()
+server = socket.create_server(("127.0.0.1", int(sys.argv[1])), backlog=1024)
+while True:
+    with server.accept()[0] as client, contextlib.suppress(OSError):
+        client.recv(4096)
+        client.sendall(b"HTTP/1.1 200 OK\\r\\nContent-Length: 0\\r\\nConnection: close\\r\\n\\r\\n")
 """
 # A process of its own, so that the lines also come during the fault and its rollback.
 FLOOD = """
@@ -69,7 +72,7 @@ def run(target: Target, state: Path, baseline: int) -> tuple[Result, list[int]]:
     if result.recovery.time_to_recover_from_injected is None or (
         target.logs and "db rejects" not in str(new)
     ):
-        raise SystemExit(f"{result.headline}; new lines: {new}")
+        raise SystemExit(f"logs: {target.logs}; {result.headline}; new lines: {new}")
     return result, list(memory.values())
 
 
