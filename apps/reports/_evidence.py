@@ -53,8 +53,8 @@ def evidence(result: Result) -> Evidence:
     exits, stacks, logs = (rows_of(result.measurements, name) for name in ("exits", "stacks", "logs"))
     kinds = (
         ("exits", "Exits and restarts", list(_exits(exits))),
-        ("requests", "First failed requests", list(_requests(result))),
         ("stacks", "Stacks", list(_stacks(stacks))),
+        ("requests", "First failed requests", list(_requests(result))),
         ("logs", "New in the logs", list(_patterns(logs))),
     )
     groups = [
@@ -101,8 +101,8 @@ def _requests(result: Result) -> Iterator[Entry]:
     for failure, journey, fault in sorted(failures, key=lambda item: item[0].at):
         if (step := (journey, fault.partition(".")[0])) not in seen:
             seen.add(step)
-            line = " → ".join(failure.text.split("\n", 1))
-            title = text.shorten(" ".join(line.split()), MAX_TITLE)
+            line = " · ".join(failure.text.replace("\n", " → ", 1).splitlines())
+            title = text.shorten(line, MAX_TITLE)
             about = _joined(f"Journey {journey}", failure.node, lines.get(fault, ""))
             whole = "" if title == line else failure.text
             yield Entry(failure.at, title, about, whole, quoted=True, trace_id=failure.trace_id)
@@ -138,7 +138,7 @@ def _gaps(what: str, rows: list[Json]) -> Iterator[str]:
     for same in _grouped((row for row in rows if row.get("missing")), why_missing):
         yield f"No {what} of {_nodes(same)}: {why_missing(same[0])}"
     if dropped := [row for row in rows if row.get("dropped")]:
-        lost = text.count(sum(row["dropped"] for row in dropped), "log line" if what == "logs" else "stack")
+        lost = text.count(sum(row["dropped"] for row in dropped), "log line")
         yield f"Dropped at a limit: {lost} of {_nodes(dropped)}."
 
 

@@ -18,7 +18,14 @@ if TYPE_CHECKING:
     from weasyprint import Document
 
 STATIC = settings.BASE_DIR / "static"
-SHEETS = ("css/tokens.css", "css/app.css", "css/run.css", "css/story.css", "css/report.css")
+SHEETS = (
+    "css/tokens.css",
+    "css/app.css",
+    "css/run.css",
+    "css/story.css",
+    "css/report.css",
+    "css/evidence.css",
+)
 DRAWINGS = ("css/story.css", "css/report.css")
 FACE = re.compile(r"@font-face\s*{[^}]*}\s*|@import[^;]*;\s*")
 LIGHT = re.compile(r"light-dark\(\s*((?:[^(),]|\([^()]*\))+),\s*(?:[^()]|\([^()]*\))+\)")

@@ -225,7 +225,7 @@ export class Charts {
     return [
       ...turns.map(({ at, text }, i) => ({ at, text: i < NAMED_TURNS ? text : '', tone: 'muted', line: { width: 1, dash: 'dot' }, y: 0.3 + 0.13 * i })),
       ...(violation ? [{ at: violation.at, text: 'Consistency violation', tone: 'red', line: { width: 2, dash: 'dash' }, y: 0.16 }] : []),
-      ...(back ? [{ at: back.at, text: back.text, tone: 'teal-ink', line: { width: 1.4, dash: 'dot' }, y: 0 }] : []),
+      ...(back ? [{ at: back.at, text: back.text, tone: 'teal-ink', line: { width: 1.4, dash: 'dot' }, y: 0.08 }] : []),
     ]
   }
 

@@ -171,7 +171,7 @@ export const PLOTS = [
   },
   {
     name: 'logs', title: 'Logs and exits', subtitle: 'new log patterns, exits and restarts', has: ({ logMarks, exits }) => logMarks.length + exits.length > 0,
-    traces: logTraces, hovermode: 'closest', height: () => 64,
+    traces: logTraces, hovermode: 'closest', height: () => 72,
     yaxis: { type: 'category', categoryorder: 'array', categoryarray: ['logs', 'exits'], range: [1.6, -0.6], tickmode: 'array', tickvals: ['logs', 'exits'] },
   },
   { name: 'latency', title: 'Latency', subtitle: 'per check', has: () => true, traces: latencyTraces, yaxis: { ...rising, ticksuffix: ' ms' } },

@@ -146,7 +146,7 @@ function showVerdict() {
   const link = make('a', 'btn primary', 'Open report')
   link.href = place.dataset.report
   const undecided = isReplaced(verdict) && !assessed.finding && 'The assessment decides whether this run shows a defect'
-  const said = isReplaced(verdict) ? [assessed.finding, verdict.headline] : [verdict.headline, assessed.finding]
+  const said = isReplaced(verdict) ? [assessed.finding || verdict.headline] : [verdict.headline, assessed.finding]
   const [first, ...rest] = [...said, verdict.details, undecided].filter(Boolean)
   place.replaceChildren(verdictPill(verdict), make('div', 'grow', make('strong', '', first), make('small', 'muted block-text', rest.join(' · '))), link)
 }

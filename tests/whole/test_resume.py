@@ -116,6 +116,7 @@ def test_no_event_is_missed_and_none_comes_twice(board: Board, page: Page) -> No
     assert logged <= set(shown)
     # the charts are redrawn a few times a second: the last events are drawn a moment after they came
     expect(page.locator("#charts")).to_have_attribute("data-drawn", str(len(events)))
+    expect(page.locator("#logs-state")).to_have_text("No log lines recorded")  # they reconnect too
     assert "(reconnected)" in told_of(page)
     expect(reopened.locator("#charts")).to_have_attribute("data-drawn", str(len(events)))
     lived, later = drawn(page), drawn(reopened)

@@ -24,6 +24,10 @@ class Assessed(NamedTuple):
     pill: str = ""
 
     @property
+    def explains_verdict(self) -> bool:
+        return bool(self.findings and self.word)
+
+    @property
     def headline(self) -> str:
         return f"{self.findings[0].title}: {self.findings[0].text.removesuffix('.')}" if self.findings else ""
 

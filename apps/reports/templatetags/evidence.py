@@ -1,11 +1,9 @@
 """What a report says first: why the run got its verdict, its evidence, and the expectations that did not pass."""
 
-import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
 from django import template
-from django.utils.html import escape, format_html_join
 
 from apps.reports.templatetags.figures import Judged, by_service, violations
 from engine import text
@@ -62,13 +60,6 @@ def evidence_rows(result: Result) -> list[Judged]:
 def calling_journeys(calls: CallsUnderFault) -> list[CallsOfJourney]:
     """Findings count the calls of one journey. The mean is lower, because it includes journeys that make none."""
     return sorted((own for own in calls.journeys if own.calls), key=lambda own: -(own.calls or 0))
-
-
-@register.filter
-def with_code(sentence: str) -> str:
-    """Escapes the sentence, and shows what is in backticks as code."""
-    *parts, rest = re.split("`([^`]+)`", sentence)
-    return format_html_join("", "{}<code>{}</code>", zip(parts[::2], parts[1::2], strict=True)) + escape(rest)
 
 
 class Folded(NamedTuple):
