@@ -22,7 +22,7 @@ for (const fault of faults) {
 }
 
 // The analysis knows which journeys make the calls. The live page has the mean of all.
-PLOTS.find(({ name }) => name === 'calls').subtitle = 'for each pass of the journeys that make them'
+PLOTS.find(({ name }) => name === 'calls').subtitle = 'for each pass of the calling journeys, 2 s mean'
 
 /** The charts that explain the verdict or the findings are open. The others are drawn when their fold opens. */
 function draw(root) {
