@@ -51,7 +51,7 @@ def _take(board: Board, page: Page) -> None:
     _wait_for(lambda: board.api("GET", "hurt")["hurt"])
     page.wait_for_timeout(4000)  # the charts show a while of the fault
     page.screenshot(path=IMAGES / "run.png")
-    _wait_for(lambda: _run(board, "done"))
+    board.command.wait_for("Demo finished", 600)  # until then, a banner may show an active fault
     page.goto(f"{board.url}/runs/{run['id']}/report/")
     expect(page.locator("[data-points]").first).to_be_visible()
     page.screenshot(path=IMAGES / "report.png")
@@ -61,7 +61,6 @@ def _take(board: Board, page: Page) -> None:
     page.goto(f"{board.url}/services/add/")
     expect(page.get_by_text("Looking for running services")).to_have_count(0)
     page.screenshot(path=IMAGES / "add-service.png", clip={"x": 0, "y": 0, "width": 1440, "height": 470})
-    board.command.wait_for("Demo finished", 600)
     page.set_viewport_size({"width": 1440, "height": 920})  # down to the fix of the second finding
     page.goto(f"{board.url}/assessments/1/")
     expect(page.locator(".finding svg").first).to_be_visible()
