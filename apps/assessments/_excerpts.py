@@ -25,7 +25,7 @@ class Listing(NamedTuple):
 
     gist: str
     stretches: list[Stretch]
-    count: str
+    amount: str
     trace_url: str
 
 

@@ -51,7 +51,7 @@ def _zero(run: Run) -> int | None:
     return next((phase["ns"] for phase in phases if "ns" in phase), None)
 
 
-@shared_task(name="runs.logs")
+@shared_task(name="runs.logs")  # type: ignore[untyped-decorator]  # Celery has no types
 def read(run_id: int, offset: int, zero: int) -> Json:
     """The complete entries after byte `offset`, as rows like those of the result."""
     data = b""

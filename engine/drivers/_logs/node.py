@@ -46,7 +46,7 @@ class NodeLogs:
         self._search_at = 0.0
         self._environment: Mapping[str, str] = {}
         driver = control(node)
-        self._stream = LogStream(self._follow) if isinstance(driver, Logs) else None
+        self._stream: LogStream | None = LogStream(self._follow) if isinstance(driver, Logs) else None
         self._has_processes = isinstance(driver, Host) or not self._stream
 
     @property
