@@ -69,7 +69,8 @@
     no-timeout:
       postgres: >-
         Add `"OPTIONS": {"connect_timeout": 3}` to the database in `DATABASES`. No option ends a query on a frozen
-        server, not even `statement_timeout`. Connect through a local PgBouncer with `query_timeout = 3`.
+        server, not even `statement_timeout`.
+        Have a `threading.Timer` shut down the socket of a late query, or connect through a local PgBouncer with `query_timeout = 3`.
       mysql: &django-mysql >-
         Add `"OPTIONS": {"connect_timeout": 3, "read_timeout": 3, "write_timeout": 3}` to the database in `DATABASES`.
       mariadb: *django-mysql
@@ -88,7 +89,8 @@
     no-timeout:
       postgres: >-
         Pass `pool_timeout=3, connect_args={"connect_timeout": 3}` to `create_engine`. No option of psycopg ends a query
-        on a frozen server, not even `statement_timeout`. Connect through a local PgBouncer with `query_timeout = 3`.
+        on a frozen server, not even `statement_timeout`.
+        Have a `threading.Timer` shut down the socket of a late query, or connect through a local PgBouncer with `query_timeout = 3`.
       mysql: &sqlalchemy-mysql >-
         Pass `pool_timeout=3, connect_args={"connect_timeout": 3, "read_timeout": 3, "write_timeout": 3}` to `create_engine`.
       mariadb: *sqlalchemy-mysql
@@ -108,7 +110,7 @@
     connecting: &libpq-connect Pass `connect_timeout=3` to `connect`. It doesn't limit queries on open connections.
     no-timeout: &libpq-read >-
       Pass `connect_timeout=3` to `connect`. No option ends a query on a frozen server, not even `statement_timeout`.
-      Connect through a local PgBouncer with `query_timeout = 3`.
+      Have a `threading.Timer` shut down the socket of a late query, or connect through a local PgBouncer with `query_timeout = 3`.
     no-reconnect: A lost connection stays closed. Check `if connection.closed:` before each use, and connect again.
     leak: Call `pool.putconn(connection)` or `connection.close()` in `finally`. `with connection:` only ends the transaction.
 
@@ -134,8 +136,9 @@
   frames: (^|/)celery/backends/
   fixes:
     no-timeout: >-
-      Set `redis_socket_timeout = 2` and `redis_socket_connect_timeout = 1`, and pass `timeout=3` to `get`. Give tasks
-      whose result is never read `ignore_result=True`. The broker has its own timeouts in `broker_transport_options`.
+      Set `redis_socket_timeout = 2` and `redis_socket_connect_timeout = 1`, and pass `timeout=3` to `get`. Limit reconnecting
+      with `result_backend_transport_options = {"retry_policy": {"max_retries": 0}}`.
+      The broker has its own timeouts in `broker_transport_options`.
 
 - name: Celery
   docs: https://docs.celeryq.dev/en/stable/userguide/configuration.html#broker-settings
@@ -146,6 +149,7 @@
     no-timeout:
       redis: >-
         Set `broker_transport_options = {"socket_timeout": 2, "socket_connect_timeout": 1, "max_retries": 0}`.
+        Each retry waits again, so also set `task_publish_retry_policy = {"max_retries": 1}`.
     hard-dependency: Catch `kombu.exceptions.OperationalError` around `delay` and `apply_async`, and answer without the task.
     no-reconnect:
       redis: >-
@@ -182,7 +186,7 @@
   fixes:
     no-timeout: >-
       Pass `socket_timeout=1, socket_connect_timeout=1` to the client or its pool. Blocking commands need a longer
-      `socket_timeout` than their own wait.
+      `socket_timeout` than their own wait. Newer versions retry each timeout, which `retry=Retry(NoBackoff(), 1)` limits.
     retry-storm: Pass `retry=Retry(ExponentialBackoff(base=0.05), 2)` to the client, and don't retry around it.
     duplicate-effect: Pass `retry=Retry(NoBackoff(), 0)` to clients whose commands aren't safe to repeat, and don't retry around them.
     no-reconnect: The client reconnects on its next command. Catch `redis.RedisError` inside the loop that listens or polls, and go on.
