@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
 from engine import ROOT, undo
@@ -31,6 +31,7 @@ SOURCES = Path(__file__).with_name("timeout_clients")
 ENGINE = [sys.executable, "-m", "engine"]
 TIMEOUTS = {"none": (0, 0), "connect": (2, 0), "both": (2, 3)}  # seconds to connect and to read
 WAYS = ("kernel", "exec", "link")
+QUESTIONS = ["--only", "hanging", "--only", "unreachable"]
 TOLERANCE = 0.1
 
 
@@ -53,8 +54,13 @@ def commands(folder: Path) -> dict[str, list[str]]:
 
 
 @contextmanager
-def serving(command: list[str], numbers: tuple[int, ...], log: Path) -> Iterator[None]:
-    with log.open("w") as out, subprocess.Popen([*command, *map(str, numbers)], stdout=out, cwd=ROOT) as shop:
+def serving(command: list[str], numbers: tuple[int, ...], log: Path, **options: Any) -> Iterator[None]:
+    """`options` are those of Popen."""
+    options.setdefault("cwd", ROOT)
+    with (
+        log.open("w") as out,
+        subprocess.Popen([*command, *map(str, numbers)], stdout=out, **options) as shop,
+    ):
         try:
             until(lambda: listeners(numbers[0]))
             yield
@@ -62,14 +68,14 @@ def serving(command: list[str], numbers: tuple[int, ...], log: Path) -> Iterator
             shop.terminate()
 
 
-def assess(folder: Path, port: int, dependency: dict[str, object]) -> set[str]:
+def assess(folder: Path, port: int, dependency: dict[str, object], options: list[str]) -> set[str]:
     """Writes result.json. Returns the ways that the faults took, as their undo records name them."""
     node = {"address": f"127.0.0.1:{port}", "driver": {"process": {"port": port}}}
     shop = {"name": "shop", "kind": "http", "depends_on": ["ratings"], "nodes": [node]}
     journey = {"name": "browse", "steps": [{"get": "/product"}]}
     file, state, ways = folder / "assess.yaml", folder / "state", set[str]()
     file.write_text(json.dumps({"target": "shop", "targets": [shop, dependency], "journeys": [journey]}))
-    options = ["--only", "hanging", "--only", "unreachable", "--json", str(folder / "result.json")]
+    options = [*options, "--json", str(folder / "result.json")]
     env = {**os.environ, "CHAOSBOARD_STATE": str(state)}
     with (folder / "assess.log").open("w") as log:
         run = subprocess.Popen([*ENGINE, "assess", file, *options], stdout=log, stderr=log, env=env, cwd=ROOT)
@@ -95,7 +101,7 @@ def measure(case: Case, shops: dict[str, list[str]], folder: Path, free: list[in
         command = [*ENGINE, "exec", "--"] * (case.way == "exec") + shops[case.client]
         stack.enter_context(serving(command, (port, to, *TIMEOUTS[case.timeouts]), folder / "waits"))
         kind = "postgres" if case.client == "psycopg" else "http"
-        ways = assess(folder, port, {"name": "ratings", "kind": kind, "nodes": [node]})
+        ways = assess(folder, port, {"name": "ratings", "kind": kind, "nodes": [node]}, QUESTIONS)
     is_right, text = compare(case, folder) if ways == {case.way} else (False, f"took the ways {ways}")
     print(f"{' '.join(case):24} {text}{'' if is_right else f'  WRONG, see {folder}'}", flush=True)
     return is_right

@@ -1,11 +1,16 @@
 """A fix names the library that the evidence shows, and no other."""
 
-import pytest
+from pathlib import Path
 
+import pytest
+import yaml
+
+from bench import fixes
 from engine import kinds
 from engine.assessment import rules
 from engine.assessment._libraries import advice, libraries
 
+RECORDED = yaml.safe_load(Path(__file__).with_name("library_evidence.yaml").read_text())
 OWN = "/srv/shop/views.py"
 SOCKET = "/usr/lib/python3.11/http/client.py"
 REQUESTS = ("requests/api.py", "urllib3/connection.py", SOCKET)
@@ -73,3 +78,11 @@ def test_the_data_has_only_known_kinds_and_each_fix_has_code() -> None:
             fixes = {library.fix(finding, kind) for kind in library.kinds} - {""}
             assert fixes
             assert all("`" in fix and fix.count("`") % 2 == 0 and fix.endswith(".") for fix in fixes)
+
+
+@pytest.mark.parametrize("program", RECORDED)
+def test_real_evidence_names_its_library_and_only_for_its_kind_of_dependency(program: str) -> None:
+    (case,) = (case for case in fixes.cases() if case.program == program)
+    for dependency in ("http", "postgres", "redis"):
+        found = advice(case.kinds[0], dependency, [RECORDED[program]])
+        assert (found and found.library) == (case.library if dependency == case.dependency else None)

@@ -1,0 +1,11 @@
+// Does not listen for the errors of idle connections.
+const express = require("express");
+const pg = require("pg");
+const pool = new pg.Pool({ host: "127.0.0.1", port: process.argv[3], user: "postgres" });
+
+const app = express();
+app.get("/", (request, response) => response.end());
+app.get("/product", async (request, response) => {
+  response.json((await pool.query("SELECT 1")).rows);
+});
+app.listen(process.argv[2], "127.0.0.1");
