@@ -60,7 +60,15 @@ def check(observation: Observation, history: History, *kinds: str) -> Checked:
     cleared = [
         Cleared(observation.again, tuple(own), *scope, observation.cut_after) for scope, own in clear.items()
     ]
-    return Checked(observation, signs, cleared, gaps)
+    return Checked(observation, [_with_causes(each, signs) for each in signs], cleared, gaps)
+
+
+def _with_causes(symptom: Sign, signs: list[Sign]) -> Sign:
+    """The most specific cause wins: a process that exited has crashed, and has not merely failed to reconnect."""
+    kind, service = symptom.finding.kind, symptom.finding.service
+    others = (each.finding for each in signs if each.finding.service == service)
+    causes = (other.key for other in others if kind in REGISTRY.get(other.kind).explains)
+    return symptom._replace(symptom_of=(*symptom.symptom_of, *causes))
 
 
 def _outcomes(kind: str, observation: Observation, history: History) -> list[Outcome]:

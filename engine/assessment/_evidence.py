@@ -64,7 +64,7 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     )
     if not finding.location:
         finding = replace(finding, missing=_missing(finding, observation, source))
-    return _advised(finding, "crash" if has_crashed else finding.kind, observation, history)
+    return _advised(finding, finding.kind, observation, history)
 
 
 def _rows(observation: Observation, collector: str, service: str) -> list[Json]:

@@ -11,7 +11,7 @@ from engine.assessment import kinds, rules
 from engine.assessment.plan_parts import NotTested
 from engine.assessment.questions import Trait
 from engine.assessment.reporting import concluded
-from engine.assessment.result import DEFECT, RISK, Answer, Cell, Finding, Report
+from engine.assessment.result import DEFECT, FOUND, RISK, Answer, Cell, Finding, KindState, Report
 from engine.assessment.sign import circumstance, key
 from engine.encoding import encoding_of
 from engine.errors import BadInput, Problem, shape, suggest
@@ -150,7 +150,9 @@ def compared(report: Report, baseline: Report) -> Report:
     ranked = sorted(
         findings.values(), key=lambda finding: (finding.is_risk, not finding.new, -finding.harm, finding.key)
     )
-    return concluded(replace(report, findings=tuple(ranked), fixed=tuple(fixed)))
+    shown = {finding.kind for finding in ranked}
+    states = tuple(KindState(each.kind, FOUND) if each.kind in shown else each for each in report.kinds)
+    return concluded(replace(report, findings=tuple(ranked), kinds=states, fixed=tuple(fixed)))
 
 
 def _still_open(finding: Finding, report: Report) -> NotTested | None:

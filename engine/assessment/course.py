@@ -4,9 +4,10 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
 from engine import text
-from engine.assessment import reading
+from engine.assessment import _quick, reading
 from engine.assessment._stopped import first_stop
 from engine.assessment.course_record import Record, has_begun
+from engine.assessment.observations import observations
 from engine.assessment.plan_parts import CHECK, NotTested, Plan, Step, Try
 from engine.assessment.question_answers import left_blocked, stays_broken
 from engine.assessment.questions import is_search, next_search_step
@@ -15,6 +16,8 @@ from engine.judge.result import Result
 RUN, WAIT, DONE = "run", "wait", "done"
 OPEN, SKIPPED = "open", "skipped"  # with DONE, the states of a step
 ENDINGS = ("finished", "failed")  # of a run that nothing has stopped
+OUT_OF_TIME = "The time of a quick assessment is over."
+PREFLIGHT = 3.0  # seconds of a run that its duration leaves out
 FIRST_CHECKS = 2  # of an application that has not worked yet
 
 
@@ -52,9 +55,21 @@ def next_action(plan: Plan, tries: Sequence[Try]) -> Action:
 
 def _at_any_load(plan: Plan, record: Record) -> Action:
     upcoming, repair = _upcoming(plan, record), _repair(plan, record)
+    if _is_out_of_time(plan, record, upcoming):
+        upcoming = Action(DONE, text=OUT_OF_TIME)
     if repair and repair.kind == WAIT and upcoming.kind == DONE:
         return Action(DONE, text=repair.text, services=repair.services)
     return repair or upcoming
+
+
+def _is_out_of_time(plan: Plan, record: Record, upcoming: Action) -> bool:
+    """Defects make faults last longer. Without one, the assessment goes on, since stopping would leave no verdict."""
+    if not plan.time_limit or not upcoming.step:
+        return False
+    spent = sum((result.duration or 0.0) + PREFLIGHT for _, result in record.runs)
+    if spent + upcoming.step.duration <= plan.time_limit:
+        return False
+    return any(not found.is_risk for found in reading.read(observations(plan, record.tries)).findings)
 
 
 def _stuck(record: Record) -> list[str]:
@@ -168,6 +183,8 @@ def left_out(plan: Plan, tries: Sequence[Try]) -> list[NotTested]:
     if (repair := _repair(plan, record)) and repair.kind == WAIT:
         remedy = f"Restart {text.join(repair.services)} and resume the assessment, or allow it to restart services."
         usual = "An earlier fault has left the application broken.", remedy
+    elif plan.time_limit and _is_out_of_time(plan, record, _upcoming(plan, record)):
+        usual = OUT_OF_TIME, _quick.REMEDY
     return [
         NotTested(step.service, step.dependency, question, *(record.why_unanswered(step, question) or usual))
         for step in plan.steps

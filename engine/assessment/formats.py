@@ -133,6 +133,7 @@ def text(report: Report) -> str:
                 f"    {cell.journey:<{width}}  {_impact(cell):<10}  {', '.join(figures(cell))}".rstrip()
             )
     for title, listed in (
+        (report.coverage, [f"  {state}: {names}" for state, names in _kinds(report)]),
         ("Not tested", [f"  {place}: {why}" for place, why in _gaps(report.not_tested)]),
         ("Seen once, not confirmed", [f"  {f.kind}: {f.text}" for f in report.unconfirmed]),
         (
@@ -145,6 +146,14 @@ def text(report: Report) -> str:
     lines += [f"Risks: {_risks(report)}"] if report.risks else []
     lines += _numbered(list(filter(report.fails_on, report.risks)))  # what fails a build is explained in full
     return "\n".join(map(_line, [*lines, words.verdict_line(report.verdict, report.headline)])) + "\n"
+
+
+def _kinds(report: Report) -> list[tuple[str, str]]:
+    """Each state with its kinds. Those that were not tested have a row for each reason."""
+    names: dict[tuple[str, str], list[str]] = {}
+    for each in report.kinds:
+        names.setdefault((words.capitalize(each.state.replace("-", " ")), each.reason), []).append(each.kind)
+    return [(state, ", ".join(own) + (why and f". {why}.")) for (state, why), own in names.items()]
 
 
 def _risks(report: Report) -> str:
@@ -257,6 +266,9 @@ def markdown(report: Report) -> str:
             *_section("Fixed since the baseline", _table(["Kind", "Service"], fixed)),
             *_section("Seen once, not confirmed", _table(["Kind", "Measurement"], doubts)),
             *_section("Matrix", _table(["Dependency", *map(_plain, report.journeys)], matrix)),
+            *_section(
+                report.coverage, _table(["Result", "Kinds"], [[*map(_plain, row)] for row in _kinds(report)])
+            ),
             *_section("Not tested", _table(["Fault", "Reason"], gaps)),
         ]
     )

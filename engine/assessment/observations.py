@@ -61,9 +61,13 @@ class Observation:
     def question(self) -> str:
         return self.step.question(self.fault.id)
 
+    @property
+    def traits(self) -> Trait:
+        return questions.named(self.question).traits
+
     def has(self, trait: Trait) -> bool:
         """Whether its question has the trait."""
-        return trait in questions.named(self.question).traits
+        return trait in self.traits
 
     @property
     def circumstance(self) -> str:

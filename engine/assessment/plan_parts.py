@@ -37,6 +37,7 @@ class Options(JsonObject):
         default_factory=dict
     )
     fail_on: Annotated[str, "findings, or defects to let risks pass"] = FINDINGS
+    quick: Annotated[bool, "ask only the most telling questions, in about 3 minutes"] = False
 
 
 @dataclass(frozen=True)
@@ -123,6 +124,7 @@ class Service(JsonObject):
     health_page: Annotated[str, "the path that its probe asks; empty where none is known"] = ""
     failover: Annotated[float, "how long one may take by its settings; 0 where that is not known"] = 0.0
     failover_setting: Annotated[str, "the setting that shortens it"] = ""
+    has_driver: Annotated[bool, "whether a driver controls its nodes, and so sees their exits"] = True
 
 
 @dataclass(frozen=True)
@@ -154,6 +156,7 @@ class Plan(JsonObject):
     fail_on: Annotated[str, "findings, or defects to let risks pass"] = FINDINGS
     shortest: Annotated[float, "that the assessment takes"] = 0.0
     longest: Annotated[float, "that it takes with a weak application, without waiting for a person"] = 0.0
+    time_limit: Annotated[float, "of a quick one: with a defect, no run begins that would end later"] = 0.0
 
     def step(self, key: str) -> Step:
         """The step or the part of a step with this key. Raises KeyError."""

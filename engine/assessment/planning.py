@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
 
-from engine.assessment import _duration, plan_choice, questions
+from engine.assessment import _duration, _quick, plan_choice, questions
 from engine.assessment.plan_parts import CHECK, NotTested, Options, Plan, Service, Step, active_limit
 from engine.assessment.plan_scope import Scope
 from engine.assessment.questions import (
@@ -19,7 +19,7 @@ from engine.assessment.questions import (
     Trait,
     restart_of,
 )
-from engine.errors import BadInput, EngineError, Refused, Unreachable
+from engine.errors import BadInput, EngineError, Problem, Refused, Unreachable
 from engine.experiment import Experiment, destinations
 from engine.experiment import Step as ExperimentStep
 from engine.experiment.from_document import ExperimentReader
@@ -49,6 +49,10 @@ def plan(
     `allow` may refuse an experiment by an EngineError. `rehearse` also looks at the nodes themselves, and changes
     nothing there. Raises BadInput for a mistake in a journey or in `options.only`.
     """
+    if options.quick and options.tipping_point:
+        raise BadInput(
+            [Problem("quick", "The tipping point takes longer than 3 minutes. Choose one of the two.")]
+        )
     scope = Scope(entry, services, journeys)
     planner = _Planner(scope, options, allow, rehearse)
     for service in scope.services:
@@ -59,6 +63,8 @@ def plan(
         step for search in questions.searches() for step in search.steps(steps, scope.journeys, options)
     ]
     chosen, not_tested = plan_choice.chosen(steps, [*_lacking(scope), *planner.not_tested], options.only)
+    if options.quick:
+        chosen, not_tested = _quick.chosen(chosen, not_tested, entry.name)
     return Plan(
         entry.name,
         chosen,
@@ -73,6 +79,7 @@ def plan(
                 s.optional,
                 s.connection.path,
                 *planner.failovers[s.name],
+                has_driver=any(node.control for node in s.nodes),
             )
             for s in scope.services
         ),
@@ -80,6 +87,7 @@ def plan(
         tuple(planner.repairs(chosen)),
         options.fail_on,
         *_duration.bounds(chosen),
+        time_limit=_quick.TIME_LIMIT if options.quick else 0.0,
     )
 
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 from engine import text
 from engine.assessment import (
     _checking,
+    _coverage,
     _evidence,
     _pace,
     course,
@@ -23,7 +24,7 @@ from engine.verdict import Verdict
 
 def report(plan: Plan, tries: Sequence[Try]) -> Report:
     every = observations.observations(plan, tries)
-    findings, unconfirmed = reading.read(every)
+    findings, unconfirmed = read = reading.read(every)
     cells = tuple(matrix.cells(plan, every))
     answered = {seen.step.whole for seen in every if not seen.is_hardly_hit}
     breaking = {found.dependency for found in findings if rules.named(found.kind).category == rules.RECOVERY}
@@ -54,6 +55,7 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
             unconfirmed=tuple(unconfirmed),
             tested=tuple(gaps.fully_measured(every)),
             pace=pacing.sentence,
+            kinds=_coverage.states(read, latest),
             fail_on=plan.fail_on,
             cleared=tuple(dict.fromkeys(cleared for checked in latest for cleared in checked.cleared)),
         )
@@ -79,8 +81,11 @@ def concluded(report: Report) -> Report:
     else:
         headline = text.capitalize(nothing) if report.complete else f"Incomplete, with {nothing} so far"
     headline += f", {text.count(len(risks), f'{new}risk')}" if risks else ""
-    counts = {"known": known, "not tested": len(report.not_tested)}
-    parts = [headline, *(f"{count:,} {what}" for what, count in counts.items() if count)]
+    coverage, left = report.coverage if report.complete and not defects else "", len(report.not_tested)
+    untested = text.count(left, "question") if coverage else f"{left:,}"
+    parts = filter(
+        None, [headline, f"{known:,} known" * bool(known), coverage, f"{untested} not tested" * bool(left)]
+    )
     otherwise = Verdict.HELD if report.complete else Verdict.UNKNOWN
     verdict = Verdict.VIOLATED if any(map(report.fails_on, report.findings)) else otherwise
     return replace(report, verdict=verdict, headline=" · ".join(parts))

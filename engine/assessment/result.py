@@ -11,6 +11,7 @@ from engine.verdict import Verdict
 
 HARD, OPTIONAL = "hard", "optional"
 DEFECT, RISK = "defect", "risk"
+FOUND, CLEAR, NOT_TESTED = "found", "clear", "not-tested"
 
 
 @dataclass(frozen=True)
@@ -105,6 +106,19 @@ class Cleared(JsonObject):
 
 
 @dataclass(frozen=True)
+class KindState(JsonObject):
+    """Whether the assessment tested for one kind of weakness, and with which result."""
+
+    kind: str
+    state: Annotated[str, "found, clear or not-tested"]
+    reason: Annotated[str, "why it was not tested"] = ""
+
+    @property
+    def title(self) -> str:
+        return getattr(rules.named(self.kind), "title", self.kind)
+
+
+@dataclass(frozen=True)
 class Answer(JsonObject):
     """How a journey took one fault of a dependency."""
 
@@ -195,6 +209,13 @@ class Report(JsonObject):
     cleared: Annotated[tuple[Cleared, ...], "by the last run of each question. Only these fix a finding"] = ()
     fail_on: Annotated[str, "findings, or defects where risks pass"] = FINDINGS
     pace: Annotated[str, "to what the load was lowered, and why; empty where it ran as planned"] = ""
+    kinds: Annotated[tuple[KindState, ...], "one for each rule; empty in reports of earlier releases"] = ()
+
+    @property
+    def coverage(self) -> str:
+        """`14 of 20 kinds tested`."""
+        tested = sum(each.state != NOT_TESTED for each in self.kinds)
+        return f"{tested} of {len(self.kinds)} kinds tested" if self.kinds else ""
 
     def fails_on(self, finding: Finding) -> bool:
         return finding.new is not False and not (finding.is_risk and self.fail_on == DEFECTS)

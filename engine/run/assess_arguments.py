@@ -26,6 +26,7 @@ def add_arguments(parser: Any) -> None:
         choices=("findings", "defects"),
         help="with defects, risks such as a single node pass; default: the file's fail_on, or findings",
     )
+    add("--quick", action="store_true", help="ask only the most telling questions, in about 3 minutes")
     add("--dry-run", action="store_true", help="print the plan without running it")
     add(
         "--only",

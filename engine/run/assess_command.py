@@ -39,9 +39,14 @@ def _fail_on(arguments: Any, default: str) -> str:
 
 
 def options_of(arguments: Any, fail_on: str = FINDINGS) -> Options:
-    options = Options(tuple(arguments.only), arguments.tipping_point, arguments.restart)
+    options = Options(
+        tuple(arguments.only),
+        arguments.tipping_point,
+        arguments.restart,
+        quick=getattr(arguments, "quick", False),
+    )
     if arguments.resume and (arguments.dry_run or options != Options()):
-        why = "Continues the plan as it was. Leave out --dry-run, --only, --tipping-point and --restart."
+        why = "Continues the plan as it was. Leave out --dry-run, --only, --quick, --tipping-point and --restart."
         raise BadInput([Problem("--resume", why)])
     return replace(options, fail_on=_fail_on(arguments, fail_on))
 

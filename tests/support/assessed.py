@@ -68,6 +68,7 @@ class Taken:
     lost: Mapping[str, int] = field(default_factory=dict)
     duplicated: Mapping[str, int] = field(default_factory=dict)
     untested: str = ""
+    exits: Sequence[Mapping[str, object]] = ()  # of the API; `at` and `back_at` count from the injection
 
 
 def step(service: str, dependency: str, questions: Sequence[str]) -> Step:
@@ -146,6 +147,7 @@ def result(planned: Step, taken: Sequence[Taken]) -> Result:
         name=planned.key,
         target=planned.service,
         duration=at,
+        measurements={"exits": [_exit(fault, **row) for fault, each in pairs for row in each.exits]},
         phases=(Phase("recovery", faults[-1].healed_at or at, at),) if faults else (),
         faults=tuple(faults),
         probes=(
@@ -158,6 +160,11 @@ def result(planned: Step, taken: Sequence[Taken]) -> Result:
 
 
 Pairs = Sequence[tuple[Fault, Taken]]
+
+
+def _exit(fault: Fault, at=0.2, back_at=None, **more):
+    times = {"at": fault.injected_at + at, "back_at": back_at and fault.injected_at + back_at}
+    return {"service": "api", "node": "n1", **times, **more}
 
 
 def _outages(pairs: Pairs, journey: str) -> tuple[Outage, ...]:

@@ -129,6 +129,7 @@ class Question:
 
     circumstance: ClassVar[str] = "while {dependency} failed"
     order: ClassVar[int] = 1000  # within a step, the mildest first
+    quick: ClassVar[int] = 0  # its rank in a quick assessment, 1 for the most telling; 0 leaves it out
     of_nodes: ClassVar[bool] = False  # asked once for each service, and not for each of its callers
     traits: ClassVar[Trait] = Trait.NONE
 

@@ -7,6 +7,7 @@ class Errors(Question):
 
     circumstance = "while {dependency} answered with errors"
     order = 20
+    quick = 6
     traits = Trait.UNAVAILABLE
 
     def scenarios(self, subject: Subject) -> list[Scenario]:

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from engine.assessment.observations import Observation, Seen
+from engine.assessment.questions import Trait
 from engine.registry import Registry
 
 __all__ = ["REGISTRY", "Clear", "Found", "History", "NotMeasured", "Observation", "Outcome", "Rule"]
@@ -66,6 +67,13 @@ class Rule(ABC):
     category: ClassVar[str] = ""  # DATA, RECOVERY or OUTAGE
     charts_health: ClassVar[bool] = False  # its chart also shows the health checks
     at_raised_load: ClassVar[bool] = False  # it also checks the runs that overload the application on purpose
+    explains: ClassVar[tuple[str, ...]] = ()  # kinds that are its symptoms, in one service under one fault
+    provoked_by: ClassVar[Trait] = Trait.NONE  # a fault tests for it if it has one of these; by default any
+    needs: ClassVar[str] = "a fault that takes effect"  # to be tested
+
+    def is_tested_by(self, observation: Observation) -> bool:
+        """Whether a Clear under this fault lets the report call the kind clear. A milder fault closes only its own findings."""
+        return not self.provoked_by or any(map(observation.has, self.provoked_by))
 
     @abstractmethod
     def check(self, observation: Observation, history: History) -> Outcome | Iterable[Outcome] | None:

@@ -29,6 +29,8 @@ class BlindHealthCheck(Rule):
     )
     identity = ("service",)
     charts_health = True
+    provoked_by = Trait.UNAVAILABLE | Trait.ENDS_NODE
+    needs = "a health page, and a dependency that is down"
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         for name in dict.fromkeys(journey.service for journey in observation.plan.journeys):

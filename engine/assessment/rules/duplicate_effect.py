@@ -19,6 +19,8 @@ class DuplicateEffect(Rule):
     fix = "Send an idempotency key with each attempt, or retry only calls that are safe to repeat."
     category = DATA
     chart = kinds.MARKS
+    provoked_by = Trait.LOSES_RESPONSES | Trait.SILENT | Trait.KILLS
+    needs = "a journey with an effect, and lost responses"
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         if wrong := _effects.without_fault(observation, DUPLICATED):

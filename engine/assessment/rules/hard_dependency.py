@@ -17,6 +17,11 @@ class HardDependency(Rule):
     harm = 50
     fix = "Make {service} catch the errors of {dependency} and answer without it, or remove it from optional."
     category = OUTAGE
+    needs = "a dependency that is marked optional"
+
+    def is_tested_by(self, observation: Observation) -> bool:
+        is_optional = any(optional_call(observation, journey) for journey in observation.journeys)
+        return is_optional and (observation.has(Trait.UNAVAILABLE) or observation.has(Trait.ENDS_NODE))
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         by_call: dict[paths.Call, list[Seen]] = {}

@@ -3,6 +3,7 @@ from dataclasses import replace
 
 from engine.assessment import kinds, paths
 from engine.assessment.observations import Observation
+from engine.assessment.questions import Trait
 from engine.assessment.rules import DATA, History, NotMeasured, Outcome, Rule, _effects, _losses
 from engine.assessment.rules._losses import Cause
 from engine.judge.journey_result import LOST
@@ -25,6 +26,8 @@ class LostEffect(Rule):
     identity = ("service",)
     category = DATA
     chart = kinds.MARKS
+    provoked_by = Trait.UNAVAILABLE | Trait.ENDS_NODE | Trait.LOSES_RESPONSES
+    needs = "a journey with an effect"
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         losses = _losses.of(observation, history)

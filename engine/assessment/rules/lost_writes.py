@@ -1,11 +1,12 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from engine.assessment import kinds
+from engine.assessment import kinds, paths
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
 from engine.assessment.rules import DATA, History, Outcome, Rule, _effects, _losses
 from engine.assessment.rules._losses import Cause
+from engine.target import WORKER
 
 
 class LostWrites(Rule):
@@ -17,6 +18,11 @@ class LostWrites(Rule):
     identity = ("dependency",)
     category = DATA
     chart = kinds.MARKS
+    needs = "a journey with an effect, and a store that can be killed"
+
+    def is_tested_by(self, observation: Observation) -> bool:
+        kind = paths.service(observation.plan, observation.dependency).kind
+        return observation.has(Trait.KILLS) and bool(observation.step.callers) and kind != WORKER
 
     def check(self, observation: Observation, history: History) -> Outcome | Iterator[Outcome] | None:
         if not observation.has(Trait.ENDS_NODE):

@@ -14,6 +14,8 @@ class Metastable(Rule):
     identity = ("service",)
     category = RECOVERY
     at_raised_load = True
+    provoked_by = Trait.RAISES_LOAD
+    needs = "the search for the tipping point"
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
         if observation.has(Trait.RAISES_LOAD):

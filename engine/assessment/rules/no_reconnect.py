@@ -5,6 +5,7 @@ from engine import text
 from engine.assessment import paths
 from engine.assessment.observations import Observation
 from engine.assessment.outage_signs import is_back
+from engine.assessment.questions import Trait
 from engine.assessment.rules import (
     RECOVERY,
     Clear,
@@ -20,7 +21,6 @@ from engine.assessment.rules._losses import Cause
 from engine.assessment.rules._outages import still_failed, unrecovered, was_overloaded
 
 RESUME = "Make {} reconnect to {} after an error, and renew its subscriptions and consumers."
-AFTER_EXIT = "Make {} handle the errors of its connections to {}, and run it under a supervisor."
 AFTER_OWN_RESTART = "Keep sessions and other state of {} outside its processes, or rebuild them at its start."
 
 
@@ -31,6 +31,11 @@ class NoReconnect(Rule):
     harm = 70
     fix = "Make {service} discard broken connections to {dependency} and open new ones."
     category = RECOVERY
+    provoked_by = Trait.REFUSES | Trait.ENDS_NODE
+    needs = "a dependency that is down or restarts"
+
+    def is_tested_by(self, observation: Observation) -> bool:
+        return bool(observation.step.callers) and super().is_tested_by(observation)
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         name, losses = observation.dependency, _losses.of(observation, history)
@@ -48,7 +53,7 @@ class NoReconnect(Rule):
             idle = f": {loss.service} did no work" if is_worker else ", and no more arrived"
             sentence = f"{loss.text}{idle} after {name} was back"
             found = _effects.found(loss.service, sentence, loss.wrong)
-            yield _with_exit(observation, replace(found, fix=RESUME.format(loss.service, name)))
+            yield replace(found, fix=RESUME.format(loss.service, name))
         else:
             yield Clear()
             yield from _losses.cleared(observation, losses)
@@ -66,17 +71,4 @@ def _still_failing(observation: Observation) -> Outcome:
     caller = observation.caller(journeys[0])
     sentence += ", and worked later without a restart" if observation.healed_idle else ""
     fix = AFTER_OWN_RESTART.format(caller) if caller == observation.dependency else ""
-    return _with_exit(
-        observation,
-        Found(caller, sentence, journeys, share=1.0, fix=fix, is_certain=not observation.healed_idle),
-    )
-
-
-def _with_exit(observation: Observation, found: Found) -> Found:
-    """A process that has exited has no connections to discard."""
-    if found.service == observation.dependency or all(
-        row["back_at"] is not None for row in observation.exits(found.service)
-    ):
-        return found
-    sentence = f"{found.service} exited {observation.circumstance}, and nothing started it again"
-    return replace(found, text=sentence, fix=AFTER_EXIT.format(found.service, observation.dependency))
+    return Found(caller, sentence, journeys, share=1.0, fix=fix, is_certain=not observation.healed_idle)

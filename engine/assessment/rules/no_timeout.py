@@ -21,6 +21,7 @@ class NoTimeout(Rule):
     fix = "Give the calls from {service} to {dependency} connect and read timeouts below what users wait."
     category = OUTAGE
     chart = kinds.WAIT
+    needs = "a hang of calls that chaosboard can see"
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
         if not observation.has(Trait.SILENT):

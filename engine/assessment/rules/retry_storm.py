@@ -20,6 +20,7 @@ class RetryStorm(Rule):
     harm = 30
     fix = "Limit {service} to 2 or 3 attempts, with exponential backoff and jitter."
     chart = kinds.CALLS
+    needs = "a journey, and failing calls that chaosboard can count"
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
         if not observation.has(Trait.UNAVAILABLE) or observation.on_nodes:

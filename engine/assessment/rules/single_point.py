@@ -22,6 +22,7 @@ class SinglePoint(Rule):
     harm = 20
     fix = "Run {dependency} on several nodes with automatic failover, or accept the risk."
     identity = ("dependency",)
+    needs = "a node that can be killed"
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
         if not observation.has(Trait.ENDS_NODE):

@@ -16,6 +16,7 @@ class SlowFailover(Rule):
     harm = 15
     fix = "Shorten the time that {dependency} waits before a failover, or accept the outage."
     identity = ("dependency",)
+    needs = "a service with several nodes that can be killed"
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
         service = paths.service(observation.plan, observation.dependency)

@@ -29,7 +29,10 @@ def new(found: Report) -> list[str]:
 
 def test_known_findings_pass() -> None:
     found = baseline.compared(example_report(), saved(example_report()))
-    assert (found.verdict.exit_status, found.headline) == (0, "No new findings · 9 known · 1 not tested")
+    assert (found.verdict.exit_status, found.headline) == (
+        0,
+        f"No new findings · 9 known · {found.coverage} · 1 question not tested",
+    )
 
 
 def test_an_optional_dependency_that_became_hard_fails_and_is_fixed_again() -> None:

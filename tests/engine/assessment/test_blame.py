@@ -163,7 +163,7 @@ def test_a_process_that_exited_is_not_told_to_discard_connections():
         PLAN, [run("api -> db#down", Taken(failing=BOTH, stuck=BOTH), measurements=exits)]
     ).findings
     assert finding.text == "api exited while db was down, and nothing started it again."
-    assert "supervisor" in finding.fix
+    assert finding.kind == "crash"
 
 
 def test_a_failover_gets_the_time_of_its_settings():
@@ -260,4 +260,4 @@ def test_a_process_that_the_next_run_starts_has_not_recovered_by_itself():
     ran, tries = driven(
         small_plan(), STUCK, lambda _, result, n: result if n else replace(result, measurements=exits)
     )
-    assert (ran, keys(report(small_plan(), tries))) == ([DB, CHECK, CACHE], ["no-reconnect:api:db"])
+    assert (ran, keys(report(small_plan(), tries))) == ([DB, CHECK, CACHE], ["crash:api:db"])

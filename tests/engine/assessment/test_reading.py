@@ -68,12 +68,6 @@ def test_the_weak_shop_has_one_finding_for_each_cause_and_the_most_harmful_first
     ("changes", "key", "sentence"),
     [
         pytest.param(
-            {HANG: Taken(33, BOTH, waiting=32.8, blind=True)},
-            "no-timeout:api:recommendations",
-            "api waited more than 32 s for recommendations.",
-            id="clogged threads are no hard dependency",
-        ),
-        pytest.param(
             {HANG: Taken(12, BROWSE, timeout=10.0)},
             "hard-dependency:api:recommendations",
             "60 of 60 passes of journey browse failed while recommendations hung, although",

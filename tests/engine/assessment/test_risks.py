@@ -17,7 +17,10 @@ LENIENT = replace(shop_plan(), fail_on="defects")
 @pytest.mark.parametrize(("plan", "status", "failures"), [(shop_plan(), 1, 2), (LENIENT, 0, 0)])
 def test_risks_fail_unless_only_defects_do(plan, status, failures):
     found = report(*assessed(BLIND, plan))
-    assert (found.verdict.exit_status, found.headline) == (status, "No defects, 2 risks · 1 not tested")
+    assert (found.verdict.exit_status, found.headline) == (
+        status,
+        f"No defects, 2 risks · {found.coverage} · 1 question not tested",
+    )
     assert [finding["class"] for finding in found.to_dict()["findings"]] == ["risk", "risk"]
     assert len(ElementTree.fromstring(formats.junit(found)).findall(".//failure")) == failures
     assert "Risks: single-point (db), blind-health-check (api)\n" in formats.text(found)

@@ -41,6 +41,10 @@ def pageless(plan, run):
     return replace(plan, services=tuple(replace(s, health_page="") for s in plan.services)), run
 
 
+def driverless(plan, run):
+    return replace(plan, services=tuple(replace(s, has_driver=False) for s in plan.services)), run
+
+
 def not_back(plan, run):
     plan, run = taking(Taken(failing=BOTH, stuck=BOTH))(plan, run)
     faults = tuple(replace(fault, state="unverified") for fault in run.result.faults)
@@ -60,6 +64,8 @@ def seldom_called(plan, run):
 # For each rule: a step, how a weak shop takes it, and what keeps a run of the sound shop from measuring.
 CASES = {
     "blind-health-check": ("api -> db#down", Taken(failing=BOTH, blind=True), pageless),
+    "cascade": ("api -> payments#hanging", Taken(failing=BOTH, timeout=9.0), seldom_called),
+    "crash": ("api -> db#down", Taken(failing=BOTH, exits=[{"status": 1, "back_at": 2}]), driverless),
     "duplicate-effect": ("api -> payments#lost-response", Taken(duplicated={"charged": 3}), unread),
     "hard-dependency": ("api -> cache#down", Taken(failing=BOTH), seldom_called),
     "lost-effect": ("worker", Taken(lost={"mailed": 2}), unread),
@@ -70,6 +76,7 @@ CASES = {
     "retry-storm": ("api -> db#down", Taken(calls=16), uncounted),
     "single-point": ("queue", Taken(30, BOTH), taking(Taken(5, BOTH))),
     "slow-failover": ("queue", Taken(34, BOTH, until=31), taking(Taken(20, BOTH))),
+    "slow-recovery": ("api -> db#down", Taken(6, BOTH, until=34), seldom_called),
 }
 
 

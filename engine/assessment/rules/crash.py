@@ -1,0 +1,114 @@
+from collections.abc import Iterator
+
+from engine import text
+from engine.assessment import kinds, paths
+from engine.assessment.observations import Observation
+from engine.assessment.questions import Trait
+from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.sign import key, worst_first
+from engine.json_object import Json
+from engine.judge.journey_result import FAILED
+
+ORDERLY_SIGNALS = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP")  # with which a manager stops a process
+ORDERLY_STATUSES = (None, 0, 130, 143)  # the last two follow SIGINT and SIGTERM
+AT_ONCE = 1.5  # seconds after a fault's first hit
+
+
+class Crash(Rule):
+    """A process exits because a dependency fails, even if a supervisor starts it again.
+
+    Workers that end in an orderly way, and processes that end in the same way without a fault, are being recycled.
+    """
+
+    title = "Crash"
+    harm = 70
+    fix = "Make {service} handle the errors of its calls and of its idle connections to {dependency}."
+    category = RECOVERY
+    explains = (
+        "no-reconnect",
+        "hard-dependency",
+        "slow-recovery",
+        "metastable",
+        "cascade",
+        "stale-connection",
+        "leak",
+    )
+    provoked_by = Trait.UNAVAILABLE | Trait.ENDS_NODE
+    needs = "a caller with a driver, and a dependency that fails"
+
+    def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
+        if not observation.step.callers:
+            return
+        others = (s.name for s in observation.plan.services if s.name != observation.dependency)
+        crashed = {name: rows for name in others if (rows := _crashes(observation, name, history))}
+        for service, exits in crashed.items():
+            yield _found(observation, service, exits)
+        if crashed or "exits" not in observation.result.measurements:
+            return
+        unseen = [
+            name for name in observation.step.callers if not paths.service(observation.plan, name).has_driver
+        ]
+        for name in unseen:
+            remedy = "Give its nodes a driver."
+            yield NotMeasured(f"Crash: the exits of {name} can't be seen", remedy, place=(name, name, ""))
+        if len(unseen) < len(observation.step.callers):
+            yield Clear()
+
+
+def _crashes(observation: Observation, service: str, history: History) -> list[Json]:
+    exits = observation.crashes(service)
+    usual = set(map(_manner, _without_fault(service, history))) if exits else set()
+    first_hit = (observation.calls and observation.calls.first_at) or observation.fault.injected_at
+
+    def is_crash(row: Json) -> bool:
+        if _stayed_down(row, observation):
+            return True
+        if _manner(row) in usual:
+            return False
+        # An orderly exit with a restart looks like recycling, unless it follows the fault at once.
+        is_prompt = row["at"] < first_hit + AT_ONCE and not row.get("worker") and not row.get("signal")
+        return _is_abnormal(row) or is_prompt
+
+    return list(filter(is_crash, exits))
+
+
+def _without_fault(service: str, history: History) -> Iterator[Json]:
+    """Yields the exits of each baseline, and the orderly ones while calls were only slow."""
+    for other in history:
+        rows, first = other.result.measurements.get("exits", ()), other.result.faults[0].injected_at
+        yield from (row for row in rows if row["service"] == service and row["at"] < first)
+        if other.traits == Trait.WAITS:
+            yield from (row for row in other.crashes(service) if not _is_abnormal(row))
+
+
+def _manner(row: Json) -> tuple[object, ...]:
+    return row.get("worker"), row.get("status"), row.get("signal")
+
+
+def _is_abnormal(row: Json) -> bool:
+    is_orderly = row.get("status") in ORDERLY_STATUSES and row.get("signal") in (None, *ORDERLY_SIGNALS)
+    return bool(row.get("out_of_memory")) or not is_orderly
+
+
+def _stayed_down(row: Json, observation: Observation) -> bool:
+    """A process that is recycled just as the run ends has had no time to come back."""
+    return row["back_at"] is None and not row.get("worker") and row["at"] < observation.last_pass - AT_ONCE
+
+
+def _found(observation: Observation, service: str, exits: list[Json]) -> Found:
+    first, is_down = exits[0], _stayed_down(exits[-1], observation)
+    who = f"A worker of {service}" if first.get("worker") else service
+    sentence = f"{who} {first.get('how') or 'exited'} {observation.circumstance}"
+    sentence += f" ({text.count(len(exits), 'exit')} in all)" if len(exits) > 1 else ""
+    sentence += ", and nothing started it again" if is_down else ""
+    # A supervisor, such as gunicorn's master, kills a process that waits for too long.
+    was_stuck = observation.has(Trait.SILENT) and first["at"] < observation.end
+    return Found(
+        service,
+        sentence,
+        worst_first([journey for journey in observation.journeys if journey.under.impact == FAILED]),
+        # Recycling may use any status, and a baseline is too short to show it. So a second run must agree.
+        is_certain=is_down,
+        symptom_of=(key(kinds.NO_TIMEOUT, service, observation.dependency),) if was_stuck else (),
+        directness=2 * is_down + (not observation.has(Trait.WAITS)),
+    )

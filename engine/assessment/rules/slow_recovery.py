@@ -1,0 +1,57 @@
+from engine import text
+from engine.assessment import kinds
+from engine.assessment.observations import Observation, Seen, probes_of
+from engine.assessment.outage_signs import is_back
+from engine.assessment.questions import Trait
+from engine.assessment.rules import RECOVERY, Clear, Found, History, Outcome, Rule
+from engine.assessment.sign import key, named
+
+SLOW = 12.0  # seconds: above the 10 s of nginx's fail_timeout and of many circuit breakers
+
+
+class SlowRecovery(Rule):
+    """A journey fails for more than 12 s after the dependency is back, and then recovers by itself.
+
+    A circuit breaker that tries again within seconds is sound.
+    """
+
+    title = "Slow recovery"
+    harm = 40
+    fix = (
+        "Make {service} try {dependency} again within seconds: cache no errors, cap the backoff of reconnects, "
+        "and shorten the open time of its circuit breaker."
+    )
+    category = RECOVERY
+    explains = ("stale-connection",)
+    provoked_by = Trait.UNAVAILABLE | Trait.ENDS_NODE
+    needs = "a dependency that fails, and journeys that recover"
+
+    def check(self, observation: Observation, history: History) -> Outcome | None:
+        if not (observation.step.callers and observation.has_recovered and is_back(observation)):
+            return None
+        delays = {journey.name: _delay(observation, journey) for journey in observation.journeys}
+        late = sorted(
+            (j for j in observation.journeys if delays[j.name] > SLOW), key=lambda j: -delays[j.name]
+        )
+        if not late:
+            return Clear()
+        caller, name = observation.caller(late[0]), observation.dependency
+        return Found(
+            caller,
+            f"Errors of {named(late)} went on for {text.seconds(delays[late[0].name])} after {name} was back",
+            late,
+            # Calls without a timeout, or their retries, leave a backlog.
+            symptom_of=tuple(key(kind, caller, name) for kind in (kinds.NO_TIMEOUT, kinds.RETRY_STORM)),
+            directness=(not observation.has(Trait.WAITS)) + (not observation.on_nodes),
+        )
+
+
+def _delay(observation: Observation, journey: Seen) -> float:
+    """Returns the seconds of the recovery after the dependency passed its own checks again."""
+    healed = observation.fault.healed_at or observation.end
+    recovered = healed + (journey.under.time_to_recover_from_healed or 0.0)
+    probes = probes_of(observation.result, observation.dependency) if observation.on_nodes else []
+    ends = [
+        outage.end or recovered for probe in probes for outage in probe.outages if outage.start < recovered
+    ]
+    return recovered - max([healed, *ends])
