@@ -9,6 +9,7 @@ from engine.assessment import _libraries, kinds, paths, rules
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
 from engine.assessment.result import Excerpt, Finding
+from engine.assessment.rules.crash import is_abnormal
 from engine.json_object import Json
 
 MAX_EXCERPTS = 3  # of each type
@@ -40,7 +41,7 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     observation = next(o for o in history if (o.run, o.fault.id) == (finding.run, finding.fault))
     if not finding.dependency:  # it happened without the fault, so the fault's evidence would mislead
         return finding
-    exits = observation.crashes(finding.service)
+    exits = [row for row in observation.crashes(finding.service) if not _is_recycled(row)]
     responses = list(_responses(finding, observation))
     if finding.is_risk:
         return replace(finding, evidence=tuple(responses))
@@ -65,6 +66,10 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     if not finding.location:
         finding = replace(finding, missing=_missing(finding, observation, source))
     return _advised(finding, finding.kind, observation, history)
+
+
+def _is_recycled(exit: Json) -> bool:
+    return bool(exit.get("worker")) and not is_abnormal(exit)
 
 
 def _rows(observation: Observation, collector: str, service: str) -> list[Json]:

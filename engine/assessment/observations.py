@@ -156,16 +156,17 @@ class Observation:
         is_lowered = self.result.own_load and self.result.own_load.max_rate
         return "Add capacity or raise the rate limit" if is_lowered else "Raise the rates of the journeys"
 
-    def exits(self, service: str) -> list[Json]:
+    def exits(self, service: str, *, workers: bool = False) -> list[Json]:
         """Returns the exits of the service's nodes, from the injection until the next fault."""
         start = self.fault.injected_at
         end = min((f.injected_at for f in self.result.faults if f.injected_at > start), default=math.inf)
-        rows = [row for row in self.result.measurements.get("exits", ()) if not row.get("worker")]
+        rows = [row for row in self.result.measurements.get("exits", ()) if workers or not row.get("worker")]
         return [row for row in rows if row["service"] == service and start <= row["at"] < end]
 
     def crashes(self, service: str) -> list[Json]:
-        """Returns those exits that no fault asked for."""
-        return [row for row in self.exits(service) if not row.get("caused", service == self.dependency)]
+        """Returns the exits of nodes and of their workers that no fault asked for."""
+        rows = self.exits(service, workers=True)
+        return [row for row in rows if not row.get("caused", service == self.dependency)]
 
     def chain(self, journey: Seen) -> list[paths.Call] | None:
         """The calls by which the journey meets the fault; None where the map shows no way."""

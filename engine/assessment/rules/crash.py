@@ -11,6 +11,7 @@ from engine.judge.journey_result import FAILED
 
 ORDERLY_SIGNALS = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP")  # with which a manager stops a process
 ORDERLY_STATUSES = (None, 0, 130, 143)  # the last two follow SIGINT and SIGTERM
+RESTART_TIME = 3.0  # seconds in which a recycled process is back
 AT_ONCE = 1.5  # seconds after a fault's first hit
 
 
@@ -67,7 +68,7 @@ def _crashes(observation: Observation, service: str, history: History) -> list[J
             return False
         # An orderly exit with a restart looks like recycling, unless it follows the fault at once.
         is_prompt = row["at"] < first_hit + AT_ONCE and not row.get("worker") and not row.get("signal")
-        return _is_abnormal(row) or is_prompt
+        return is_abnormal(row) or is_prompt
 
     return list(filter(is_crash, exits))
 
@@ -78,29 +79,33 @@ def _without_fault(service: str, history: History) -> Iterator[Json]:
         rows, first = other.result.measurements.get("exits", ()), other.result.faults[0].injected_at
         yield from (row for row in rows if row["service"] == service and row["at"] < first)
         if other.traits == Trait.WAITS:
-            yield from (row for row in other.crashes(service) if not _is_abnormal(row))
+            yield from (row for row in other.crashes(service) if not is_abnormal(row))
 
 
 def _manner(row: Json) -> tuple[object, ...]:
     return row.get("worker"), row.get("status"), row.get("signal")
 
 
-def _is_abnormal(row: Json) -> bool:
+def is_abnormal(row: Json) -> bool:
     is_orderly = row.get("status") in ORDERLY_STATUSES and row.get("signal") in (None, *ORDERLY_SIGNALS)
     return bool(row.get("out_of_memory")) or not is_orderly
 
 
 def _stayed_down(row: Json, observation: Observation) -> bool:
-    """A process that is recycled just as the run ends has had no time to come back."""
-    return row["back_at"] is None and not row.get("worker") and row["at"] < observation.last_pass - AT_ONCE
+    """The rollback starts a container or a unit that exited under the fault, which is no recovery of its own."""
+    if row.get("worker"):
+        return False
+    if row["back_at"] is None:  # one that is recycled just as the run ends has had no time to come back
+        return bool(row["at"] < observation.last_pass - AT_ONCE)
+    return bool(row["at"] + RESTART_TIME <= observation.end <= row["back_at"])
 
 
 def _found(observation: Observation, service: str, exits: list[Json]) -> Found:
-    first, is_down = exits[0], _stayed_down(exits[-1], observation)
+    first, is_down = exits[0], any(_stayed_down(row, observation) for row in exits)
     who = f"A worker of {service}" if first.get("worker") else service
     sentence = f"{who} {first.get('how') or 'exited'} {observation.circumstance}"
     sentence += f" ({text.count(len(exits), 'exit')} in all)" if len(exits) > 1 else ""
-    sentence += ", and nothing started it again" if is_down else ""
+    sentence += ", and nothing started it again" if is_down and exits[-1]["back_at"] is None else ""
     # A supervisor, such as gunicorn's master, kills a process that waits for too long.
     was_stuck = observation.has(Trait.SILENT) and first["at"] < observation.end
     return Found(

@@ -85,3 +85,9 @@ def test_a_journey_that_also_fails_without_waiting_needs_the_dependency():
         defects({f"api -> payments#{name}": Taken(failing=BOTH, timeout=2.0) for name in ("hanging", "down")})
         == {}
     )
+
+
+@pytest.mark.parametrize(("back_at", "kinds"), [(0.5, []), (6.1, ["crash"])])
+def test_a_container_that_only_the_rollback_started_again_needs_no_second_run(back_at, kinds):
+    run = tried(PLAN, DOWN, {DOWN: Taken(failing=BOTH, exits=[{"back_at": back_at}])}, "1")
+    assert [finding.kind for finding in report(PLAN, [run]).defects] == kinds
