@@ -1,0 +1,11 @@
+target: web
+targets:
+  - name: web
+    kind: http
+    connection: {path: /health}
+    depends_on: [rates]
+    nodes:
+      - {address: "127.0.0.1:$WEB", driver: {process: {port: $WEB}}}
+  - {name: rates, kind: http, nodes: [{address: "127.0.0.1:$API"}]}
+journeys:
+  - {name: rate, steps: [{get: /rate}]}
