@@ -121,6 +121,7 @@ class StepPlan(TypedDict):
     cuts: Annotated[list[CutPlan], "links that would be blocked"]
     open: Annotated[str, "what is decided only when it begins"]
     measured: Annotated[NotRequired[bool], "whether its effect is measured at the target"]
+    service: Annotated[NotRequired[str], "whose nodes it hits; absent for the target"]
 
 
 class Plan(TypedDict):
@@ -195,6 +196,7 @@ class Fault(TypedDict):
     own_wait: Annotated[NotRequired[float], "seconds that the rollback waited for a supervisor in vain"]
     records: Annotated[list[str], "the rollback records"]
     links: Annotated[NotRequired[list[list[str]]], "blocked, as pairs: from, to"]
+    service: Annotated[NotRequired[str], "whose nodes it hits; absent for the target"]
 
 
 class ProbeInterval(TypedDict):

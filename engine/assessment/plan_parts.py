@@ -94,10 +94,13 @@ class Step(JsonObject):
 
     def with_warning(self) -> "Step":
         """The step with the `warning` that is true of its faults."""
-        kinds = (kind for fault in self.document["faults"] for kind in fault)
-        if not (verbs := list(dict.fromkeys(ENDS_NODES[kind] for kind in kinds if kind in ENDS_NODES))):
+        verbs: dict[str, dict[str, None]] = {}  # by service, in order
+        for fault in self.document["faults"]:
+            for kind in fault.keys() & ENDS_NODES:
+                verbs.setdefault(fault.get("service", self.service), {})[ENDS_NODES[kind]] = None
+        if not verbs:
             return replace(self, warning="")
-        what = f"{capitalize(join(verbs))} nodes of {self.service}"
+        what = ". ".join(f"{capitalize(join(list(own)))} nodes of {name}" for name, own in verbs.items())
         return replace(self, warning=f"{what}. Data that is only in their memory is lost.")
 
 

@@ -195,6 +195,7 @@ class _Planner:
             scope.has_effects,
             bool(scope.callers_of(service)),
             self.failovers[service.name].seconds,
+            caller=caller,
         )
         scenarios = questions.named(question).scenarios(subject)
         return self._first_possible(caller or service, scenarios) if scenarios else ()
@@ -231,10 +232,10 @@ class _Planner:
         errors = []
         for scenario in scenarios:
             try:
+                turn: list[Json] = []
                 for way in scenario:
-                    self._refuse_impossible(
-                        target, self._scope.document("Assessment", target, [self._entry(way, target)])
-                    )
+                    turn = [*(turn if way.during else ()), self._entry(way, target)]
+                    self._refuse_impossible(target, self._scope.document("Assessment", target, turn))
             except EngineError as error:
                 errors.append(error)
             else:
@@ -242,14 +243,18 @@ class _Planner:
         raise _clearest(errors)
 
     def _entry(self, way: Asking, target: Target) -> Json:
-        return way.entry(self._options.max_durations.get(target.name, math.inf))
+        way = way._replace(service="") if way.service == target.name else way
+        return way.entry(self._options.max_durations.get(way.service or target.name, math.inf))
 
     def _refuse_impossible(self, target: Target, document: Json) -> None:
-        if not target.nodes:
-            raise Refused(f"No node of {target.name} was found.", "Start it, or correct its selector.")
-        if not any(node.control or node.upstream for node in target.nodes):
+        """Looks at the nodes only for the last fault of the document."""
+        hit = self._scope.known.get(document["faults"][-1].get("service", ""), target)
+        for service in (target, hit):
+            if not service.nodes:
+                raise Refused(f"No node of {service.name} was found.", "Start it, or correct its selector.")
+        if not any(node.control or node.upstream for node in hit.nodes):
             raise Refused(
-                f"{target.name} has no driver.", "Give its nodes a driver, if they are yours to control."
+                f"{hit.name} has no driver.", "Give its nodes a driver, if they are yours to control."
             )
         experiment = self._experiment(document)
         if problems := problems_of(experiment, target):
@@ -258,7 +263,7 @@ class _Planner:
             self._allow(document)
         except EngineError as error:
             raise _Forbidden(error) from None
-        if self._rehearse and (refusal := self._refusal(target, experiment.faults[0])):
+        if self._rehearse and (refusal := self._refusal(hit, experiment.faults[-1])):
             raise refusal
 
     def _experiment(self, document: Json) -> Experiment:
@@ -299,8 +304,11 @@ class _Planner:
         if not ways:
             return
         scope, faults = self._scope, [self._entry(way, target) for _, way in ways]
-        document = scope.document(title, target, faults, [scope.known[name] for name in callers])
-        duration = START_AND_END + scope.baseline + sum(way.usual + scope.recovery for _, way in ways)
+        hit = [target.name, *(way.service for _, way in ways if way.service)]
+        limits = [limit for name, limit in self._options.max_durations.items() if name in hit]
+        document = scope.document(title, target, faults, [scope.known[name] for name in (*callers, *hit)])
+        duration = START_AND_END + scope.baseline
+        duration += sum(way.usual + (0.0 if way.during else scope.recovery) for _, way in ways)
         self.steps.append(
             Step(
                 key,
@@ -312,7 +320,7 @@ class _Planner:
                 title,
                 tuple(callers),
                 journeys=scope.renamed(_without_faults(document)),
-                max_duration=self._options.max_durations.get(target.name),
+                max_duration=min(limits, default=None),
                 longest=round(duration + sum(map(active_limit, faults)), 1),
             ).with_warning()
         )

@@ -9,11 +9,11 @@ from engine import ROOT, document
 from engine.errors import BadInput, Problem
 from engine.exchange.chaos_toolkit import OF_EXPERIMENT
 from engine.exchange.parts import Part
-from engine.experiment import Experiment
+from engine.experiment import Experiment, destinations
 from engine.experiment.plan import problems_of
 from engine.json_object import Json
 from engine.target import Target
-from engine.text import capitalize
+from engine.text import capitalize, join
 
 
 def export(experiment: Experiment, target: Target, watched: Sequence[Target], state: Path) -> Json:
@@ -24,10 +24,11 @@ def export(experiment: Experiment, target: Target, watched: Sequence[Target], st
     complete = replace(experiment, targets=(target, *watched))
     if problems := problems_of(complete, target):
         raise BadInput(problems)
+    services = join([target.name, *experiment.fault_services])
     return {
         "version": "1.0.0",
         "title": experiment.name,
-        "description": f"Exported from chaosboard. Injects faults into {target.name} and checks the expectations.",
+        "description": f"Exported from chaosboard. Injects faults into {services} and checks the expectations.",
         "tags": ["chaosboard"],
         "configuration": {
             "chaosboard": {"type": "env", "key": "CHAOSBOARD_ROOT", "default": str(ROOT)},
@@ -40,7 +41,7 @@ def export(experiment: Experiment, target: Target, watched: Sequence[Target], st
                 {"type": "probe", "name": "expectations", "tolerance": 0, "provider": _calling("verify")}
             ],
         },
-        "method": [{"type": "action", "name": _name(experiment, target), "provider": _calling("inject")}],
+        "method": [{"type": "action", "name": _name(complete, target), "provider": _calling("inject")}],
         "rollbacks": [{"type": "action", "name": "Roll back all faults", "provider": _calling("rollback")}],
     }
 
@@ -68,7 +69,7 @@ def additions(experiment: Part) -> list[Problem]:
 
 
 def _name(experiment: Experiment, target: Target) -> str:
-    lines = [capitalize(step.fault.announced(target)) for step in experiment.faults]
+    lines = [capitalize(step.announced(target)) for step in destinations.bound(experiment).faults]
     return "; ".join(lines) or "No faults"
 
 

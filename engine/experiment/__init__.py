@@ -11,6 +11,7 @@ from typing import Any, cast
 from engine import document, units
 from engine.clients import REGISTRY as CLIENTS
 from engine.document import Lines
+from engine.experiment import _turns
 from engine.experiment.documents import AbortDocument, ExperimentDocument, LimitsDocument, SteadyStateDocument
 from engine.experiment.from_document import FOREIGN as FOREIGN
 from engine.experiment.from_document import MAX_SEED_LENGTH as MAX_SEED_LENGTH
@@ -73,13 +74,19 @@ class Experiment:
         """The seconds that a run lasts at most."""
         faults = max((step.at + step.duration for step in self.faults), default=0.0)
         waits = max(len(self.faults), 1) if self.recovery.after_each else 1
-        return self.baseline + faults + waits * self.recovery.timeout
+        return self.baseline + faults + _turns.longest_delay(self.faults) + waits * self.recovery.timeout
+
+    @property
+    def fault_services(self) -> tuple[str, ...]:
+        """The services beside the target that get a fault. They are always watched."""
+        return tuple(dict.fromkeys(step.service for step in self.faults if step.service))
 
     @property
     def watched(self) -> tuple[str, ...]:
         """The watched services that the document names."""
         named = [watch.service for watch in self.watch or () if watch.service != DEPENDENTS]
-        return tuple(dict.fromkeys([*named, *(s.service for s in self.steady_state if s.service)]))
+        probed = (state.service for state in self.steady_state if state.service)
+        return tuple(dict.fromkeys([*named, *probed, *self.fault_services]))
 
     @property
     def journey_services(self) -> tuple[str, ...]:
@@ -171,6 +178,8 @@ class Experiment:
                 "for": shown(s.duration),
                 **({s.rhythm.key: s.rhythm.text()} if s.rhythm else {}),
                 **({s.until.key: s.until.text()} if s.until else {}),
+                **({"service": s.service} if s.service else {}),
+                **({"during": True} if s.during else {}),
                 s.kind: dump(s.fault),
             }
             for s in self.faults

@@ -17,9 +17,14 @@ def services(experiment: Experiment) -> list[str]:
 
 
 def bound(experiment: Experiment, known: Iterable[Target] = ()) -> Experiment:
-    """The experiment, with the `destination` of each step from `known` or from the services that it describes."""
+    """The experiment, with the `destination` and `victim` of each step from `known` or from its own `targets`."""
     by_name = {service.name: service for service in (*experiment.targets, *known)}
-    steps = (replace(s, destination=by_name.get(_service(s), s.destination)) for s in experiment.faults)
+    steps = (
+        replace(
+            s, destination=by_name.get(_service(s), s.destination), victim=by_name.get(s.service, s.victim)
+        )
+        for s in experiment.faults
+    )
     return replace(experiment, faults=tuple(steps))
 
 

@@ -69,7 +69,7 @@ class ExperimentDocument(TypedDict, total=False):
     watch: list[str | WatchDocument]
     workload: dict[str, Json]  # the name of one workload, with its parameters
     baseline: str
-    faults: list[Json]  # at, for, pulse, moments or until, and the name of one fault with its parameters
+    faults: list[Json]  # the keys in STEP_KEYS, and the name of one fault with its parameters
     together: bool
     seed: str
     recovery: Json  # timeout, stable, after_each

@@ -3,10 +3,10 @@
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
-from itertools import accumulate
 from typing import Any, TypeVar
 
 from engine.errors import BadInput, Problem, suggest
+from engine.experiment import _turns
 from engine.experiment.journey_reader import JourneyReader
 from engine.experiment.load import LoadCommand
 from engine.experiment.parts import (
@@ -25,7 +25,7 @@ from engine.experiment.parts import (
     Surge,
     Watch,
 )
-from engine.experiment.reader import MAX_DURATION, Reader
+from engine.experiment.reader import Reader
 from engine.experiment.timing import Moments, Pulse
 from engine.experiment.tolerance import Tolerance, comparison
 from engine.experiment.until import Until
@@ -43,7 +43,7 @@ from engine.workloads import REGISTRY as WORKLOADS
 from engine.workloads import Workload
 
 FOREIGN = f"This experiment is written for another tool. Import it: {ENGINE} import FILE"
-STEP_KEYS = ("at", "for", "pulse", "moments", "until")  # of a step, beside the name of its fault
+STEP_KEYS = ("at", "for", "pulse", "moments", "until", "service", "during")  # beside the name of a fault
 MAX_SEED_LENGTH = 100  # characters
 MAX_JOURNEYS = 200  # of an experiment, of a service, and of a run
 MAX_SURGE = 100  # times the rates of the journeys
@@ -106,7 +106,15 @@ class ExperimentReader(Reader):
                 self.bad("watch", f"{service!r} is not described under `targets`")
             if service == target:
                 self.bad("watch", f"{service!r} is the target, which is always watched")
-        steps, recovery = self.steps(data.get("faults")), self.recovery(data.get("recovery", {}))
+        placed = self._placed_steps(data.get("faults"), target)
+        steps, recovery = _by_time(placed), self.recovery(data.get("recovery", {}))
+        for where, step in placed.items():
+            if inline and step.service not in {"", *(t.name for t in inline)}:
+                self.bad(f"{where}.service", f"{step.service!r} is not described under `targets`")
+            if step.during and not recovery.after_each:
+                self.bad(
+                    f"{where}.during", "Needs `recovery.after_each`. Set it, or overlap the faults with `at`."
+                )
         result = make(
             name=name,
             target=target,
@@ -114,7 +122,7 @@ class ExperimentReader(Reader):
             steady_state=steady,
             workload=self.workload(data.get("workload")),
             baseline=self.seconds(data, "baseline", "", 10.0),
-            faults=_in_turn(steps, recovery.stable) if recovery.after_each else steps,
+            faults=_turns.timed(steps, recovery.stable) if recovery.after_each else steps,
             together=self.yes_no(data.get("together"), "together"),
             seed=self.seed(data.get("seed")),
             recovery=recovery,
@@ -272,8 +280,33 @@ class ExperimentReader(Reader):
         return None if raw is None else self.part(lambda: build(LoadCommand, raw, "load"), "load")
 
     def steps(self, raw: object) -> tuple[Step, ...]:
-        steps = [step for where, item in self.items(raw, "faults") if (step := self.step(item, where))]
-        return tuple(sorted(steps, key=lambda step: step.at))
+        return _by_time(self._placed_steps(raw, ""))
+
+    def _placed_steps(self, raw: object, target: str) -> dict[str, Step]:
+        """Returns the steps by their places. One with `during` gets the time of the one before it, to stay behind it."""
+        placed: dict[str, Step] = {}
+        before: Step | None = None
+        for i, (where, item) in enumerate(self.items(raw, "faults")):
+            if (step := self.step(item, where)) is None:
+                continue
+            if step.service == target:
+                step = replace(step, service="")
+            if step.service and step.until and step.until.new_leader:
+                why = (
+                    f"A new leader is seen only in the target. Make {step.service} the target, or use steady."
+                )
+                self.bad(f"{where}.until", why)
+            if step.during and not i:
+                self.bad(
+                    f"{where}.during", "No fault comes before this one. Move it down, or remove `during`."
+                )
+            elif step.during and before:
+                step = replace(step, at=before.at)
+                if before.rhythm:
+                    why = f"The fault before this one repeats. Remove its `{before.rhythm.key}`, or `during`."
+                    self.bad(f"{where}.during", why)
+            placed[where] = before = step
+        return placed
 
     def step(self, raw: object, where: str) -> Step | None:
         data = self.mapping(raw, where, ())
@@ -283,12 +316,19 @@ class ExperimentReader(Reader):
         duration = self.seconds(data, "for", where, 1.0, least=0.001)
         rhythm = self.rhythm(data, where, duration)
         until = self.until(data, where)
+        service, during = data.get("service"), self.yes_no(data.get("during"), f"{where}.during")
+        if isinstance(service, bool | list | Mapping):
+            self.bad(f"{where}.service", "Enter the name of one service. Add a fault for each further one.")
+            service = None
         kind = self.one_of(data, STEP_KEYS, "fault", where)
         if kind is None:
             return None
         place = f"{where}.{kind}"
         fault = self.part(lambda: build(FAULTS.get(kind, place), data[kind], place), place)
-        return Step(at, duration, kind, fault, rhythm, until=until) if fault else None
+        if not fault:
+            return None
+        name = "" if service is None else str(service).strip()
+        return Step(at, duration, kind, fault, rhythm, until=until, service=name, during=during)
 
     def until(self, data: Mapping[str, Any], where: str) -> Until | None:
         if not (given := data.get(Until.key)):
@@ -389,12 +429,8 @@ class ExperimentReader(Reader):
         return int(str(value))
 
 
-def _in_turn(steps: tuple[Step, ...], pause: float) -> tuple[Step, ...]:
-    """The steps at the times that they have if each lasts to its end, and the service recovers at once."""
-    starts = accumulate((step.duration + pause for step in steps), initial=0.0)
-    return tuple(
-        replace(step, at=round(min(at, MAX_DURATION), 3)) for step, at in zip(steps, starts, strict=False)
-    )
+def _by_time(placed: Mapping[str, Step]) -> tuple[Step, ...]:
+    return tuple(sorted(placed.values(), key=lambda step: step.at))
 
 
 def _beside_journeys(journeys: tuple[Journey, ...], services: tuple[Target, ...], target: str) -> list[Json]:

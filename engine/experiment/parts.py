@@ -99,6 +99,27 @@ class Step:
     rhythm: Pulse | Moments | None = None
     destination: Target | None = field(default=None, compare=False)  # the service that `to` names
     until: Until | None = None  # ends it earlier
+    service: str = ""  # whose nodes it hits; the target if empty
+    during: bool = False  # it begins while the step before it is active
+    victim: Target | None = field(default=None, compare=False)  # the service that `service` names
+
+    def service_in(self, target: Target) -> Target:
+        """Returns the service that the fault hits in an experiment on `target`. Raises Refused if that is unknown."""
+        if self.service in ("", target.name):
+            return target
+        if self.victim is None:
+            raise Refused(f"Unknown service {self.service!r}.", "Add it first, or correct the name.")
+        return self.victim
+
+    def naming_service(self, line: str) -> str:
+        """Adds the service to a description of the fault, unless that is the target."""
+        return f"{line} in {self.service}" if self.service else line
+
+    def announced(self, target: Target) -> str:
+        """Describes the fault before its nodes are chosen."""
+        if self.service and not (self.victim and self.victim.nodes):
+            return self.naming_service(self.fault.line(self.fault.nodes))
+        return self.naming_service(self.fault.announced(self.service_in(target)))
 
     def windows(self, dice: random.Random) -> list[tuple[float, float]]:
         """The (start, duration) of each period in which the fault is active, in seconds after the baseline."""
@@ -122,6 +143,7 @@ class Step:
 
     def rehearse(self, target: Target) -> None:
         """Checks every node that the fault may hit now; raises Refused or Unreachable where an injection would be."""
+        target = self.service_in(target)
         for node in self.fault.candidates(target):
             _, driver = driver_for(node, self.fault.required())
             if why := self.fault.why_not_inject(driver, node):

@@ -7,10 +7,10 @@ from itertools import islice
 
 from engine import events, extras
 from engine.errors import BadInput, EngineError, Problem
-from engine.experiment import Experiment, Step, destinations, links
+from engine.experiment import Experiment, Step, _turns, destinations, links
 from engine.experiment.compatibility import client_for, probe_problems
 from engine.experiment.timing import Moments
-from engine.target import Target, blast_radius
+from engine.target import Target, blast_radius, why_too_many_nodes
 from engine.text import count
 
 MAX_CONFLICTS = 3  # that are named for one step
@@ -37,9 +37,10 @@ class PlannedStep:
     cuts: tuple[links.Cut, ...] = ()
     open: str = ""
     measured: bool = True
+    service: str = ""  # the target if empty
 
     def to_dict(self) -> events.StepPlan:
-        return {
+        result: events.StepPlan = {
             "id": self.id,
             "fault": self.fault,
             "line": self.line,
@@ -51,6 +52,9 @@ class PlannedStep:
             "open": self.open,
             "measured": self.measured,
         }
+        if self.service:
+            result["service"] = self.service
+        return result
 
 
 @dataclass(frozen=True)
@@ -96,8 +100,8 @@ def plan(experiment: Experiment, target: Target, seed: str = "", leader: str | N
         phases.append(PlannedPhase("fault", start, end))
     phases.append(PlannedPhase("recovery", end, end + experiment.recovery.timeout))
     steps: list[PlannedStep] = []
-    for i, step in enumerate(experiment.faults):
-        steps += _planned(i, step, target, start, seed, leader)
+    for i, step in enumerate(destinations.bound(experiment).faults):
+        steps += _planned(i, step, step.service_in(target), start, seed, None if step.service else leader)
     return Plan(end + experiment.recovery.timeout, tuple(phases), tuple(steps), experiment.watched)
 
 
@@ -113,7 +117,8 @@ def _planned(
 ) -> list[PlannedStep]:
     names = {node.name for node in target.nodes}
     nodes = tuple(n for n in step.fault.nodes if n in names)
-    line = step.fault.announced(target)
+    line = step.announced(target)
+    line += ", during the previous fault" if step.during else ""
     line += f", until {step.until.text()}" if step.until else ""
     periods = times(i, step, seed)
     if isinstance(step.rhythm, Moments) and not seed:
@@ -133,6 +138,7 @@ def _planned(
             cuts=cuts,
             open=open,
             measured=measured,
+            service=step.service,
         )
         for id, start, length in periods
     ]
@@ -142,21 +148,50 @@ def problems_of(experiment: Experiment, target: Target) -> list[Problem]:
     """Why it is impossible on `target`: no client for the workload; blast radius, capability, cap, overlap."""
     problems = _missing_extras(experiment, target) + _workload_problems(experiment, target)
     problems += probe_problems(experiment, target) + destinations.problems(experiment)
+    by_service: dict[str, dict[int, Step]] = {}
+    for i, step in enumerate(destinations.bound(experiment).faults):
+        by_service.setdefault(step.service, {})[i] = step
+    for name, steps in by_service.items():
+        first = next(iter(steps.values()))
+        if name and (why := _why_no_faults(first, target)):
+            problems += [Problem(f"faults.{i}.service", why) for i in steps]
+        else:
+            problems += _fault_problems(experiment, steps, first.service_in(target))
+    return problems
+
+
+def _why_no_faults(step: Step, target: Target) -> str:
+    """Why the service that the step names can't get any fault; "" if it can."""
+    try:
+        service = step.service_in(target)
+    except EngineError as error:
+        return str(error)
+    if not service.nodes:
+        return f"No node of {service.name} was found. Start it, or correct its selector."
+    used = (service.kind, *(node.control for node in service.nodes))
+    return why_too_many_nodes(service.nodes) or next(filter(None, map(extras.why_not_installed, used)), "")
+
+
+def _fault_problems(experiment: Experiment, steps: Mapping[int, Step], target: Target) -> list[Problem]:
+    """`steps` are all that hit the service `target`, by their index."""
+    problems, turns = [], _turns.numbers(experiment.faults)
     most: dict[int, int] = {}  # by step: the nodes that it can hit
     certain: dict[int, Set[str]] = {}  # and those that it hits in any case
     refused: dict[int, str] = {}
-    for i, step in enumerate(experiment.faults):
+    for i, step in steps.items():
         try:
             most[i], certain[i] = step.fault.max_nodes(target), step.fault.certain(target)
         except EngineError as error:
             refused[i] = str(error)
-    for i, step in enumerate(experiment.faults):
+    for i, step in steps.items():
         where = f"faults.{i}.{step.kind}"
         if i in refused:
             problems.append(Problem(f"{where}.nodes", refused[i]))
             continue
-        others = [j for j in most if j != i and _overlap(step, experiment.faults[j])]
-        at_once = min(most[i] + sum(most[j] for j in others), len(target.nodes))
+        nested = [j for j in most if j != i and turns[j] == turns[i]]
+        others = [j for j in most if turns[j] != turns[i] and _overlap(step, steps[j])]
+        added = sum(max(most[j] - min(len(certain[i] & certain[j]), most[i]), 0) for j in nested)
+        at_once = min(most[i] + added + sum(most[j] for j in others), len(target.nodes))
         if why := blast_radius.why_not_at_once(at_once, target):
             problems.append(Problem(f"{where}.nodes", why))
         reasons = step.fault.why_not_supported(target)
@@ -201,6 +236,7 @@ def _overlap(a: Step, b: Step) -> bool:
 
 def reach(step: Step, target: Target) -> str:
     """How many nodes the step hits, and how many it may: `at most 1 of 3 nodes at once; staging allows 2`."""
+    target = step.service_in(target)
     most = step.fault.max_nodes(target)
     return (
         f"at most {most} of {count(len(target.nodes), 'node')} at once; "

@@ -27,6 +27,12 @@ class Try:
     failed: bool
 
 
+def why_not_searchable(faults: Schedule) -> str:
+    if any(step.during for step in faults):
+        return "A search moves and drops faults, so it can't keep `during`. Overlap the faults with `at`."
+    return ""
+
+
 def next_schedule(
     faults: Schedule, tries: Sequence[Try], seed: str, possible: Callable[[Schedule], bool]
 ) -> Schedule | None:
@@ -47,7 +53,7 @@ def weakest(tries: Sequence[Try]) -> Schedule | None:
 
 def in_words(schedule: Schedule, target: Target) -> str:
     """`kill api1 for 5s and pause api2 for 3s after 2s`."""
-    return join([f"{step.fault.announced(target)} {_times(step)}" for step in schedule])
+    return join([f"{step.announced(target)} {_times(step)}" for step in schedule])
 
 
 def _times(step: Step) -> str:

@@ -51,7 +51,7 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     figures = max(services, key=_severity)
     main = next(state for state in states if state.name == figures.probe)
     checks, operations = _checks(run)
-    faults = tuple(traffic(fault, run.flows, run.ns) for fault in run.faults)
+    faults = tuple(traffic(fault, run.flows_of(fault.service), run.ns) for fault in run.faults)
     views = _leader_views(run)
     stated = probe_recovery.naming_probes(
         run, limits(run, recoveries, operations, ending, checks), recoveries
@@ -154,7 +154,14 @@ def _node_recovery(run: Recording, ending: str) -> Judgement:
     began = min(injected for injected, _ in run.windows)
     wanted = (node.name for node in run.target.nodes if (run.target.name, node.name) not in run.unwanted)
     nodes = {name: run.flows[name] for name in wanted}
-    return node_recovery(run.faults, nodes, run.end - stable, began, run.recovered)
+    faults = run.faults_on()
+    for service in run.experiment.fault_services:  # their nodes may have the same names as the target's
+        flows = run.flows_of(service)
+        nodes |= {f"{n} of {service}": flows[n] for n in flows if (service, n) not in run.unwanted}
+        faults += [
+            replace(f, nodes=tuple(f"{n} of {service}" for n in f.nodes)) for f in run.faults_on(service)
+        ]
+    return node_recovery(faults, nodes, run.end - stable, began, run.recovered)
 
 
 def _steady_states(run: Recording, recoveries: dict[str, list[Recovery]]) -> list[Judgement]:

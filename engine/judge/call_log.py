@@ -34,6 +34,7 @@ class Line(TypedDict):
     ended: str
     waiting: str
     clients: NotRequired[list[str]]
+    service: NotRequired[str]  # of the node; the target if empty
 
 
 def unpack(text: str) -> Calls:
@@ -54,6 +55,7 @@ class Metered:
     gaps: list[tuple[int, int]] = field(default_factory=list)  # in which calls were missed
     connecting: list[tuple[int, Calls]] = field(default_factory=list)  # each reading's time and open attempts
     clients: set[str] = field(default_factory=set)
+    service: str = ""  # of the node; the target if empty
 
     def calls(self) -> Calls:
         """On our clock. Those that still wait end with the latest reading."""
@@ -105,6 +107,7 @@ class CallLog:
         for line in lines:
             offset = line["at"] - line["now"]
             meter = self.meters.setdefault(line["meter"], Metered(line["node"], line["to"], offset))
+            meter.service = line.get("service", "")
             if line["ended"]:
                 meter.ended.append(unpack(line["ended"]))
             if line["opened"]:
@@ -115,6 +118,10 @@ class CallLog:
             waiting = unpack(line["waiting"])
             meter.connecting.append((line["now"], waiting[waiting["outcome"] == Outcome.CONNECTING]))
             meter.offset, meter.until, meter.waiting = min(meter.offset, offset), line["now"], line["waiting"]
+
+    def between(self, service: str, destination: str) -> list[Metered]:
+        """Returns the meters of one caller. `service` is empty for the target."""
+        return [meter for meter in self.to(destination) if meter.service == service]
 
     def to(self, destination: str) -> list[Metered]:
         return [meter for meter in self.meters.values() if meter.to == destination]

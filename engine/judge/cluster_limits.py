@@ -22,7 +22,7 @@ def cluster_limits(run: Recording, expect: Expect) -> list[Judgement]:
     views = sorted((LeaderView.from_dict({**e.data, "at": e.at}) for e in events), key=attrgetter("at"))
     judgements = []
     if expect.new_leader_within is not None:
-        judgements.append(new_leader(views, run.faults, expect.new_leader_within))
+        judgements.append(new_leader(views, run.faults_on(), expect.new_leader_within))
     if expect.leader_changes is not None:
         judgements.append(few_changes(views, expect.leader_changes))
     if expect.catch_up_within is not None:

@@ -19,7 +19,7 @@ Turn = tuple[float, bool]  # seconds of the run, and whether the node runs from 
 def crashes(run: Recording, allowed: int) -> Judgement:
     """A node that is restarted by its supervisor has crashed too."""
     counts = {
-        node.name: count_crashes(_turns(run, n, node), [f for f in run.faults if node.name in f.nodes])
+        node.name: count_crashes(_turns(run, n, node), [f for f in run.faults_on() if node.name in f.nodes])
         for n, node in enumerate(run.target.nodes)
     }
     total, expected = sum(counts.values()), f"at most {allowed:,}"

@@ -92,7 +92,7 @@ def _checks(run: Recording, service: str, step: Sequence[Fault]) -> Iterator[Che
             own, place = of_node(run.samples, n, i), f"{probe} on {node.name}"
             if not had_worked(own.good[own.completed < began]):
                 continue
-            hits = [] if service else [fault for fault in run.faults if node.name in fault.nodes]
+            hits = [fault for fault in run.faults_on(service) if node.name in fault.nodes]
             if faulty := [period_of(run, fault) for fault in hits if fault in step]:
                 yield Checks(place, during(own, faulty), state.tolerance, faulty=True)
             elif not hits and len(nodes) > 1:

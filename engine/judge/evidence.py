@@ -97,9 +97,10 @@ def _recovered(run: Recording, known: Known) -> list[Judgement]:
 
 def _restored(run: Recording, known: Known) -> list[Judgement]:
     """A node that had a fault is left to `node_recovery`, which also knows nodes that worked just before it."""
-    hit = {node for fault in run.faults for node in fault.nodes}
+    first_probes = {lane.service: lane.probe for lane in reversed(run.lanes)} | {"": 0}
+    hit = {(first_probes.get(fault.service), node) for fault in run.faults for node in fault.nodes}
     wanted = (lane for lane in run.lanes if (lane.service, lane.node_name) not in run.unwanted)
-    others = [lane for lane in wanted if lane.probe or lane.node_name not in hit]
+    others = [lane for lane in wanted if (lane.probe, lane.node_name) not in hit]
     due = run.samples["scheduled"]
     last = run.samples[due >= run.end - int(run.experiment.recovery.stable * NS)]
     before = run.samples[due + run.samples["latency"] < run.first_injection]

@@ -68,7 +68,7 @@ def _step(run: Recording, fault: Fault) -> Step | None:
 def _measure(run: Recording, log: CallLog, fault: Fault, to: str) -> tuple[CallsUnderFault, _Load | None]:
     over = fault.healing_at or fault.healed_at  # the warden's rollback has no beginning
     start, end = run.ns(fault.injected_at), run.end if over is None else run.ns(over)
-    meters, passes = log.to(to), run.all_passes
+    meters, passes = log.between(fault.service, to), run.all_passes
     calls = calls_of(meters)
     figures = CallsUnderFault(
         fault.id,

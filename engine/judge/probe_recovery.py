@@ -150,12 +150,15 @@ def brought_down(run: Recording) -> list[Judgement]:
     watched = [state for state in run.instruments if _must_answer(run, state)]
     for fault, state in product((fault for fault in run.faults if fault.name in SLOWING), watched):
         start, end = run.ns(fault.injected_at), run.ns(fault.healing_at or fault.injected_at)
-        readings = run.readings[state.name]
+        elsewhere = (w for f, w in zip(run.faults, run.windows, strict=True) if f.service != fault.service)
+        if state.service == fault.service or any(a < end and (b or run.end) > start for a, b in elsewhere):
+            continue  # the outage need not come from a slow dependency
+        readings, slow = run.readings[state.name], fault.service or run.target.name
         good = readings.good[(readings.scheduled >= start) & (readings.scheduled < end)]
         if end - start >= MIN_SLOW * NS and len(good) >= MIN_CHECKS and good.mean() <= MAX_UP:
             lasted = text.seconds((end - start) / NS)
-            why = f"Down for all {lasted} in which {run.target.name} was slow"
-            expected = f"answers while {run.target.name} is slow"
+            why = f"Down for all {lasted} in which {slow} was slow"
+            expected = f"answers while {slow} is slow"
             judgement = Judgement(RESPONSIVE, Verdict.VIOLATED, why, expected, f"down for {lasted}")
             found.setdefault(subject(state), named(subject(state), judgement))
     return list(found.values())

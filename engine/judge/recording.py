@@ -99,6 +99,18 @@ class Recording:
     def faults(self) -> list[Fault]:
         return faults_of(self.events)
 
+    def faults_on(self, service: str = "") -> list[Fault]:
+        """Returns the faults on the nodes of one watched service, or else of the target."""
+        return [fault for fault in self.faults if fault.service == service]
+
+    def flows_of(self, service: str) -> dict[str, Readings]:
+        """Returns `flows` for the target, and for a watched service its first probe's checks of each node."""
+        if not service:
+            return self.flows
+        own = [lane for lane in self.lanes if lane.service == service]
+        first = (lane for lane in own if lane.probe == own[0].probe)
+        return {lane.node_name: of_node(self.samples, lane.node, lane.probe) for lane in first}
+
     @cached_property
     def windows(self) -> list[Window]:
         return [
@@ -109,9 +121,10 @@ class Recording:
     @cached_property
     def absences(self) -> list[Absence]:
         """Each ends when the rollback begins, or sooner where something else started the node."""
-        started = [(e.data["node"], e.at) for e in self.events if e.kind == "note" and e.data.get("running")]
+        own = (e for e in self.events if e.data.get("service", self.target.name) == self.target.name)
+        started = [(e.data["node"], e.at) for e in own if e.kind == "note" and e.data.get("running")]
         found = []
-        for fault in self.faults:
+        for fault in self.faults_on():
             for node in fault.nodes if fault.name in SILENCING else ():
                 ends = [at for name, at in started if name == node and at > fault.injected_at]
                 ends += [] if fault.healing_at is None else [fault.healing_at]

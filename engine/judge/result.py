@@ -65,6 +65,7 @@ class Fault(JsonObject):
     traffic: tuple[Traffic, ...] = ()
     effect: Annotated[str, "what was measured at the target while it was active; empty if not measured"] = ""
     own_wait: Annotated[float, "how long the rollback waited for a supervisor in vain"] = 0.0
+    service: Annotated[str, "whose nodes it hit; empty for the target"] = ""
 
     @property
     def late(self) -> float:

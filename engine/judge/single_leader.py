@@ -36,7 +36,7 @@ def _is_harmful(run: Recording, split: SplitBrain) -> bool:
     return not any(
         fault.name in kinds.of(run.target.kind).promoting_faults
         and fault.injected_at <= split.from_ <= (fault.healed_at or split.from_)
-        for fault in run.faults
+        for fault in run.faults_on()
     )
 
 

@@ -4,6 +4,7 @@ import random
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -49,7 +50,12 @@ class Injector:
             for i, step in enumerate(destinations.bound(experiment).faults)
             for id, start, seconds in times(i, step, self.seed)
         ]
+        for before, window in pairwise(self.windows):
+            if window.step.during:
+                window.outer = before.outer if before.step is window.step else before
         self.first_leader: str | None = None  # before the first fault
+        self._others = {w.step.service: w.step.service_in(target) for w in self.windows if w.step.service}
+        self._first_leaders: dict[str, str | None] = {}  # of those other services
         self._report = report
         self._pool = ThreadPoolExecutor(max_workers=8, thread_name_prefix="fault")
         self._heartbeat = Heartbeat(state)
@@ -64,8 +70,28 @@ class Injector:
 
     @property
     def nodes_hit(self) -> set[str]:
-        """The names of all nodes that had a fault so far."""
-        return {node for window in self.windows if window.state != "planned" for node in window.nodes}
+        """The names of the target's nodes that had a fault so far."""
+        return self.nodes_hit_in(self.target.name)
+
+    def nodes_hit_in(self, service: str) -> set[str]:
+        begun = (w for w in self.windows if w.state != "planned" and self._service(w).name == service)
+        return {node for window in begun for node in window.nodes}
+
+    def _service(self, window: FaultWindow) -> Target:
+        return self._others[window.step.service] if window.step.service else self.target
+
+    def follow(self, service: Target) -> None:
+        """Aims later faults at the nodes that the service has now."""
+        if service.name == self.target.name:
+            self.target = service
+        elif service.name in self._others:
+            self._others[service.name] = service
+
+    def note_leaders(self) -> None:
+        """Asks each service for its leader before the first fault, if a fault chooses its nodes by role."""
+        asked = {w.step.service: self._service(w) for w in self.windows if w.step.fault.needs_leader()}
+        self._first_leaders = {name: inspection.leader(service) for name, service in asked.items()}
+        self.first_leader = self._first_leaders.pop("", None)
 
     def active(self) -> list[str]:
         """The ids of the faults that are active now."""
@@ -76,7 +102,7 @@ class Injector:
         ids = []
         for window in self.windows:
             if window.state == "active" and window.step.fault.silences:
-                callee = window.step.destination if window.step.fault.destination else self.target
+                callee = window.step.destination if window.step.fault.destination else self._service(window)
                 if callee is None or callee.name != service:
                     ids.append(window.id)
         return ids
@@ -88,6 +114,7 @@ class Injector:
     def tick(self, began: int) -> None:
         """Starts and ends the windows that are due; `began` is when the fault phase began, in monotonic ns."""
         self._began = began
+        self._follow_nested()
         for window in self.windows:
             if window.state == "active" and now_ns() >= window.ends:
                 for sampler in window.samplers:
@@ -104,6 +131,41 @@ class Injector:
                 window.waited = True
                 self._retry_at = time.monotonic() + LOOK_INTERVAL
         self.watch_over()
+
+    def _inner(self, outer: FaultWindow) -> list[FaultWindow]:
+        return [window for window in self.windows if window.outer is outer]
+
+    def _follow_nested(self) -> None:
+        """Begins the faults with `during` that wait for no condition, and ends the faults around finished ones."""
+        for outer in (window.outer for window in self.windows):
+            if outer is None or outer.state != "active":
+                continue
+            inner = self._inner(outer)
+            if inner[0].held and not outer.step.until:
+                self.reach_until(outer)
+            is_over = all(window.state not in ("planned", *UNFINISHED) for window in inner)
+            if is_over and outer.seconds == outer.planned:  # else a person has extended it
+                outer.end_now()
+
+    def reach_until(self, window: FaultWindow) -> None:
+        """The conditions of an active fault hold: it ends, unless another fault is to begin during it."""
+        if self._inner(window):
+            self.release(self._began)
+        else:
+            window.end_now()
+
+    def _is_missed(self, window: FaultWindow) -> bool:
+        """Whether the fault during which this one was to begin is over, or was missed itself."""
+        if window.outer is None or window.state != "planned":
+            return False
+        return window.outer.state not in ("planned", "injecting", "active") or self._is_missed(window.outer)
+
+    def drop_missed(self) -> list[str]:
+        """Leaves out the faults that can't begin during another one any more. Returns a note for each."""
+        missed = {window.id: window for window in self.windows if self._is_missed(window)}
+        self.windows = [window for window in self.windows if window.id not in missed]
+        lines = dict.fromkeys(window.step.announced(self.target) for window in missed.values())
+        return [f"Left out {line}: the previous fault ended first. Lengthen its `for`." for line in lines]
 
     def _awaits_start(self, window: FaultWindow) -> bool:
         """Whether the nodes of the last rollback are still starting. The planned gap counts from when they are up."""
@@ -145,7 +207,7 @@ class Injector:
         ]
 
     def _planned(self) -> list[FaultWindow]:
-        return [window for window in self.windows if window.state == "planned" and not window.held]
+        return [w for w in self.windows if w.state == "planned" and not w.held and not self._is_missed(w)]
 
     @property
     def held(self) -> int:
@@ -161,8 +223,9 @@ class Injector:
                 window.start += (now_ns() - began) / 1e9 - window.step.at
 
     def may_end_early(self) -> list[FaultWindow]:
-        """The active windows with `until`, but none that a person has extended."""
-        return [w for w in self.windows if w.state == "active" and w.step.until and w.seconds == w.planned]
+        """The active windows that wait for their `until`. It doesn't end one that a person has extended."""
+        active = ((w, self._inner(w)) for w in self.windows if w.state == "active" and w.step.until)
+        return [w for w, inner in active if (inner[0].held if inner else w.seconds == w.planned)]
 
     @property
     def awaits_timeouts(self) -> bool:
@@ -248,21 +311,24 @@ class Injector:
         earlier = [other for other in others if window.follows(other)]
         if any(o.state != "healing" or o.step is window.step or fault.needs_leader() for o in earlier):
             return None
-        self.target, leader = inspection.locate(self.target, ask_leader=fault.needs_leader())
+        service, leader = inspection.locate(self._service(window), ask_leader=fault.needs_leader())
+        self.follow(service)
         if fault.needs_leader() and leader is None and time.monotonic() < self._election_ends():
             return None
         dice = random.Random(f"{self.seed} {window.id}")  # not one for all: their order may differ
-        busy = {name for other in others for name in other.nodes}
-        selection = window.step.addressed().aim(self.target, leader, dice, () if self.together else busy)
-        down = {name for other in others for name in other.selection.down}
+        beside = [other for other in others if other.step.service == window.step.service]
+        may_share = self.together or window.step.during
+        busy = {name for other in beside for name in other.nodes}
+        selection = window.step.addressed().aim(service, leader, dice, () if may_share else busy)
+        down = {name for other in beside for name in other.selection.down}
         added = fault.at_once(len(set(selection.down) - down))
-        if why := blast_radius.why_not_at_once(len(down) + added, self.target):
-            if not others:
+        if why := blast_radius.why_not_at_once(len(down) + added, service):
+            if not beside:
                 raise Refused(why)
             return None
-        if any(_shares_node(selection, other) for other in earlier):
+        if any(_shares_node(selection, other) for other in beside if window.follows(other)):
             return None
-        records = [] if self.together else [record for other in others for record in other.records]
+        records = [] if may_share else [record for other in others for record in other.records]
         if any(undo.excludes(r, piece.node, piece.fault) for r in records for piece in selection.pieces):
             return None
         return selection, leader
@@ -284,8 +350,9 @@ class Injector:
             self._postpone(self._planned(), (now_ns() - window.due) / 1e9)
         warden.ensure(self.state)
         self._prepare(window)
-        moved = leader not in (None, self.first_leader)
-        text = f"leader changed from {self.first_leader or 'none'} to {leader}" if moved else ""
+        first = self._first_leaders.get(window.step.service) if window.step.service else self.first_leader
+        moved = leader not in (None, first)
+        text = f"leader changed from {first or 'none'} to {leader}" if moved else ""
         self._change(window, "injecting", text)
         window.injected_at = now_ns()
         window.ends = window.injected_at + int(window.seconds * 1e9)
@@ -321,7 +388,7 @@ class Injector:
                 piece.node,
                 window.seconds + piece.fault.setup + undo.LEASE,
                 peers=piece.peers,
-                together=self.together,
+                together=self.together or window.step.during,
             )
             for piece in window.selection.pieces
         ]

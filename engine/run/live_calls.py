@@ -42,6 +42,7 @@ class LiveCalls:
         ended, first = call_log.unpack(reading["ended"]), reading["first"]
         self._seen[reading["meter"]] = first + len(ended), reading["connections"]
         return {
+            "service": reading.get("service", ""),
             "node": node,
             "to": to,
             "meter": reading["meter"],

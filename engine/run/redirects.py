@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, cast
 
@@ -58,21 +59,30 @@ class Redirects:
 
         Raises EngineError where outgoing calls can't be reached.
         """
-        _reset_unparsed(experiment, target)
-        wanted, calls = _wanted(experiment, target), _outgoing(destinations.bound(experiment), target)
+        wanted: list[tuple[Node, StandingRedirect]] = []
+        calls: list[tuple[str, tuple[Node, StandingCalls]]] = []
+        steps = destinations.bound(experiment).faults
+        for name, service in {step.service: step.service_in(target) for step in steps}.items():
+            part = replace(experiment, faults=tuple(step for step in steps if step.service == name))
+            _reset_unparsed(part, service)
+            wanted += _wanted(part, service)
+            calls += [(name, call) for call in _outgoing(part, service)]
         if wanted or calls:
             threading.Thread(target=self._renew, name="redirects", daemon=True).start()
         self._open_redirects(wanted, seconds)
         with ThreadPoolExecutor(undo.MAX_PARALLEL, "calls") as pool:
-            work = [pool.submit(self._stand, _standing_calls.NAME, *call, seconds) for call in calls]
+            work = [pool.submit(self._stand, _standing_calls.NAME, *call, seconds) for _, call in calls]
         records = [future.result() for future in work]
-        self._followers = [threading.Thread(target=self._follow, args=[r], daemon=True) for r in records]
+        self._followers = [
+            threading.Thread(target=self._follow, args=[record, name], daemon=True)
+            for record, (name, _) in zip(records, calls, strict=True)
+        ]
         for follower in self._followers:
             follower.start()
         for text in dict.fromkeys(record.text for record in records if record.text):
             self._note("info", text)
 
-    def _follow(self, record: UndoRecord) -> None:
+    def _follow(self, record: UndoRecord, service: str) -> None:
         """Passes on the readings of one node's calls, for the last time when the run is over."""
         to, last = Destination.read(record.params["to"]).name, False
         while not last:
@@ -80,7 +90,7 @@ class Redirects:
             if readings := undo.effect(record).calls:
                 if any(reading.get("tls") for reading in readings):
                     self._encrypted.add(to)
-                self.on_calls(record.node_name, to, list(readings))
+                self.on_calls(record.node_name, to, [{**reading, "service": service} for reading in readings])
             self._over.wait(READ_INTERVAL)
 
     def refuse_encrypted(self, experiment: Experiment) -> None:

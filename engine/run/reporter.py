@@ -55,6 +55,7 @@ class Reporter:
             own_wait=round(window.own_wait, 6),
             records=[r.id for r in window.records],
             links=[list(pair) for pair in window.selection.links],
+            **({"service": window.step.service} if window.step.service else {}),
             **({"active_at": round(self.at(), 6)} if window.state == "active" else {}),
         )
         self.log.flush()

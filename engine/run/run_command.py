@@ -6,13 +6,14 @@ import os
 import sys
 import tempfile
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from engine import _tracing, document, drivers, exchange, experiment, inspection, units
 from engine.errors import BadInput, EngineError, Problem
 from engine.events import Event
-from engine.experiment import Experiment, journeys, plan, sizes
+from engine.experiment import Experiment, destinations, journeys, plan, sizes
 from engine.installation import FILES, INSTALLED
 from engine.judge.effect import NOT_MEASURED
 from engine.judge.journey_result import wrong_marks
@@ -32,8 +33,8 @@ def run(arguments: Any) -> int:
     definition = read(arguments.file)
     target = service_of(definition)
     if arguments.dry_run:
-        needs_leader = any(step.fault.needs_leader() for step in definition.faults)
-        watching = definition.watching(definition.watched_targets)
+        needs_leader = any(step.fault.needs_leader() for step in definition.faults if not step.service)
+        watching = with_found_nodes(definition).watching(definition.watched_targets)
         for journey in journeys.with_all_journeys(watching, definition.targets).journeys:
             print(
                 f"Journey {journey.name} on {journey.service}, {units.show(journey.rate, 'rate')}: {journey.line}"
@@ -106,6 +107,12 @@ def service_of(definition: Experiment) -> Target:
     if why := why_too_many_nodes(target.nodes):
         raise BadInput([Problem(target.name, why)])
     return target
+
+
+def with_found_nodes(definition: Experiment) -> Experiment:
+    """Returns the experiment with the current nodes of the other services that get a fault, for planning."""
+    found = (drivers.find(s) if s.name in definition.fault_services else s for s in definition.targets)
+    return destinations.bound(replace(definition, targets=tuple(found)))
 
 
 def perform(

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import IO, Any
 from urllib.parse import quote
 
-from engine import drivers, inspection
+from engine import drivers
 from engine import state as files
 from engine.clock import now_ns
 from engine.ending import ending_of
@@ -166,13 +166,16 @@ class _Run:
             anchored(replace(target, connection=target.connection.over(experiment.connection)))
         )
         target = unused_addresses.dropped(experiment, target)
-        found = (journeys.sealed(_found(service)) for service in (*watched, *experiment.watched_targets))
+        hit = experiment.fault_services
+        given = (*(s for s in services if s.name in hit), *watched, *experiment.watched_targets)
+        found = (journeys.sealed(_found(anchored(s) if s.name in hit else s)) for s in given)
         self.watched = tuple({service.name: service for service in found}.values())
         self.target = target = journeys.sealed(target)
         experiment, named = _with_services(
             experiment.on(target).watching(self.watched), (target, *self.watched), services
         )
         self.services = (target, *self.watched)
+        self.victims = [s for s in self.watched if s.name in experiment.fault_services]  # beside the target
         self.experiment = experiment
         self.directory = directory
         self.state = state
@@ -205,7 +208,9 @@ class _Run:
         self.redirects.on_calls = self.metrics.calls.record
         self.prepared: list[tuple[Node, Any]] = []  # nodes that their drivers started for this run
         self.links = SharedLinks(state)
-        self.lock: IO[str] | None = None  # of the target, held until this run is over
+        self.locks: list[
+            IO[str]
+        ] = []  # of the target and each service with a fault, held until this run is over
         self.emitted_at = 0.0  # monotonic seconds
         self.faults_began: int | None = None  # monotonic ns
         self.rolled_back = 0  # monotonic ns at which the last fault was over
@@ -286,21 +291,23 @@ class _Run:
                     "note", level="warn", text=f"Can't read the statistics of {service.name}: {why}"
                 )
         self.wait_until_steady()
-        if any(step.fault.needs_leader() for step in self.experiment.faults):
-            self.injector.first_leader = inspection.leader(self.target)
+        self.injector.note_leaders()
 
     def lock_target(self) -> None:
-        lock = files.lock(lock_file(self.state, self.target.name), self.run_id)
-        if isinstance(lock, str):
-            raise Refused(f"{self.target.name} is in use by run {lock}.", "Wait until that run ends.")
-        self.lock = lock
+        """Locks in the order of the names, so that one of two competing runs gets all its services."""
+        for name in sorted(service.name for service in (self.target, *self.victims)):
+            lock = files.lock(lock_file(self.state, name), self.run_id)
+            if isinstance(lock, str):
+                raise Refused(f"{name} is in use by run {lock}.", "Wait until that run ends.")
+            self.locks.append(lock)
 
     def release_target(self) -> None:
-        if self.lock:
-            self.lock.close()
+        for lock in self.locks:
+            lock.close()
 
     def prepare_nodes(self) -> None:
-        for node in (*destinations.links(self.experiment), *self.target.nodes):
+        own = (node for service in (self.target, *self.victims) for node in service.nodes)
+        for node in (*destinations.links(self.experiment), *own):
             for name, driver in drivers.drivers_of(node):
                 if name == "link":
                     self.links.open(node, driver)
@@ -411,7 +418,7 @@ class _Run:
             self.inject(self.faults_began)
 
     def inject(self, began: int) -> None:
-        """Injects all faults and rolls them back; with `after_each`, only the next one."""
+        """Injects all faults and rolls them back; with `after_each`, only the next one and those `during` it."""
         self.injector.release(began)
         watches: dict[str, UntilWatch] = {}
         while not self.injector.settled():
@@ -423,9 +430,11 @@ class _Run:
                 if window.id not in watches:
                     watches[window.id] = UntilWatch(window, self.metrics, self.directory)
                 if watches[window.id].holds():
-                    window.end_now()
+                    self.injector.reach_until(window)
             # While no fault is about to change, only the next events are due.
             time.sleep(EMIT_INTERVAL if self.injector.calm_for(EMIT_INTERVAL) else TICK_INTERVAL)
+        for text in self.injector.drop_missed():
+            self.report.emit("note", level="warn", text=text)
         self.journeys.be_patient(on=False)
         self.rolled_back = now_ns()
 
@@ -517,8 +526,7 @@ class _Run:
             refuse_forbidden(service.nodes)
             self.observers.follow(service)
             self.journeys.follow(service)
-            if service.name == self.target.name:
-                self.injector.target = service  # so that a node means the same pod to its probe and its fault
+            self.injector.follow(service)  # so that a node means the same pod to its probe and its fault
             for text in texts:
                 self.report.emit("note", level="info", text=text, service=service.name)
         for name, node, wanted in self.nodes.scaled():
@@ -527,9 +535,8 @@ class _Run:
         self._report_turns()
 
     def _report_turns(self) -> None:
-        hit = {node for window in self.injector.windows if window.state != "planned" for node in window.nodes}
         for turn in self.nodes.turns():
-            level = "info" if turn.node in hit else "warn"
+            level = "info" if turn.node in self.injector.nodes_hit_in(turn.service) else "warn"
             which = {"node": turn.node, "service": turn.service}
             life = {} if turn.running is None else {"running": turn.running}
             self.report.emit("note", turn.at, level=level, text=turn.text, **which, **life)

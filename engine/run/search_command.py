@@ -8,8 +8,8 @@ from typing import Any
 from engine import document
 from engine.errors import BadInput, Problem
 from engine.experiment.plan import problems_of
-from engine.experiment.search import Try, in_words, next_schedule, weakest
-from engine.run.run_command import perform, read, service_of
+from engine.experiment.search import Try, in_words, next_schedule, weakest, why_not_searchable
+from engine.run.run_command import perform, read, service_of, with_found_nodes
 from engine.text import count, verdict_line
 from engine.verdict import Verdict
 
@@ -26,15 +26,18 @@ def search(arguments: Any) -> int:
     target = service_of(definition)
     if not definition.faults:
         raise BadInput([Problem("faults", "Add the faults to choose from.")])
+    if why := why_not_searchable(definition.faults):
+        raise BadInput([Problem("faults", why)])
+    planned = with_found_nodes(definition)
     seed = arguments.seed or secrets.token_hex(4)
     print(f"Up to {count(arguments.tries, 'run')} of {definition.name}, seed {seed}")
     tries: list[Try] = []
     while len(tries) < arguments.tries:
         schedule = next_schedule(
-            definition.faults,
+            planned.faults,
             tries,
             seed,
-            lambda schedule: not problems_of(replace(definition, faults=schedule), target),
+            lambda schedule: not problems_of(replace(planned, faults=schedule), target),
         )
         if schedule is None:
             break

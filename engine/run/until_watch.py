@@ -76,7 +76,8 @@ class UntilWatch:
 
     def _meters(self) -> list[Metered]:
         to = self._window.step.fault.destination
-        return [m for m in self._calls.to(to.name if to else "") if m.node in self._window.nodes]
+        meters = self._calls.between(self._window.step.service, to.name if to else "")
+        return [meter for meter in meters if meter.node in self._window.nodes]
 
     def _met(self, which: Callable[[Metered], Calls]) -> Calls:
         calls = np.concatenate([np.empty(0, call_log.CALL), *map(which, self._meters())])

@@ -39,6 +39,7 @@ class FaultWindow:
     delay: float = 0.0  # seconds by which the waits of earlier windows have postponed it
     held: bool = False  # until the service has recovered from the step before
     healed_again: bool = False  # because a node exited soon after the rollback
+    outer: "FaultWindow | None" = None  # during which it begins
 
     @property
     def nodes(self) -> list[str]:
@@ -47,10 +48,12 @@ class FaultWindow:
     @property
     def line(self) -> str:
         nodes = [piece.node for piece in self.selection.pieces]
-        return self.selection.line or self.step.fault.line_on(self.nodes, nodes)
+        return self.step.naming_service(self.selection.line or self.step.fault.line_on(self.nodes, nodes))
 
     def follows(self, other: "FaultWindow") -> bool:
         """Whether the plan has the other window over when this one starts."""
+        if self.outer and other.step is not self.step:
+            return False
         return other.start + other.planned <= self.start + 1e-6
 
     def begin_later(self, seconds: float) -> None:

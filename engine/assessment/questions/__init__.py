@@ -63,6 +63,8 @@ class Asking(NamedTuple):
     longest: float
     until: Until | None = None
     pulse: str = ""
+    service: str = ""  # whose nodes it hits, if not those of the step's service
+    during: bool = False  # it begins while the fault before it in the scenario is active
 
     def entry(self, limit: float = math.inf) -> Json:
         """As in the `faults` of an experiment, for at most `limit` seconds. A fault with `to` waits for a call."""
@@ -70,7 +72,12 @@ class Asking(NamedTuple):
         if until and "to" in self.parameters and limit > longest:
             until = replace(until, calls=1 if until.timeouts else MIN_CALLS, at_most=longest)
             longest += FIRST_CALL
-        timing = {"until": until and until.text(), "pulse": self.pulse}
+        timing = {
+            "until": until and until.text(),
+            "pulse": self.pulse,
+            "service": self.service,
+            "during": self.during,
+        }
         given = {key: text for key, text in timing.items() if text}
         return {"for": shown(min(longest, limit)), **given, self.kind: self.parameters}
 
@@ -116,6 +123,7 @@ class Subject(NamedTuple):
     has_effects: bool = True  # some journey has an effect
     has_callers: bool = True
     failover: float = 0.0  # seconds that one may take by the service's settings
+    caller: Target | None = None  # whose nodes get the faults, with `at_caller`
 
     @property
     def calls(self) -> Json:
