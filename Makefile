@@ -98,6 +98,14 @@ bench: $(TOOLS) redis
 	@.ci/package kubectl $(VENV)/servers/bin/kubectl 'the bench of Kubernetes' kubernetes-client
 	@.ci/package containerd containerd 'the bench of Kubernetes'
 	@.ci/package containernetworking-plugins /usr/lib/cni/bridge 'the bench of Kubernetes'
+	@.ci/package golang-go go 'the bench of recall'
+	@.ci/package maven mvn 'the bench of recall'
+	@.ci/package puma puma 'the bench of recall'
+	@.ci/package ruby-sinatra /usr/share/doc/ruby-sinatra 'the bench of recall'
+	@.ci/package ruby-redis /usr/share/doc/ruby-redis 'the bench of recall'
+	@.ci/package php-fpm /usr/share/doc/php-fpm 'the bench of recall'
+	@.ci/package php-curl /usr/share/doc/php-curl 'the bench of recall'
+	@.ci/package php-redis /usr/share/doc/php-redis 'the bench of recall'
 	@test -x $(VENV)/locust/bin/locust || { $(BIN)/python -m venv $(VENV)/locust && $(VENV)/locust/bin/pip install -q locust==2.48.0; }
 	@PATH="$$PATH:$(abspath $(VENV))/locust/bin" $(BIN)/python -m bench $(ONLY)
 

@@ -6,7 +6,7 @@ from engine.assessment import Options
 from engine.assessment.plan_parts import FAIL_ON, FINDINGS
 from engine.errors import BadInput, Problem, suggest
 
-SWITCHES = ("tipping_point", "restart")
+SWITCHES = ("tipping_point", "restart", "quick")
 KEYS = ("only", *SWITCHES, "fail_on")
 
 
@@ -25,5 +25,9 @@ def options_from(data: Mapping[str, object]) -> Options:
     if problems:
         raise BadInput(problems)
     return Options(
-        tuple(names), bool(data.get("tipping_point")), bool(data.get("restart")), fail_on=str(fail_on)
+        tuple(names),
+        bool(data.get("tipping_point")),
+        bool(data.get("restart")),
+        fail_on=str(fail_on),
+        quick=bool(data.get("quick")),
     )

@@ -42,7 +42,11 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
     starts = request.method == "POST" and "HX-Request" not in request.headers
     fail_on = FINDINGS if given.get("fail_on") == FINDINGS else DEFECTS
     options = Options(
-        tuple(given.getlist("only")), "tipping_point" in given, "restart" in given, fail_on=fail_on
+        tuple(given.getlist("only")),
+        "tipping_point" in given,
+        "restart" in given,
+        fail_on=fail_on,
+        quick="quick" in given,
     )
     selected = _keys(given, "step")
     unselected = set(_keys(given, "offered")) - set(selected)

@@ -38,6 +38,7 @@ class Chosen(Schema):
     tipping_point: bool = Field(False, description=OPTIONS["tipping_point"]["description"])
     restart: bool = Field(False, description=OPTIONS["restart"]["description"])
     fail_on: str = Field(Options.fail_on, description=OPTIONS["fail_on"]["description"])
+    quick: bool = Field(False, description=OPTIONS["quick"]["description"])
 
 
 class AssessmentSummary(Schema):

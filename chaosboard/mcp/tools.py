@@ -124,10 +124,10 @@ def server(connect: Connect) -> MCPServer:
 def _add_assessments(mcp: MCPServer, ask: Callable[..., Awaitable[dict[str, Any]]]) -> None:
     @mcp.tool(annotations=READS)
     async def plan_assessment(
-        ctx: Context, service: Id, only: Only = (), tipping_point: bool = False
+        ctx: Context, service: Id, only: Only = (), tipping_point: bool = False, quick: bool = False
     ) -> dict[str, Any]:
         """The steps of an assessment of a service, their duration, and what can't be tested. Changes nothing."""
-        options = {"only": only, "tipping_point": tipping_point}
+        options = {"only": only, "tipping_point": tipping_point, "quick": quick}
         return await ask(ctx, "GET", f"/services/{service}/assess", params=options)
 
     @mcp.tool(annotations=HURTS)
@@ -141,10 +141,15 @@ def _add_assessments(mcp: MCPServer, ask: Callable[..., Awaitable[dict[str, Any]
         ] = False,
         confirm: Confirm = "",
         fail_on: Annotated[str, Field(description="findings, or defects to let risks pass")] = "findings",
+        quick: Annotated[
+            bool, Field(description="only the most telling questions, in about 3 minutes")
+        ] = False,
     ) -> dict[str, Any]:
         """Starts an assessment, which injects faults into a real system for minutes. Show the user its plan first."""
         options = {"only": only, "tipping_point": tipping_point, "restart": restart, "confirm": confirm}
-        return await ask(ctx, "POST", f"/services/{service}/assess", json={**options, "fail_on": fail_on})
+        return await ask(
+            ctx, "POST", f"/services/{service}/assess", json={**options, "fail_on": fail_on, "quick": quick}
+        )
 
     @mcp.tool(annotations=READS)
     async def list_assessments(ctx: Context, search: Search = "") -> dict[str, Any]:

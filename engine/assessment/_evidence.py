@@ -14,7 +14,7 @@ from engine.json_object import Json
 
 MAX_EXCERPTS = 3  # of each type
 MAX_ERROR = 160  # characters of a logged error in `cause`
-LAST_WORDS = 2.0  # seconds between an exit and the time at which its last log lines were read
+LAST_WORDS = 4.0  # seconds between an exit and the time at which its last log lines were read
 STILL_FAILING = 2.0  # seconds after a rollback, from which on an error is no longer one of the fault
 LEVELS = ("error", "warning", "info")
 
