@@ -20,6 +20,7 @@ journeys:
         keep: {id: id}
       - {get: "/orders/{id}", headers: {Authorization: "Bearer {token}"}}
     effects:
+      - {name: stored, service: shop db, sql: select ref from orders, times: once}
       - {name: charged, service: shop payments, get: /charges, find: "[].ref", times: once}
       - {name: mailed, service: shop db, sql: select ref from mails, times: at-least-once, within: 30s}
 steady_state:

@@ -63,13 +63,14 @@ async function addJob(ref) {
 
 async function order({ item, ref }) {
   const { price } = (await products()).find((product) => product.id === item);
+  const [{ number }] = await query(
+    "INSERT INTO orders (ref, product) VALUES ($1, $2)" +
+      " ON CONFLICT (ref) DO UPDATE SET ref = excluded.ref RETURNING number",
+    [ref, item],
+  );
   await charge(ref, price);
   await addJob(ref);
-  const [{ number }] = await query(
-    "INSERT INTO orders (ref, product, price) VALUES ($1, $2, $3)" +
-      " ON CONFLICT (ref) DO UPDATE SET ref = excluded.ref RETURNING number",
-    [ref, item, price],
-  );
+  await query("UPDATE orders SET price = $1 WHERE number = $2", [price, number]);
   return { id: Number(number), ref };
 }
 

@@ -152,10 +152,10 @@ def _marks(result: Result, effect: str, kind: str) -> list[str]:
 
 
 def _ledgers(shop: Cluster) -> list[Counter[Any]]:
-    """The orders, mails and charges, read without chaosboard's code."""
+    """The completed orders, mails and charges, read without chaosboard's code."""
     database, payments = shop.node("db"), shop.node("payments")
     with psycopg.connect(f"postgresql://postgres@{database.address}?client_encoding=utf8") as connection:
-        orders = connection.execute("SELECT ref FROM orders").fetchall()
+        orders = connection.execute("SELECT ref FROM orders WHERE price IS NOT NULL").fetchall()
         mails = connection.execute("SELECT ref FROM mails").fetchall()
     charges = httpx.get(
         f"https://{payments.address}/charges", verify=False, trust_env=False, timeout=60

@@ -45,21 +45,22 @@ def login(given: dict[str, Any]) -> Answer:
 
 
 def order(given: dict[str, Any]) -> Answer:
-    """Charges the customer, queues the receipt and stores the order. The same `ref` twice is one order."""
+    """Stores the order before the charge. It is pending until it has its price. The same `ref` twice is one order."""
     item, ref = int(given["item"]), str(given["ref"])
     if "metastable" in WEAK:
         with _watched("stock"):
             stock.reserve(item)
     price = {number: price for number, _, price in products()}[item]
+    ((number,),) = query(
+        "INSERT INTO orders (ref, product) VALUES (%s, %s)"
+        " ON CONFLICT (ref) DO UPDATE SET ref = excluded.ref RETURNING number",
+        (ref, item),
+    )
     with _watched("payments"):
         calls.charge(ref, price)
     with _watched("queue"):
         jobs.add(ref)
-    ((number,),) = query(
-        "INSERT INTO orders (ref, product, price) VALUES (%s, %s, %s)"
-        " ON CONFLICT (ref) DO UPDATE SET ref = excluded.ref RETURNING number",
-        (ref, item, price),
-    )
+    query("UPDATE orders SET price = %s WHERE number = %s", (price, number))
     return "201 Created", {"id": number, "ref": ref}
 
 
