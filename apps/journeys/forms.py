@@ -20,7 +20,7 @@ SOURCES = {
     "command": "Command",
 }
 TIMES = {"once": "Exactly once", "at-least-once": "At least once", "at-most-once": "At most once"}
-OF_EFFECTS = ("name", "find", "times", "within", "next", "database")
+OF_EFFECTS = ("name", "find", "times", "within", "requires", "next", "database")
 CODE = {"class": "mono", "spellcheck": "false", "autocapitalize": "off", "autocomplete": "off"}
 
 
@@ -97,6 +97,7 @@ class RequestForm(forms.Form):
     times = _choice("Each mark arrives", TIMES)
     find = _text("Entries in the answer", "JMESPath, for example items[].ref.", "The whole list")
     within = _text("Arrives within", example="10s")
+    requires = _text("Requires effect", "Must list each mark of this one, for example stored.")
     rest = _rest()
 
     def __init__(self, *args: Any, services: dict[str, str], **kwargs: Any) -> None:

@@ -17,7 +17,7 @@ from apps.reports.traces import availability, calls, latency, operations
 from apps.reports.traces import thinned as thinned
 from engine.assessment import kinds
 from engine.events import Interval
-from engine.judge.journey_result import DUPLICATED, LOST
+from engine.judge.journey_result import DUPLICATED, LOST, PARTIAL, marks_title
 from engine.judge.result import Fault, Gap
 from engine.text import shorten
 
@@ -25,7 +25,11 @@ WIDTH, HEIGHT = 760, 128  # of one chart, in its own units
 LEFT, RIGHT, TOP, BOTTOM = 62, 8, 22, 18
 TICK_ROOM = 90  # between two times on the axis, at least
 LETTER, MIN_LETTERS = 6.2, 4  # the width of a letter in a label, and the fewest that are drawn
-MARK_SIGNS = {LOST: ("lost", "m-4 -4l8 8m0 -8l-8 8"), DUPLICATED: ("twice", "m0 -5l5 5l-5 5l-5 -5z")}
+MARK_SIGNS = {
+    LOST: ("lost", "m-4 -4l8 8m0 -8l-8 8"),
+    DUPLICATED: ("twice", "m0 -5l5 5l-5 5l-5 -5z"),
+    PARTIAL: ("partial", "m0 -5l5 9h-10z"),
+}
 
 
 @dataclass(frozen=True)
@@ -146,7 +150,7 @@ def _draw(
 
 def _marks(marks: Sequence[MarkRow], bands: Sequence[Band], x: TimeAxis, *, first: bool) -> Chart:
     """A lane for each kind, with a sign where a pass began."""
-    name = "Lost and duplicated marks"
+    name = marks_title(row.mark for row in marks)
     parts = [*_bands(bands, x, named=first), *(_tick(t, x) for t in x.ticks())]
     for i, (kind, (word, sign)) in enumerate(MARK_SIGNS.items(), 1):
         y = round(TOP + (HEIGHT - TOP - BOTTOM) * (i - 0.5) / len(MARK_SIGNS))

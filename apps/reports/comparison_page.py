@@ -110,7 +110,7 @@ def _journey_shares(result: Result) -> dict[str, tuple[int, int]]:
         for effect in (effect for effect in journey.effects if effect.found is not None):
             total, wrong = (
                 max(effect.acknowledged, effect.found or 0),
-                (effect.lost or 0) + (effect.duplicated or 0),
+                effect.wrong,
             )
             shares[f"Journey {journey.name}: {effect.name} as expected"] = max(total - wrong, 0), total
     return shares

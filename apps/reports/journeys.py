@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 from engine import text
 from engine.judge.journey_result import (
+    DUPLICATED,
     FAILED,
-    LOST,
     SLOWER,
     UNAFFECTED,
     UNTESTED,
@@ -43,7 +43,11 @@ class MarkRow(NamedTuple):
 
     @property
     def what(self) -> str:
-        return "Lost" if self.mark.kind == LOST else f"Found {self.mark.found:,} times"
+        return (
+            f"Found {self.mark.found:,} times"
+            if self.mark.kind == DUPLICATED
+            else self.mark.kind.capitalize()
+        )
 
     @property
     def time(self) -> str:
@@ -67,6 +71,8 @@ def _impacts(faults: Sequence[JourneyUnderFault], lines: dict[str, str]) -> Iter
 
 
 def _details(fault: JourneyUnderFault) -> str:
+    if fault.impact != FAILED and (changed := fault.changed_answers):
+        return f"{changed.count:,} of {changed.total:,} answers had {changed.words}"
     if fault.impact == SLOWER:
         return f"passes took {text.seconds(fault.p50)}"
     if fault.impact != FAILED:
@@ -89,4 +95,4 @@ def marks(result: Result) -> list[MarkRow]:
 
 def unlisted_marks(result: Result) -> int:
     effects = [effect for journey in result.journeys for effect in journey.effects]
-    return sum((effect.lost or 0) + (effect.duplicated or 0) - len(effect.marks) for effect in effects)
+    return sum(effect.wrong - len(effect.marks) for effect in effects)

@@ -117,6 +117,10 @@ def _effects(result: Result) -> Iterator[Advice]:
         yield Advice(
             "Make retries safe: send the same idempotency key with each attempt, and check it on arrival."
         )
+    if any(effect.partial for effect in effects):
+        yield Advice(
+            "Store a pending record before you call another party, or undo the call when the rest fails."
+        )
     if any(effect.lost and effect.verdict is Verdict.VIOLATED for effect in effects):
         yield Advice(
             "Acknowledge a request only after it is stored durably, and a job only after it is done."

@@ -23,7 +23,11 @@ KEPT = frozenset({
 })  # fmt: skip
 OF_THE_TARGET = ("fault", "leader", "violation", "extension", "phase")  # kinds of events
 OF_FAULTS = ("line", "text", "effect", "untested", "reach")  # keys of sentences about a fault
-FAILED_REQUESTS = ("first_failure", "first_failure_after")  # keys of a journey under a fault
+FAILED_REQUESTS = (
+    "first_failure",
+    "first_failure_after",
+    "changed_answer",
+)  # keys of a journey under a fault
 ERRORS = ("Not started: ", "Run error: ")  # how headlines begin that quote an error
 
 

@@ -122,6 +122,8 @@ def _responses(finding: Finding, observation: Observation) -> Iterator[Excerpt]:
     is_recovery = rules.named(finding.kind).category == rules.RECOVERY
     for journey in observation.journeys:
         failure = (is_recovery and journey.under.first_failure_after) or journey.under.first_failure
+        if finding.kind == kinds.WRONG_ANSWER:
+            failure = journey.under.changed_answer
         if failure and journey.name == finding.journey:
             yield Excerpt(
                 "response", failure.node, failure.at, failure.text, journey.service, 1, failure.trace_id

@@ -33,7 +33,9 @@ def figures(cell: Cell) -> list[str]:
     def figure(name: str, shown: Callable[[float], str] = words.seconds) -> str:
         return " to ".join(map(shown, cell.ranges.get(name, [cell[name]])))
 
-    parts = [f"{cell[name]:,} {name}" for name in ("lost", "duplicated") if cell[name]]
+    parts = [f"{cell[name]:,} {name}" for name in ("lost", "duplicated", "partial") if cell[name]]
+    if cell.wrong:
+        parts.append(words.count(cell.wrong, "wrong answer"))
     if cell.timeout is not None:
         parts.append(f"{'read ' * cell.is_read_timeout}timeout {figure('timeout')}")
     elif cell.waited is not None:

@@ -86,19 +86,28 @@ def _answer(trial: _Trial) -> Answer:
     seen, journey = trial.observation, trial.journey
     under = journey.under
     recovery = under.time_to_recover_from_healed if under.recovered else None
+    wrong = _wrong_answers(trial)
     return Answer(
         seen.question,
-        FAILED if trial.harms_data else _impact(seen, journey),
+        FAILED if trial.harms_data or wrong else _impact(seen, journey),
         under.availability,
         under.p50,
         recovery,
         seen.run,
         seen.fault.id,
-        lasting=seen.is_lasting(journey),
+        lasting=seen.is_lasting(journey) or bool(wrong),
         step=seen.again,
         lost=_wrong_passes(trial, LOST),
         duplicated=_wrong_passes(trial, DUPLICATED),
+        partial=under.partial if trial.harms_data else 0,
+        wrong=wrong,
     )
+
+
+def _wrong_answers(trial: _Trial) -> int:
+    found = (sign.finding for sign in trial.checked.signs if sign.finding.kind == kinds.WRONG_ANSWER)
+    changed = trial.journey.under.changed_answers
+    return changed.count if changed and any(trial.journey.name in each.journeys for each in found) else 0
 
 
 def _wrong_passes(trial: _Trial, kind: str) -> int:
@@ -144,6 +153,8 @@ def _cell(name: str, call: paths.Call, trials: list[_Trial]) -> Cell:
         answers=tuple(answers),
         lost=sum(answer.lost for answer in answers),
         duplicated=sum(answer.duplicated for answer in answers),
+        partial=sum(answer.partial for answer in answers),
+        wrong=sum(answer.wrong for answer in answers),
         failover=max(filter(None, map(_failover, latest)), default=None),
         ranges={"calls": counts} if (counts := _range_of_calls(trials, calls)) else {},
     )
@@ -167,7 +178,7 @@ def _severity(answer: Answer) -> tuple[float, ...]:
     share = round(answer.availability or 0.0, 1)
     return (
         IMPACTS.index(answer.impact),
-        answer.lost + answer.duplicated,
+        answer.lost + answer.duplicated + answer.partial,
         answer.lasting,
         slowness,
         answer.has(Trait.REFUSES),

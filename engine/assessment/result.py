@@ -133,6 +133,8 @@ class Answer(JsonObject):
     step: Annotated[str, "the key of the step that asks it again"] = ""
     lost: Annotated[int, "passes that lost an effect"] = 0
     duplicated: Annotated[int, "passes with a duplicated effect"] = 0
+    partial: Annotated[int, "failed passes with a partial effect"] = 0
+    wrong: Annotated[int, "successful answers that had lost their content"] = 0
 
     def has(self, trait: questions.Trait) -> bool:
         return trait in questions.named(self.question).traits
@@ -174,6 +176,8 @@ class Cell(JsonObject):
         dict[str, list[float]],
         "the lowest and highest `calls`, `timeout` or `connect_timeout`, where runs disagree",
     ] = field(default_factory=dict)
+    partial: Annotated[int, "failed passes with a partial effect, under all faults"] = 0
+    wrong: Annotated[int, "successful answers that had lost their content, under all faults"] = 0
 
 
 @dataclass(frozen=True)

@@ -44,6 +44,7 @@ class WatchedNode:
     cleanup: ExitStack = field(default_factory=ExitStack)  # is closed when the collector ends or fails
     injections: Callable[[], Sequence[int]] = tuple  # when each fault so far began, in monotonic ns
     room: Callable[[], float] = field(default=lambda: math.inf)  # bytes that the collector may still record
+    services: Sequence[Target] = ()  # all that the run knows, also those that it does not watch
 
     def mask(self, text: str) -> str:
         """The text without the run's credentials, the secrets in the node's environment, and what looks secret."""

@@ -62,6 +62,9 @@ class JourneyReader(Reader):
         listed = self.at_most(MAX_EFFECTS, data.get("effects"), f"{where}.effects")
         effects = tuple(self.effect(item, place, for_effects) for place, item in listed)
         self.unique([effect.name for effect in effects], "effects", f"{where}.effects")
+        for (place, _), effect in zip(listed, effects, strict=True):
+            if effect.requires:
+                self.check_requirement(effect, effects, f"{place}.requires")
         if (
             effects
             and steps
@@ -244,6 +247,7 @@ class JourneyReader(Reader):
             "next",
             "times",
             "within",
+            "requires",
         )
         data = self.mapping(raw, where, keys)
         sources = [key for key in (*METHODS, *readers) if data.get(key)]
@@ -276,7 +280,24 @@ class JourneyReader(Reader):
             next=self.expression(data, "next", where, keeping.json_path),
             store=store,
             query=query,
+            requires=self.required_effect(data, where),
         )
+
+    def required_effect(self, data: Json, where: str) -> str:
+        if isinstance(data.get("requires"), dict | list):
+            self.bad(f"{where}.requires", "Name one effect, as in requires: stored.")
+            return ""
+        return " ".join(self.text(data, "requires", where).split())
+
+    def check_requirement(self, effect: Effect, effects: Sequence[Effect], where: str) -> None:
+        name, others = effect.requires, {other.name: other for other in effects if other is not effect}
+        if name == effect.name:
+            self.bad(where, "An effect can't require itself. Name another effect of this journey.")
+        elif name not in others:
+            remedy = f"Use {' or '.join(others)}." if others else "Add it to this journey."
+            self.bad(where, f"Unknown effect “{name}”. {remedy}")
+        elif others[name].may_be_lost:
+            self.bad(where, f"Effect {name} is at-most-once, so it may lack any mark. Change its times.")
 
     def check_keys_of(self, source: str, data: Json, where: str) -> None:
         unused = {

@@ -108,6 +108,7 @@ class Effect:
     next: str = ""  # JMESPath of the next page's URL or cursor
     store: str = ""  # the key of `query` in a document, such as mongodb
     query: str = ""
+    requires: str = ""  # the name of the effect that must list each mark of this one
 
     @property
     def store_key(self) -> str:
@@ -149,6 +150,7 @@ class Effect:
             **(self.request.to_dict() if self.request else {}),
             **_given({**source, "database": self.database, "find": self.find, "next": self.next}),
             "times": self.times,
+            **_given({"requires": self.requires}),
             **({} if self.within is None else {"within": units.show(self.within, "duration")}),
         }
 

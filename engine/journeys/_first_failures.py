@@ -60,17 +60,29 @@ class FirstFailures:
         if not met:
             return
         self._wanted -= met
-        player, trail = self._player, failed.trail
-        line = player.journey.requests[failed.outcome.request].line
+        line = self._player.journey.requests[failed.outcome.request].line
+        error = failed.outcome.error.removeprefix(f"{line}: ")
+        self._store(self._row(failed.began, failed.ended, failed.trail, line, error))
+
+    def store_answer(self, began: int, ended: int, step: int, trail: Trail) -> None:
+        """Stores a good answer that has lost content, masked as a failed one is."""
+        row = self._row(began, ended, trail, self._player.journey.steps[step].line, "")
+        row["step"] = step
+        self._store(row)
+
+    def _row(self, began: int, ended: int, trail: Trail, line: str, error: str) -> recorded.FailedPass:
+        player = self._player
         secrets = (secret for user in player.users for secret in player.context.secrets(user, {}))
-        row: recorded.FailedPass = {
+        return {
             "journey": self._journey,
-            "began": failed.began,
-            "ended": failed.ended,
+            "began": began,
+            "ended": ended,
             "node": self._node_at(trail.origin) if trail.origin else "",
-            "text": trail.text(line, failed.outcome.error.removeprefix(f"{line}: "), secrets),
+            "text": trail.text(line, error, secrets),
             "trace_id": trail.sent_trace_id,
         }
+
+    def _store(self, row: recorded.FailedPass) -> None:
         with contextlib.suppress(OSError), self._file.open("ab") as file:  # a verdict does not need it
             file.write(orjson.dumps(row) + b"\n")
 

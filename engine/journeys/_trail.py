@@ -36,6 +36,7 @@ class Trail:
     request: bytes = b""
     answer: Response | None = None
     secrets: Iterable[str] = ()
+    steps: "list[Trail] | None" = None  # if it is a list, the player adds a copy after each good step
 
     def traceparent(self) -> bytes:
         """The header of W3C Trace Context, with a new span id and the flag `sampled`."""
@@ -61,7 +62,7 @@ class Trail:
             status = self.answer.head.partition(b"\n")[0].partition(b" ")[2]
             lines.append(mask(status.decode(errors="replace")))
             body = _body(self.answer, mask)
-        if not (self.answer and error.startswith("status ")):
+        if error and not (self.answer and error.startswith("status ")):
             lines.append(mask(error))
         return "\n".join([*(_start(line, MAX_LINE) for line in lines), _start(body, MAX_BODY)]).rstrip()
 

@@ -3,7 +3,8 @@
 import asyncio
 import math
 import uuid
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
 from itertools import cycle
 from typing import Any, NamedTuple
 
@@ -108,6 +109,8 @@ class Player:
                 if may_log_in and step.lacks_login(answer):
                     answer, may_log_in = await self.send_again(step, user, values, logins), False
                 step.check(answer, user, values)
+                if trail.steps is not None:
+                    trail.steps.append(replace(trail, steps=None, secrets=self._secrets(user, values)))
                 if done == self._acknowledging:
                     acknowledged = answer.status < 400  # `status` may allow a refusal, which has no effect
                 done += 1
@@ -127,6 +130,10 @@ class Player:
             why = f"{self.journey.requests[at].line}: can't read the answer ({type(error).__name__})"
             return Pass(Status.BAD, acknowledged, at, why)
         return Pass(Status.OK, acknowledged)
+
+    def _secrets(self, user: User, values: dict[str, Any]) -> Iterator[str]:
+        """Collects them only if an answer is stored, which few are."""
+        yield from self.context.secrets(user, values)
 
     async def send_again(
         self, sender: Sender, user: User, values: dict[str, Any], logins: int, link: str = ""

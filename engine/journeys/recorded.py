@@ -4,6 +4,7 @@
 request that failed, with two flags.
 """
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import NotRequired, TypedDict, cast
 
@@ -25,6 +26,7 @@ FAILURES = "failed-requests.jsonl"  # a `FailedPass` on each line; it quotes the
 ACKNOWLEDGED = 0x8000
 UNMEASURED = 0x4000  # it counts for the effects alone: a first try, or one that this machine held up
 REQUEST = UNMEASURED - 1
+SHAPE = np.dtype([("began", "<i8"), ("ended", "<i8"), ("step", "<i2"), ("shape", "<i8")])  # see `_shapes`
 Numbers = NDArray[np.int64]  # of passes, see `Marks`
 
 
@@ -41,6 +43,8 @@ class EffectState(TypedDict, total=False):
     capped: bool  # a new entry pushes an old one out of the list
     page: int  # entries in the answer, if it was the only page
     has_more: bool  # that answer announced further entries
+    requires: list[int]  # the positions of the effects of which one must list each mark of this one
+    settled: bool  # the time is over in which a mark without these could vanish, or arrive there
 
 
 class JourneyState(TypedDict):
@@ -61,10 +65,30 @@ class FailedPass(TypedDict):
     node: str
     text: str
     trace_id: str
+    step: NotRequired[int]  # only of a good answer that had lost content
 
 
 def failures(directory: Path, journey: int) -> list[FailedPass]:
+    return [row for row in _requests(directory, journey) if "step" not in row]
+
+
+def examples(directory: Path, journey: int) -> list[FailedPass]:
+    """Returns the good answers that had lost content."""
+    return [row for row in _requests(directory, journey) if "step" in row]
+
+
+def _requests(directory: Path, journey: int) -> list[FailedPass]:
     return [row for row in LineTail(directory / FAILURES).read() if row["journey"] == journey]
+
+
+def shapes_file(directory: Path, journey: int) -> Path:
+    """Has a `SHAPE` for each good answer that was read, with the times of its pass."""
+    return directory / f"shapes-{journey}.bin"
+
+
+def shapes(directory: Path, journey: int) -> NDArray[np.void]:
+    file = shapes_file(directory, journey)
+    return np.fromfile(file, SHAPE) if file.exists() else np.zeros(0, SHAPE)
 
 
 def states(directory: Path) -> list[JourneyState]:
@@ -91,3 +115,14 @@ def acknowledged(passes: Samples, journey: int, marks: Marks) -> Numbers:
     """The sorted numbers of the journey's acknowledged passes."""
     own = (passes["probe"] == journey) & ((passes["node"] & ACKNOWLEDGED) != 0)
     return np.sort(marks.number(passes["scheduled"][own]))
+
+
+def failed(passes: Samples, journey: int, marks: Marks) -> Numbers:
+    """The sorted numbers of the journey's passes that were not acknowledged."""
+    own = (passes["probe"] == journey) & ((passes["node"] & ACKNOWLEDGED) == 0)
+    return np.sort(marks.number(passes["scheduled"][own]))
+
+
+def alone(passes: Numbers, listed: Numbers, required: Sequence[Numbers]) -> Numbers:
+    """Returns those of the passes that are `listed`, but in none of the `required` lists."""
+    return np.setdiff1d(np.intersect1d(passes, listed), np.concatenate(required))

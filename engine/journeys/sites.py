@@ -124,15 +124,17 @@ class Sites:
         if (origin, ca, verify) not in self._others:
             if len(self._others) >= MAX_HOSTS:
                 raise Refused(f"The journey was sent to more than {MAX_HOSTS} hosts.")
-            both = (way for service in self.services.values() for way in (service.for_clients(), service))
-            there = (s for s in both for o in _origins(s) if o.usual == origin.usual)
-            known = next((service.connection for service in there), Connection())
+            known = there.connection if (there := self.service_at(origin)) else Connection()
             connection = Connection(ca=ca or known.ca, verify=verify and known.verify)
             connection = replace(connection, tls=origin.scheme == "https", server_name=known.server_name)
             self._others[origin, ca, verify] = Site(
                 origin.usual.host, connection, [origin], self._connections
             )
         return self._others[origin, ca, verify]
+
+    def service_at(self, origin: Origin) -> Target | None:
+        both = (way for service in self.services.values() for way in (service.for_clients(), service))
+        return next((s for s in both for o in _origins(s) if o.usual == origin.usual), None)
 
     def follow(self, service: Target) -> None:
         """Sends requests to the nodes of the service at their new addresses from now on."""

@@ -1,7 +1,8 @@
-"""Which passes of a journey lost an effect, and which had one twice."""
+"""Which passes of a journey lost an effect, which had one twice, and which had one without another."""
 
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 from datetime import datetime, timedelta
 from itertools import repeat
 from typing import NamedTuple
@@ -13,8 +14,9 @@ from engine.journeys import Effect, recorded
 from engine.journeys._trail import trace_id_of
 from engine.journeys.marks import Marks, as_integer
 from engine.journeys.recorded import EffectState, Numbers
-from engine.judge._effect_causes import Causes
-from engine.judge.journey_result import DUPLICATED, LOST, MAX_MARKS, EffectResult, WrongMark
+from engine.judge._effect_causes import UNDER_WAY, Causes
+from engine.judge._partial_effects import partial_passes
+from engine.judge.journey_result import DUPLICATED, LOST, MAX_MARKS, PARTIAL, EffectResult, WrongMark
 from engine.judge.recording import Recording
 from engine.verdict import Judgement, Verdict
 
@@ -42,10 +44,42 @@ def counted(run: Recording, journey: int) -> list[Counted]:
         return [_unread(effect, "the journey never began", 0) for effect in effects]
     marks = Marks(states[journey]["prefix"], states[journey]["origin"])
     acknowledged = recorded.acknowledged(run.all_passes, journey, marks)
-    return [
-        _count(run, journey, i, marks, acknowledged, state)
-        for i, state in enumerate(states[journey]["effects"])
-    ]
+    own, failed = states[journey]["effects"], recorded.failed(run.all_passes, journey, marks)
+    counts = [_count(run, journey, i, marks, acknowledged, state) for i, state in enumerate(own)]
+    results = [count.result for count in counts]
+    for i, state in enumerate(own):
+        if required := tuple(effects[other].name for other in state.get("requires", ())):
+            count = counts[i]._replace(result=replace(results[i], requires=required))
+            counts[i] = _with_partial(
+                run, journey, marks, count, partial_passes(run, journey, i, failed, own, results)
+            )
+    return counts
+
+
+def _with_partial(
+    run: Recording, journey: int, marks: Marks, count: Counted, alone: Numbers | None
+) -> Counted:
+    result = replace(count.result, partial=None if alone is None else len(alone))
+    if alone is None and result.verdict is Verdict.HELD:
+        why = f"Effect {result.name} not tested: the comparison with {result.requires[0]} is incomplete"
+        result = replace(result, verdict=Verdict.UNKNOWN, headline=why)
+    if alone is None or not len(alone):
+        return count._replace(result=result)
+    passes = run.all_passes[run.all_passes["probe"] == journey]
+    early = passes["scheduled"][passes["scheduled"] + passes["latency"] < run.first_injection - UNDER_WAY]
+    faults = np.where(np.isin(alone, marks.number(early)), "", blamed(run, marks.due(alone)))
+    wrong = [*zip(repeat(PARTIAL), alone.tolist(), faults.tolist())]
+    line = Words(run.experiment.journeys[journey].name, result.name).partial(len(alone), result.requires[0])
+    result = replace(
+        result,
+        verdict=Verdict.VIOLATED,
+        headline=f"{result.headline}; {line}" if result.verdict is Verdict.VIOLATED else line,
+        marks=(
+            *result.marks,
+            *_marks(run, journey, marks, [(*each, 1) for each in wrong[:MAX_MARKS]], _NONE),
+        ),
+    )
+    return count._replace(result=result, faults=(*count.faults, *wrong))
 
 
 def _count(
@@ -188,16 +222,24 @@ class Words:
             return f"{self._some(twice, total)} {self._effect} twice{' or more' if most > 2 else ''}"
         return f"{self._some(twice, total)} duplicated in {self._effect}"
 
+    def partial(self, failed: int, required: str) -> str:
+        if self._fluent and _PARTICIPLE.fullmatch(required):
+            some = f"{failed:,} failed {self._journey}{' was' if failed == 1 else 's were'}"
+            return f"{some} {self._effect}, but not {required}"
+        some = f"{failed:,} failed {'pass' if failed == 1 else 'passes'}"
+        return f"{self._journey}: {some} in {self._effect}, but not in {required}"
+
     def as_expected(self, total: int, times: str) -> str:
         done = self._effect if self._fluent else f"in {self._effect}"
         return f"{self._some(total, total)} {done} {times.replace('-', ' ')}"
 
 
 def judgement(run: Recording, journey: str, result: EffectResult) -> Judgement:
-    counts = {LOST: result.lost, DUPLICATED: result.duplicated}
+    counts = {LOST: result.lost, DUPLICATED: result.duplicated, PARTIAL: result.partial or None}
     measured = ", ".join(f"{count:,} {kind}" for kind, count in counts.items() if count is not None)
     allowed = f", at most {allowed_losses(run):,} lost" if allowed_losses(run) else ""
     expected = f"each mark {result.times.replace('-', ' ')}{allowed}"
+    expected += f", and only with {' or '.join(result.requires)}" if result.partial else ""
     measured = "not tested" if result.verdict is Verdict.UNKNOWN else measured
     return Judgement(f"{journey}: {NAME}{result.name}", result.verdict, result.headline, expected, measured)
 

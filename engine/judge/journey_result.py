@@ -1,14 +1,14 @@
 """The part of a result that is about journeys."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Annotated
 
 from engine.json_object import JsonObject
 from engine.verdict import Verdict
 
 UNAFFECTED, SLOWER, FAILED, UNTESTED = "unaffected", "slower", "failed", "untested"
-LOST, DUPLICATED = "lost", "duplicated"
+LOST, DUPLICATED, PARTIAL = "lost", "duplicated", "partial"
 PASSES, LOGINS, CHECKS = "passes", "logins", "health checks"
 OWN_RESET = "own"  # in place of a fault's id
 MAX_MARKS = 200  # of each kind that an effect lists
@@ -16,10 +16,10 @@ MAX_MARKS = 200  # of each kind that an effect lists
 
 @dataclass(frozen=True)
 class WrongMark(JsonObject):
-    """A pass whose effect was lost or duplicated."""
+    """A pass whose effect was lost or duplicated, or lacks the one that it requires."""
 
     mark: Annotated[str, "to search for in logs"]
-    kind: Annotated[str, "lost or duplicated"]
+    kind: Annotated[str, "lost, duplicated or partial"]
     at: Annotated[float, "when the pass began; negative before the baseline"]
     time: Annotated[str, "the same in ISO 8601"]
     found: Annotated[int, "entries with the mark"]
@@ -39,6 +39,23 @@ class FailedRequest(JsonObject):
     node: Annotated[str, "the node that got the request, or else its address"]
     text: Annotated[str, "the request line, then the status and the start of the body, or the error"]
     trace_id: Annotated[str, "what the request sent in `traceparent`"] = ""
+
+
+@dataclass(frozen=True)
+class ChangedAnswers(JsonObject):
+    """The good answers to one step that lacked what it always had without a fault."""
+
+    step: Annotated[int, "its position in `steps`, from 0"]
+    loss: Annotated[
+        str, "what was empty: body, list, object or value; or error, for one in place of the content"
+    ]
+    count: Annotated[int, "answers with that loss"]
+    total: Annotated[int, "good answers that were compared"]
+
+    @property
+    def words(self) -> str:
+        special = {"error": "an error as their content", "value": "null or zero in place of a value"}
+        return special.get(self.loss, f"an empty {self.loss}")
 
 
 @dataclass(frozen=True)
@@ -62,6 +79,15 @@ class EffectResult(JsonObject):
         int | None, "lost passes that it had listed before the first fault; null without that reading"
     ] = None
     still_arriving: Annotated[bool, "whether missing marks still arrived when the time was over"] = False
+    requires: Annotated[tuple[str, ...], "the effects of which one must list each of its marks"] = ()
+    partial: Annotated[
+        int | None, "failed passes that it lists without these; null where that was not tested"
+    ] = None
+
+    @property
+    def wrong(self) -> int:
+        """The number of lost, duplicated and partial marks."""
+        return (self.lost or 0) + (self.duplicated or 0) + (self.partial or 0)
 
 
 @dataclass(frozen=True)
@@ -88,6 +114,12 @@ class JourneyUnderFault(JsonObject):
     first_failure_after: Annotated[
         FailedRequest | None, "the first of a pass that began after the rollback"
     ] = None
+    partial: Annotated[int, "failed passes with an effect that lacks the one it requires"] = 0
+    answers_compared: Annotated[bool, "whether enough answers before the faults showed their usual shape"] = (
+        False
+    )
+    changed_answers: Annotated[ChangedAnswers | None, "good answers that had lost content"] = None
+    changed_answer: Annotated[FailedRequest | None, "one of these"] = None
 
 
 @dataclass(frozen=True)
@@ -104,6 +136,9 @@ class JourneyResult(JsonObject):
     usual_p99: float | None
     faults: tuple[JourneyUnderFault, ...] = ()
     effects: tuple[EffectResult, ...] = ()
+    varying_answers: Annotated[
+        dict[str, list[int]], "by `loss`, the steps that had it before the first fault"
+    ] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -133,16 +168,21 @@ class OwnLoad(JsonObject):
     blocked: Annotated[str, "the error of a first request that a rate limit never admitted"] = ""
 
 
+def marks_title(marks: Iterable[WrongMark]) -> str:
+    has_partial = any(mark.kind == PARTIAL for mark in marks)
+    return "Lost, duplicated and partial marks" if has_partial else "Lost and duplicated marks"
+
+
 def wrong_marks(journeys: Iterable[JourneyResult]) -> list[str]:
-    """A line for each lost or duplicated mark, for terminals and build servers."""
+    """A line for each lost, duplicated or partial mark, for terminals and build servers."""
     lines = []
     for journey in journeys:
         for effect in journey.effects:
             for mark in effect.marks:
-                what = LOST if mark.kind == LOST else f"{mark.found} times"
+                what = f"{mark.found} times" if mark.kind == DUPLICATED else mark.kind
                 lines.append(
                     f"{mark.mark}  {mark.time} ({mark.at:.2f} s)  {journey.name}, {effect.name}: {what}"
                 )
-            if more := (effect.lost or 0) + (effect.duplicated or 0) - len(effect.marks):
+            if more := effect.wrong - len(effect.marks):
                 lines.append(f"+{more:,} more of {journey.name}, {effect.name}")
     return lines

@@ -13,6 +13,7 @@ from engine.experiment import dependents
 from engine.experiment.journeys import JourneyState
 from engine.journeys import recorded
 from engine.judge import journey_effects
+from engine.judge._changed_answers import Answers
 from engine.judge._failed_requests import first_failure
 from engine.judge.causes import of_journey
 from engine.judge.during_faults import during, limits_of_journey, period_of, steps
@@ -22,6 +23,7 @@ from engine.judge.journey_result import (
     DUPLICATED,
     FAILED,
     LOST,
+    PARTIAL,
     SLOWER,
     UNAFFECTED,
     UNTESTED,
@@ -88,11 +90,13 @@ def _figures(run: Recording, i: int, recoveries: Sequence[Recovery], effects: li
         (kind, fault) for kind, _, fault in {mark for effect in effects for mark in effect.faults}
     )
     failures = recorded.failures(run.directory, i)
+    answers = Answers(run, i)
     faults = (
         replace(
-            _under(run, state, fault, recovery, usual["p50"]),
+            answers.added_to(_under(run, state, fault, recovery, usual["p50"]), fault),
             lost=wrong[LOST, fault.id],
             duplicated=wrong[DUPLICATED, fault.id],
+            partial=wrong[PARTIAL, fault.id],
             first_failure=first_failure(run, failures, fault),
             first_failure_after=first_failure(run, failures, fault, after_rollback=True),
         )
@@ -109,6 +113,7 @@ def _figures(run: Recording, i: int, recoveries: Sequence[Recovery], effects: li
         usual_p99=usual["p99"],
         faults=tuple(faults),
         effects=tuple(effect.result for effect in effects),
+        varying_answers=answers.varying,
     )
 
 

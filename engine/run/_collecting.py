@@ -36,6 +36,7 @@ class CollectorThread(threading.Thread):
         secrets: Mapping[tuple[str, str], NodeSecrets],
         waits_on: Callable[[str], Sequence[str]],
         injections: Callable[[], Sequence[int]] = tuple,
+        others: Sequence[Target] = (),
     ) -> None:
         super().__init__(name=name, daemon=True)
         self._cleanup = ExitStack()
@@ -49,6 +50,7 @@ class CollectorThread(threading.Thread):
                 target=service,
                 secrets=secrets[service.name, node.name],
                 shared=shared,
+                services=(*services, *others),
                 cleanup=self._cleanup,
                 injections=injections,
                 room=lambda: MAX_RECORDING - self._size,

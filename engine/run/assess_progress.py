@@ -91,6 +91,8 @@ def _impacts(step: Step, one: Try, question: str) -> str:
             (under.impact, under.impact != UNAFFECTED),
             ("lacks effects", under.lost),
             ("has duplicates", under.duplicated),
+            ("has partial effects", under.partial),
+            ("answered with less content", under.changed_answers),
         )
         if holds
     }

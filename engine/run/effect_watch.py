@@ -10,7 +10,7 @@ import numpy as np
 from engine import text
 from engine.clock import NS, now_ns
 from engine.errors import EngineError
-from engine.journeys import WITHIN
+from engine.journeys import WITHIN, recorded
 from engine.journeys.effects import EffectReader
 from engine.journeys.recorded import EffectState, Numbers
 from engine.journeys.sending import Failure
@@ -113,6 +113,44 @@ class EffectWatch:
                     return
                 previous = found
             await _pause_after(began)
+
+    async def settle(self, required: Sequence["EffectWatch"], failed: Numbers, since: int) -> None:
+        """Reads on while it lists a failed pass that the `required` effects lack: a refund or a late entry may come.
+
+        The longest `within` among them counts from `since`, and anew whenever such marks become fewer.
+        """
+        watches = (self, *required)
+        if not all(watch.state.get("read") for watch in watches) or any(
+            w.state.get("capped") for w in required
+        ):
+            return
+
+        def alone() -> int:
+            return len(recorded.alone(failed, self._kept, [watch._kept for watch in required]))
+
+        patience = int(max(watch._effect.patience for watch in watches) * NS)
+        end, latest, late = since + patience, since + patience + int(MAX_DRAINING * NS), 0
+        while (before := alone()) and late < LATE_READINGS and (began := now_ns()) < latest:
+            late += began >= end
+            are_read = all(await asyncio.gather(*(watch._read_again() for watch in watches)))
+            if alone() < before:
+                end, late = now_ns() + patience, 0
+            elif late and are_read:
+                self.state["settled"] = True
+                return
+            if alone():
+                await _pause_after(began)
+
+    async def _read_again(self) -> bool:
+        """Keeps a reading that agrees with the one before or after it. Returns whether there was one."""
+        with suppress(Failure):
+            found = await self._read()
+            if np.array_equal(found, self._kept):
+                return True
+            if np.array_equal(found, await self._read()):
+                self._keep(found, in_time=self.state.get("in_time", False))
+                return True
+        return False
 
     def _note_backlog(self) -> None:
         """A `within` of the effect's own is a promise, which late marks break."""

@@ -26,7 +26,8 @@ from engine.errors import EngineError
 from engine.experiment import Pace
 from engine.experiment import journeys as documents
 from engine.garbage import keep_pauses_short
-from engine.journeys import Journey, _capacity, _obtained, _rate_limits, recorded
+from engine.journeys import Journey, _capacity, _obtained, _rate_limits, _requirements, recorded
+from engine.journeys._answer_log import AnswerLog
 from engine.journeys._first_failures import FirstFailures
 from engine.journeys._trail import Trail, trace_id_of
 from engine.journeys.effects import EffectReader
@@ -71,11 +72,16 @@ class _Track:
         self.player = Player(journey, services, on_secret=report)
         self.marks = Marks.new()
         self.failures = FirstFailures(number, self.player, directory)
+        self.answers = AnswerLog(number, journey, self.failures, directory)
         self.readers = [EffectReader(effect, self.player, self.marks) for effect in journey.effects]
         self.effects = [
             EffectWatch(reader, recorded.effect_file(directory, number, i))
             for i, reader in enumerate(self.readers)
         ]
+        required = _requirements.required(journey, self.player.context.service, self.player.sites)
+        for effect, others in zip(self.effects, required, strict=True):
+            if others:
+                effect.state["requires"] = others
         self.quickest = math.inf  # seconds, of its good passes before the schedule
         self._latest = 0
 
@@ -91,6 +97,11 @@ class _Track:
             number = self.marks.number(self.unique_now())
             await self.player.play(self.marks.mark(number))
             await asyncio.gather(*(effect.rule_out_cap(number) for effect in doubtful))
+
+    async def settle_effects(self, failed: Numbers, since: int) -> None:
+        for effect in self.effects:
+            if required := [self.effects[i] for i in effect.state.get("requires", ())]:
+                await effect.settle(required, failed, since)
 
     def state(self) -> JourneyState:
         effects = [effect.state for effect in self.effects]
@@ -148,6 +159,7 @@ class JourneyGenerator:
         elif "faults_changed" in message:
             for track in self._tracks:
                 track.failures.faults_changed(message["faults_changed"])
+                track.answers.faults_changed()
         elif "patient" in message:
             for track in self._tracks:
                 track.player.context.patience.switch(on=message["patient"])
@@ -281,12 +293,15 @@ class JourneyGenerator:
     async def _play(self, track: _Track, scheduled: int) -> None:
         stalled = self._stalled
         mark = track.marks.mark(track.marks.number(scheduled))
-        trail = Trail(trace_id_of(mark))
+        trail = Trail(trace_id_of(mark), steps=[] if track.answers.takes(scheduled) else None)
         outcome = await track.player.play(mark, trail=trail)
         took = self._look_at_clock() - scheduled
         held_up = 2 * (self._stalled - stalled) > took and outcome.status is not Status.BAD
         self._record(track, scheduled, took, outcome, UNMEASURED if held_up else 0)
         del self._open[asyncio.current_task()]  # type: ignore[arg-type]  # this runs in a task
+        if trail.steps:
+            track.answers.add(scheduled, scheduled + took, trail.steps)
+            trail.steps = None
         if not (outcome.ok or held_up):
             track.failures.add(scheduled, scheduled + took, outcome, trail)
 
@@ -318,7 +333,13 @@ class JourneyGenerator:
             track.read_effects(recorded.acknowledged(passes, track.number, track.marks), rolled_back)
             for track in self._tracks
         ]
+        since = now_ns()
         await self._wait_for(asyncio.gather(*readings))
+        if not self._hurry:
+            failed = {track: recorded.failed(passes, track.number, track.marks) for track in self._tracks}
+            await self._wait_for(
+                asyncio.gather(*(track.settle_effects(failed[track], since) for track in failed))
+            )
         self._save()
 
     async def _wait_for(self, work: "asyncio.Future[Any]") -> None:

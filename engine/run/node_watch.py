@@ -33,6 +33,7 @@ class NodeWatch:
     The collectors record into `directory`. `faults` returns the ids of the active faults. The secrets in
     `documents` are masked, like those of the services. `waits_on` returns the faults that make a service wait.
     `injections` returns when each fault so far began. For `obtained`, see `NodeSecrets`.
+    `others` are further services that the nodes may call.
     """
 
     def __init__(
@@ -44,8 +45,10 @@ class NodeWatch:
         waits_on: Callable[[str], Sequence[str]] = lambda service: (),
         injections: Callable[[], Sequence[int]] = tuple,
         obtained: Callable[[str], Iterable[str]] = lambda text: (),
+        others: Sequence[Target] = (),
     ) -> None:
         self._services = list(services)
+        self._others = others
         self._directory, self._faults = directory, faults
         known = frozenset(revealed([*documents, *(service.to_dict() for service in self._services)]))
         self._secrets = {
@@ -84,6 +87,7 @@ class NodeWatch:
                 secrets=self._secrets,
                 waits_on=self._waits_on,
                 injections=self._injections,
+                others=self._others,
             )
             self._collectors[name].start()
 

@@ -16,7 +16,7 @@ from engine.events import Event
 from engine.experiment import Experiment, destinations, journeys, plan, sizes
 from engine.installation import FILES, INSTALLED
 from engine.judge.effect import NOT_MEASURED
-from engine.judge.journey_result import wrong_marks
+from engine.judge.journey_result import marks_title, wrong_marks
 from engine.judge.result import Result, with_reason
 from engine.target import Target, why_too_many_nodes
 from engine.text import expectation, shown, verdict_line
@@ -60,7 +60,9 @@ def _print_findings(result: Result) -> None:
         "First errors": list(map(str, causes)),
         "First failed requests": _failed_requests(result) if result.verdict is not Verdict.HELD else [],
         "Measured at the entry address": list(dict.fromkeys(p.entry for p in result.probes if p.entry)),
-        "Lost and duplicated marks": wrong_marks(result.journeys),
+        marks_title(mark for j in result.journeys for e in j.effects for mark in e.marks): wrong_marks(
+            result.journeys
+        ),
         "Output of the load": result.load_output.splitlines(),
         "Not tested": [
             f"{service or result.target} was tested by its health page alone. Add a journey to test what users do."

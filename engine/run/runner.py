@@ -200,6 +200,7 @@ class _Run:
             self.injector.waits_on,
             self.injector.injections,
             obtained=self.journeys.secrets.within,
+            others=named,
         )
         self.interventions = InterventionHandler(
             interventions, self.injector, self.report, experiment.recovery.timeout

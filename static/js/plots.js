@@ -123,16 +123,16 @@ function waitTraces(data, c) {
 
 const hasCalls = ({ intervals }) => intervals.some((interval) => interval.calls)
 
-const SIGNS = { lost: ['x-thin-open', 'red'], duplicated: ['diamond-open', 'amber'] }
+const SIGNS = { lost: ['x-thin-open', 'red'], duplicated: ['diamond-open', 'amber'], partial: ['triangle-up-open', 'red'] }
 
-/** A lane for each kind, with a sign where a pass began whose effect was lost or duplicated. */
+/** A lane for each kind, with a sign where a pass began whose effect was lost, duplicated or partial. */
 function markTraces({ marks }, c) {
   return Object.entries(SIGNS).map(([kind, [symbol, tone]]) => {
     const own = marks.filter((mark) => mark.kind === kind)
     return {
       ...base, mode: 'markers', x: own.map(({ at }) => Math.max(at, 0)), y: own.map(() => kind), cliponaxis: false,
       marker: { symbol, size: 9, color: c[tone], line: { width: 2, color: c[tone] } }, hovertemplate: '%{customdata}<extra></extra>',
-      customdata: own.map(({ mark, effect, found }) => `${plain(mark)}<br>${plain(effect)}: ${found ? `found ${found} times` : 'lost'}`),
+      customdata: own.map(({ mark, effect, found }) => `${plain(mark)}<br>${plain(effect)}: ${found > 1 ? `found ${found} times` : kind}`),
     }
   })
 }
@@ -165,9 +165,9 @@ const MAGNITUDES = { tickmode: 'array', ticks: '', tickvals: [0, 2, 4, 6, 8, 10,
 export const PLOTS = [
   { name: 'availability', title: 'Availability', subtitle: 'successful checks', has: () => true, traces: availabilityTraces, yaxis: share, labels: true },
   {
-    name: 'marks', title: 'Lost and duplicated marks', subtitle: 'when their passes began', has: ({ marks }) => marks.length > 0,
-    traces: markTraces, hovermode: 'closest', height: () => 64,
-    yaxis: { type: 'category', categoryorder: 'array', categoryarray: Object.keys(SIGNS), range: [1.6, -0.6], tickmode: 'array', tickvals: Object.keys(SIGNS), ticktext: ['lost', 'twice'] },
+    name: 'marks', title: 'Lost, duplicated and partial marks', subtitle: 'when their passes began', has: ({ marks }) => marks.length > 0,
+    traces: markTraces, hovermode: 'closest', height: () => 84,
+    yaxis: { type: 'category', categoryorder: 'array', categoryarray: Object.keys(SIGNS), range: [2.6, -0.6], tickmode: 'array', tickvals: Object.keys(SIGNS), ticktext: ['lost', 'twice', 'partial'] },
   },
   {
     name: 'logs', title: 'Logs and exits', subtitle: 'new log patterns, exits and restarts', has: ({ logMarks, exits }) => logMarks.length + exits.length > 0,

@@ -107,8 +107,8 @@ function row(name, ...value) {
   return [make('dt', '', name), make('dd', '', ...value)]
 }
 
-function effectInWords({ verdict, lost, duplicated }) {
-  const wrong = Object.entries({ lost, duplicated }).filter(([, marks]) => marks).map(([kind, marks]) => `${count(marks)} ${kind}`)
+function effectInWords({ verdict, lost, duplicated, partial }) {
+  const wrong = Object.entries({ lost, duplicated, partial }).filter(([, marks]) => marks).map(([kind, marks]) => `${count(marks)} ${kind}`)
   return wrong.join(', ') || (verdict === 'held' ? 'As expected' : 'Not tested')
 }
 

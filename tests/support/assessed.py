@@ -10,7 +10,13 @@ from engine.assessment.questions import named
 from engine.assessment.reporting import report
 from engine.assessment.result import Report
 from engine.judge.call_result import CallsOfJourney, CallsUnderFault
-from engine.judge.journey_result import EffectResult, JourneyResult, JourneyUnderFault, WrongMark
+from engine.judge.journey_result import (
+    ChangedAnswers,
+    EffectResult,
+    JourneyResult,
+    JourneyUnderFault,
+    WrongMark,
+)
 from engine.judge.result import Fault, Outage, Phase, Recovery, Result
 from engine.verdict import Verdict
 
@@ -46,6 +52,17 @@ USERS = {
     "payments": ("order",),
     "recommendations": ("browse",),
 }
+POOL = {
+    "service": "api",
+    "node": "n1",
+    "to": "db",
+    "pid": 7,
+    "threads": 8,
+    "open": 0,
+    "close_wait": 0,
+    "reset": 0,
+}
+POOL |= dict.fromkeys(("earlier", "before", "after", "throughout"), 2)
 OPTIONAL = ("cache", "recommendations")
 
 
@@ -69,6 +86,11 @@ class Taken:
     duplicated: Mapping[str, int] = field(default_factory=dict)
     untested: str = ""
     exits: Sequence[Mapping[str, object]] = ()  # of the API; `at` and `back_at` count from the injection
+    partial: int = 0  # failed orders that were charged, but not stored
+    emptied: Sequence[str] = ()  # journeys whose answers have an empty list
+    connections: Mapping[str, object] = field(
+        default_factory=dict
+    )  # of the API, where they differ from `POOL`
 
 
 def step(service: str, dependency: str, questions: Sequence[str]) -> Step:
@@ -147,7 +169,10 @@ def result(planned: Step, taken: Sequence[Taken]) -> Result:
         name=planned.key,
         target=planned.service,
         duration=at,
-        measurements={"exits": [_exit(fault, **row) for fault, each in pairs for row in each.exits]},
+        measurements={
+            "exits": [_exit(fault, **row) for fault, each in pairs for row in each.exits],
+            "connections": [{**POOL, "fault": fault.id, **each.connections} for fault, each in pairs],
+        },
         phases=(Phase("recovery", faults[-1].healed_at or at, at),) if faults else (),
         faults=tuple(faults),
         probes=(
@@ -209,6 +234,9 @@ def _under(name: str, fault: Fault, taken: Taken) -> JourneyUnderFault:
         probes_stayed_up=taken.blind or not taken.failing,
         timed_out=passes if waits else 0,
         longest=taken.waiting if waits else taken.timeout or USUAL,
+        partial=taken.partial * (name == "order"),
+        answers_compared=True,
+        changed_answers=ChangedAnswers(0, "list", passes, passes) if name in taken.emptied else None,
     )
 
 
@@ -216,13 +244,20 @@ def _effect(name: str, pairs: Pairs, passes: int) -> EffectResult:
     marks = [
         WrongMark(f"cb1f04a9c2{i:010}", kind, fault.injected_at + i / RATE, "", found, True, fault.id)
         for fault, taken in pairs
-        for kind, found, wrong in (("lost", 0, taken.lost), ("duplicated", 2, taken.duplicated))
+        for kind, found, wrong in (
+            ("lost", 0, taken.lost),
+            ("duplicated", 2, taken.duplicated),
+            ("partial", 1, {"charged": taken.partial}),
+        )
         for i in range(wrong.get(name, 0))
     ]
-    lost = sum(mark.kind == "lost" for mark in marks)
+    lost, twice, partial = (
+        sum(mark.kind == kind for mark in marks) for kind in ("lost", "duplicated", "partial")
+    )
+    compared = {"requires": ("stored",), "partial": partial} if name == "charged" else {}
     verdict = Verdict.VIOLATED if marks else Verdict.HELD
     return EffectResult(
-        name, "once", verdict, "", passes, passes - lost, lost, len(marks) - lost, tuple(marks)
+        name, "once", verdict, "", passes, passes - lost, lost, twice, tuple(marks), **compared
     )
 
 

@@ -30,7 +30,11 @@ def in_result(service: str, word: str) -> dict[str, Any]:
     result = assessed.tried(assessed.shop_plan(), "api -> db#down", {}, "1").result
     journey = json.loads(json.dumps(result.journeys[0].to_dict())) | {"service": service}
     failure = {"at": 1.2, "node": "n1", "text": f"GET /\n500 {word}", "trace_id": TRACE}
-    journey["faults"][0] |= {"first_failure": failure, "first_failure_after": failure}
+    journey["faults"][0] |= {
+        "first_failure": failure,
+        "first_failure_after": failure,
+        "changed_answer": failure,
+    }
     return {
         "journeys": [journey],
         "own_load": {"rejections": [{"of": "passes", "error": error}], "blocked": error},

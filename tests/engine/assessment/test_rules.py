@@ -33,6 +33,10 @@ def unread(plan, run):
     return plan, with_effects(run, verdict=Verdict.UNKNOWN)
 
 
+def uncompared(plan, run):
+    return plan, with_effects(run, partial=None)
+
+
 def uncounted(plan, run):
     return plan, replace(run, result=replace(run.result, calls=()))
 
@@ -68,15 +72,18 @@ CASES = {
     "crash": ("api -> db#down", Taken(failing=BOTH, exits=[{"status": 1, "back_at": 2}]), driverless),
     "duplicate-effect": ("api -> payments#lost-response", Taken(duplicated={"charged": 3}), unread),
     "hard-dependency": ("api -> cache#down", Taken(failing=BOTH), seldom_called),
+    "leak": ("api -> payments#errors", Taken(connections={"after": 32, "open": 30}), seldom_called),
     "lost-effect": ("worker", Taken(lost={"mailed": 2}), unread),
     "lost-writes": ("queue", Taken(lost={"mailed": 2}), unread),
     "metastable": ("api -> db#hanging", Taken(failing=BOTH, stuck=BOTH, waiting=4.0), seldom_called),
     "no-reconnect": ("db", Taken(failing=BOTH, stuck=BOTH), not_back),
     "no-timeout": ("api -> db#hanging", Taken(33, BOTH, waiting=32.8), uncounted),
+    "partial-effect": ("api -> db#down", Taken(failing=BOTH, partial=9), uncompared),
     "retry-storm": ("api -> db#down", Taken(calls=16), uncounted),
     "single-point": ("queue", Taken(30, BOTH), taking(Taken(5, BOTH))),
     "slow-failover": ("queue", Taken(34, BOTH, until=31), taking(Taken(20, BOTH))),
     "slow-recovery": ("api -> db#down", Taken(6, BOTH, until=34), seldom_called),
+    "wrong-answer": ("api -> db#down", Taken(emptied=["browse"]), seldom_called),
 }
 
 

@@ -1,0 +1,159 @@
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from engine import text
+from engine.assessment import kinds, paths
+from engine.assessment.observations import Observation
+from engine.assessment.questions import SPEAKS_HTTP, Trait
+from engine.assessment.rules import RECOVERY, Clear, Found, History, Outcome, Rule, _pools
+from engine.assessment.rules._outages import still_failed, unrecovered
+from engine.assessment.sign import key, worst_first
+from engine.collectors.connections import LEAD_UP, OPEN, STATES, UNKNOWN
+from engine.json_object import Json
+
+MIN_GROWTH = 5  # connections, in a service that still works
+MIN_TAKEN = 3  # connections, in one that stays broken
+PER_ERROR = 0.4  # connections; the first errors use up those that were idle
+
+
+class Leak(Rule):
+    """After repeated errors a service never gives connections back: its pool is exhausted, or they grow with each error.
+
+    A pool that grows to its size is sound. So are idle connections, one for each thread, and sockets that are closed soon.
+    """
+
+    title = "Connection leak"
+    harm = 70
+    fix = (
+        "Make {service} release each connection and close each response on the error path too, "
+        "as with finally, defer or with."
+    )
+    identity = ("service",)
+    category = RECOVERY
+    explains = (kinds.NO_RECONNECT,)
+    needs = "repeated errors, and a caller whose process chaosboard can read"
+
+    def is_tested_by(self, observation: Observation) -> bool:
+        return _repeats_errors(observation) and any(_rows(observation, c) for c in observation.step.callers)
+
+    def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
+        callers = [name for name in observation.step.callers if not observation.exits(name)]
+        if callers and observation.has_recovered:
+            yield from [found for name in callers for found in _growing(observation, name, history)] or [
+                Clear()
+            ]
+        elif unrecovered(observation) and not observation.healed_idle:
+            yield from filter(None, (_exhausted(observation, name) for name in callers))
+
+
+class _Growth(NamedTuple):
+    """The connections of all nodes of a service to one peer, under one fault."""
+
+    peer: str
+    rows: list[Json]
+    net: int
+
+    def total(self, *names: str) -> int:
+        return sum(row[name] for row in self.rows for name in names)
+
+    @property
+    def kept(self) -> int:
+        """Those that the fault added and that outlasted the run. One that replaces another does not count."""
+        return min(self.net, self.total(*STATES))
+
+    def sentence(self, service: str) -> str:
+        to = f" to {self.peer}" if self.peer else ""
+        return f"{service} took {text.count(self.kept, 'more connection')}{to}"
+
+
+def _rows(observation: Observation, service: str) -> list[Json]:
+    rows = observation.result.measurements.get("connections", ())
+    return [row for row in rows if row["service"] == service and row.get("fault") == observation.fault.id]
+
+
+def _growths(observation: Observation, service: str) -> list[_Growth]:
+    """Returns the largest first. A socket without a known peer may replace one with a peer, and the other way round."""
+    rows, growths = _rows(observation, service), []
+    for peer in dict.fromkeys(row["to"] for row in rows):
+        own = [row for row in rows if row["to"] == peer]
+        others = [row for row in rows if row["to"] != peer and UNKNOWN in (peer, row["to"])]
+        replaced = sum(max(0, row["before"] - row["after"]) for row in others)
+        growths.append(_Growth(peer, own, sum(row["after"] - row["before"] for row in own) - replaced))
+    return sorted(growths, key=lambda growth: -growth.kept)
+
+
+def _repeats_errors(observation: Observation) -> bool:
+    return observation.has(Trait.UNAVAILABLE) and not observation.has(Trait.WAITS)
+
+
+def _dependency(observation: Observation, growth: _Growth) -> str | None:
+    return growth.peer if paths.service(observation.plan, growth.peer).nodes else None
+
+
+def _exhausted(observation: Observation, service: str) -> Found | None:
+    """Without the pool's error, only quick errors of HTTP calls rule out a client that fails to reconnect."""
+    journeys = [j for j in unrecovered(observation) if observation.caller(j) == service]
+    error = _pools.exhaustion(observation, service)
+    growth = next((each for each in _growths(observation, service) if each.kept >= MIN_TAKEN), None)
+    is_http = paths.service(observation.plan, observation.dependency).kind in SPEAKS_HTTP
+    if not journeys or not (error or (growth and is_http and _repeats_errors(observation))):
+        return None
+    taken = growth.sentence(service) if growth else f"{service} took all connections of a pool"
+    quote = f", with “{error}”" if error else ""
+    causes = (kinds.NO_TIMEOUT, "stale-connection") if observation.has(Trait.SILENT) else ()
+    return Found(
+        service,
+        f"{taken} {observation.circumstance}, and never gave them back. {still_failed(observation)}{quote}",
+        journeys,
+        dependency=_dependency(observation, growth) if growth else None,
+        share=1.0,
+        is_certain=True,
+        symptom_of=tuple(key(kind, service, observation.dependency) for kind in causes),
+        directness=1 + _repeats_errors(observation),
+    )
+
+
+def _growing(observation: Observation, service: str, history: History) -> Iterator[Found]:
+    """The finding needs a second run, in which a pool that has reached its size grows no further."""
+    for growth in _with_each_error(observation, service):
+        alike = [(o, g) for o in history for g in _with_each_error(o, service) if g.peer == growth.peer]
+        is_per_thread = len({other.run for other, _ in alike}) > 1 and all(
+            each.peer != other.dependency
+            and each.total(OPEN)
+            and each.total("after") <= each.total("threads")
+            for other, each in alike
+        )
+        if not is_per_thread and not any(_is_given_back(*each, service, history) for each in alike):
+            sentence = f"{growth.sentence(service)} {observation.circumstance}, and never gave them back"
+            journeys = worst_first(observation.journeys)[:1]
+            yield Found(service, sentence, journeys, dependency=_dependency(observation, growth))
+
+
+def _with_each_error(observation: Observation, service: str) -> Iterator[_Growth]:
+    """Yields the growth that neither concurrent requests nor the growth before the fault explain."""
+    if not _repeats_errors(observation):
+        return
+    passes, duration = [journey.under for journey in observation.journeys], max(observation.duration, 1.0)
+    at_once = sum(under.passes / duration * (under.longest or 0.0) for under in passes)
+    least = max(MIN_GROWTH, PER_ERROR * min(under.passes for under in passes), 1.5 * at_once + 2)
+    for growth in _growths(observation, service):
+        usual = (growth.total("before") - growth.total("earlier")) / LEAD_UP * duration
+        if growth.kept >= max(least, 2 * usual):
+            yield growth
+
+
+def _is_given_back(observation: Observation, growth: _Growth, service: str, history: History) -> bool:
+    """Whether the same processes had closed most of them by the end of a later run about the same dependency."""
+    pids = {row["pid"] for row in growth.rows}
+
+    def lasting(other: Observation) -> int:
+        return sum(row["throughout"] for row in _rows(other, service) if row["to"] in (growth.peer, UNKNOWN))
+
+    runs = [other.run for other in history]
+    return any(
+        lasting(other) < lasting(observation) + growth.kept / 2
+        for other in history[runs.index(observation.run) :]
+        if other.run != observation.run
+        and other.step.whole == observation.step.whole
+        and pids <= {row["pid"] for row in _rows(other, service)}
+    )

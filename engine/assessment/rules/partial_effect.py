@@ -1,0 +1,68 @@
+from collections.abc import Iterator
+from dataclasses import replace
+
+from engine.assessment import kinds, paths
+from engine.assessment.observations import Observation, Seen
+from engine.assessment.questions import Trait
+from engine.assessment.rules import DATA, Clear, Found, History, NotMeasured, Outcome, Rule, _effects
+from engine.judge.journey_result import LOST, MAX_MARKS, PARTIAL, EffectResult
+
+
+class PartialEffect(Rule):
+    """A failed pass leaves an effect without the one that it requires, such as a charge without an order.
+
+    A pending order without a charge is sound, and so is a refund within the effect's `within`.
+    """
+
+    title = "Partial effect"
+    harm = 85
+    fix = (
+        "Make {service} store a pending record before it calls the other party, and complete it afterwards. "
+        "Or undo the call when the rest fails, as by a refund."
+    )
+    identity = ("service",)
+    category = DATA
+    chart = kinds.MARKS
+    provoked_by = Trait.UNAVAILABLE
+    needs = "a journey with an effect that requires another"
+
+    def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
+        for journey in observation.journeys:
+            for effect in (effect for effect in journey.whole.effects if effect.requires):
+                if effect.partial is None:
+                    reason = f"Effect {effect.name} could not be compared with {effect.requires[0]}"
+                    yield NotMeasured(reason, "See the run for the cause.")
+                elif not (wrong := _partial(observation, journey, effect)).number:
+                    yield Clear([journey], (effect.name,))
+                elif not _is_explained_by_loss(observation, wrong):
+                    yield _found(observation, wrong)
+
+
+def _partial(observation: Observation, journey: Seen, effect: EffectResult) -> _effects.Wrong:
+    """Beyond the marks that a result lists, the journey's counts for each fault tell the number."""
+    faults = {
+        under.fault: under.partial
+        for under in journey.whole.faults
+        if observation.step.question(under.fault) == observation.question
+    }
+    marks = [mark for mark in effect.marks if mark.kind == PARTIAL and mark.fault in faults]
+    total = effect.partial or 0
+    number = min(total, sum(faults.values())) if total > MAX_MARKS else len(marks)
+    return _effects.Wrong(journey, effect, marks, number)
+
+
+def _is_explained_by_loss(observation: Observation, wrong: _effects.Wrong) -> bool:
+    """A store that loses acknowledged records may have lost the pending ones too."""
+    lossy = [effect for effect in wrong.journey.whole.effects if effect.vanished]
+    lossy += [
+        each.effect for each in _effects.during_fault(observation, LOST) if each.journey is wrong.journey
+    ]
+    return any(effect.name in wrong.effect.requires for effect in lossy)
+
+
+def _found(observation: Observation, wrong: _effects.Wrong) -> Found:
+    failed = paths.service(observation.plan, observation.dependency)
+    service = failed.name if failed.depends_on else observation.caller(wrong.journey)
+    sentence = f"{wrong.words.partial(wrong.number, wrong.effect.requires[0])}, {observation.circumstance}"
+    directness = observation.has(Trait.UNAVAILABLE) + observation.has(Trait.REFUSES)
+    return replace(_effects.found(service, sentence, [wrong]), directness=directness)

@@ -1,0 +1,81 @@
+from collections.abc import Iterator
+
+from engine.assessment import paths
+from engine.assessment.call_signs import calls_of
+from engine.assessment.observations import Observation, Seen
+from engine.assessment.questions import Trait
+from engine.assessment.rules import OUTAGE, Clear, Found, History, Outcome, Rule
+from engine.judge.journey_result import ChangedAnswers
+
+
+class WrongAnswer(Rule):
+    """A step succeeds without a required dependency, but its answer is empty, has lost a value, or is an error.
+
+    A fallback for an optional dependency is sound. So are cached data, a queued write, and an answer that calls itself degraded.
+    """
+
+    title = "Wrong answer"
+    harm = 60
+    fix = (
+        "Make {service} answer with status 503 or with cached data when {dependency} fails. "
+        "If users can do without this content, mark {dependency} optional."
+    )
+    category = OUTAGE
+    needs = "a journey, and a required dependency that fails"
+
+    def is_tested_by(self, observation: Observation) -> bool:
+        is_required = any(_requires(observation, journey) for journey in observation.journeys)
+        return is_required and observation.has(Trait.UNAVAILABLE)
+
+    def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
+        clear = []
+        for journey in observation.journeys:
+            changed = journey.under.changed_answers
+            if (
+                changed
+                and _requires(observation, journey)
+                and _is_caused(observation, journey, changed, history)
+            ):
+                yield _found(observation, journey, changed)
+            elif journey.under.answers_compared:
+                clear.append(journey)
+        if clear:
+            yield Clear(clear)
+
+
+def _requires(observation: Observation, journey: Seen) -> bool:
+    """Where the fault also reaches the journey through an optional call, the fallback may be that call's."""
+    plan, chain = observation.plan, observation.chain(journey)
+    if not chain or paths.first_optional(plan, chain) or any(paths.in_background(plan, c) for c, _ in chain):
+        return False
+    return not any(
+        paths.path(plan, journey.service, caller) is not None
+        and paths.path(plan, called, observation.step.service) is not None
+        for caller, called in paths.calls(plan)
+        if paths.is_optional(plan, (caller, called))
+    )
+
+
+def _is_caused(observation: Observation, journey: Seen, changed: ChangedAnswers, history: History) -> bool:
+    def varies(each: Seen) -> bool:
+        return changed.step in each.whole.varying_answers.get(changed.loss, ())
+
+    if observation.has(Trait.ENDS_NODE) and changed.loss != "error":
+        return False  # the store may have come back empty
+    if (calls := calls_of(observation, journey)) and calls.usual == calls.calls == 0:
+        return False
+    # The judge has left out the parts that varied in this run. A short baseline may have shown none.
+    others = (each for other in history for each in other.journeys if each.name == journey.name)
+    return varies(journey) or not any(map(varies, others))
+
+
+def _found(observation: Observation, journey: Seen, changed: ChangedAnswers) -> Found:
+    step = f"step {changed.step + 1} of " if len(journey.whole.steps) > 1 else ""
+    answers = f"{changed.count:,} of {changed.total:,} successful answers to {step}journey {journey.name}"
+    return Found(
+        observation.caller(journey),
+        f"{answers} had {changed.words} {observation.circumstance}",
+        [journey],
+        share=changed.count / changed.total,
+        directness=observation.has(Trait.UNAVAILABLE) + observation.has(Trait.REFUSES),
+    )
