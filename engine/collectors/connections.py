@@ -1,27 +1,23 @@
-import math
 import os
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 
 import psutil
 
 from engine.clock import NS, now_ns
-from engine.collectors import Collector, Entry, NodeRecording, WatchedNode
+from engine.collectors import Collector, NodeRecording, WatchedNode
+from engine.collectors._connection_rows import CLOSE_WAIT, MAX_PEERS, OPEN, RESET, UNKNOWN, rows_of
 from engine.collectors._stacks.sampling import APPLICATIONS, _pids
 from engine.host import _held_sockets, processes, tcp_sockets
 from engine.json_object import Json
 from engine.target import Target, split_address
 
 MAX_NODES = 5  # of one service
-MAX_PEERS = 20  # of one node
 WORKERS_EVERY = 2 * NS
 FIRST_RETRY = 2 * NS  # after a search for the node's process; it doubles each time
 RESERVE = 2**20  # bytes of the recording that are left for the last entries
-LEAD_UP = 1.5  # seconds before a fault, which show how connections grow without it
-UNKNOWN = ""  # the peer of a socket that was reset before the collector saw it
-OPEN, CLOSE_WAIT, RESET = STATES = ("open", "close_wait", "reset")
 
 
 @dataclass(frozen=True)
@@ -45,32 +41,7 @@ class Connections(Collector):
             return []
         counts = [entry for entry in counts if entry.data["pid"] == last.data["pid"]]
         faults = [fault for fault in recording.faults if counts and counts[0].at <= fault["injected_at"]]
-        return [row for fault in faults for row in _rows(fault, faults, counts, last)]
-
-
-def _rows(fault: Json, faults: Sequence[Json], counts: Sequence[Entry], last: Entry) -> Iterator[Json]:
-    start, end = fault["injected_at"], (fault["healed_at"] or last.at) + Connections.interval
-    following = min(
-        (other["injected_at"] for other in faults if other["injected_at"] > end), default=math.inf
-    )
-    earlier, before, after = (
-        next((entry for entry in reversed(counts) if entry.at <= at), counts[0]).data["counts"]
-        for at in (start - LEAD_UP, start, following)
-    )
-    for peer in list({**before, **after})[:MAX_PEERS] or [UNKNOWN]:
-        held = [(last.at - age, state, n) for to, state, age, n in last.data["held"] if to == peer]
-        kept = {own: sum(n for at, state, n in held if state == own and start < at <= end) for own in STATES}
-        yield {
-            "fault": fault["id"],
-            "to": peer,
-            "earlier": earlier.get(peer, 0),
-            "before": before.get(peer, 0),
-            "after": after.get(peer, 0),
-            **kept,
-            "throughout": sum(n for at, _, n in held if at < counts[0].at + Connections.interval / 2),
-            "pid": last.data["pid"],
-            "threads": last.data["threads"],
-        }
+        return [row for fault in faults for row in rows_of(fault, faults, counts, last)]
 
 
 class _Watch:

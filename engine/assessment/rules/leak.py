@@ -8,11 +8,12 @@ from engine.assessment.questions import SPEAKS_HTTP, Trait
 from engine.assessment.rules import RECOVERY, Clear, Found, History, Outcome, Rule, _pools
 from engine.assessment.rules._outages import still_failed, unrecovered
 from engine.assessment.sign import key, worst_first
-from engine.collectors.connections import LEAD_UP, OPEN, STATES, UNKNOWN
+from engine.collectors._connection_rows import LEAD_UP, OPEN, STATES, UNKNOWN
 from engine.json_object import Json
 
 MIN_GROWTH = 5  # connections, in a service that still works
 MIN_TAKEN = 3  # connections, in one that stays broken
+MIN_WAIT = 0.9  # seconds after which a request fails that waits for a pool; an open breaker answers at once
 PER_ERROR = 0.4  # connections; the first errors use up those that were idle
 
 
@@ -96,7 +97,9 @@ def _exhausted(observation: Observation, service: str) -> Found | None:
     error = _pools.exhaustion(observation, service)
     growth = next((each for each in _growths(observation, service) if each.kept >= MIN_TAKEN), None)
     is_http = paths.service(observation.plan, observation.dependency).kind in SPEAKS_HTTP
-    if not journeys or not (error or (growth and is_http and _repeats_errors(observation))):
+    healed = observation.fault.healed_at or observation.end
+    waits = any(failure.at - healed > MIN_WAIT for j in journeys if (failure := j.under.first_failure_after))
+    if not journeys or not (error or (growth and is_http and waits and _repeats_errors(observation))):
         return None
     taken = growth.sentence(service) if growth else f"{service} took all connections of a pool"
     quote = f", with “{error}”" if error else ""

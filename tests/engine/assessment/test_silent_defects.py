@@ -17,8 +17,8 @@ def with_journeys(run, change):
     return replace(run, result=replace(run.result, journeys=tuple(map(change, run.result.journeys))))
 
 
-def answering(run, key, text):
-    answer = {key: FailedRequest(4.0, "n1", text)}
+def answering(run, key, text, at=12.0):
+    answer = {key: FailedRequest(at, "n1", text)}
     return with_journeys(run, lambda j: replace(j, faults=(replace(j.faults[0], **answer),)))
 
 
@@ -92,6 +92,12 @@ def test_a_service_that_stays_broken_leaks_if_its_pool_is_taken(step, connection
     run = tried(PLAN, step, {step: Taken(failing=BOTH, stuck=BOTH, connections=connections)}, "1")
     (finding,) = report(PLAN, [answering(run, "first_failure_after", error)]).defects
     assert (finding.kind, finding.service, words in finding.text) == (kind, "api", True)
+
+
+def test_a_breaker_that_stays_open_beside_a_grown_pool_is_no_leak():
+    run = tried(PLAN, ERRORS, {ERRORS: Taken(failing=BOTH, stuck=BOTH, connections=grown(1, 9))}, "1")
+    (finding,) = report(PLAN, [answering(run, "first_failure_after", "circuit open", at=9.3)]).defects
+    assert finding.kind == "no-reconnect"
 
 
 def leaks(step, *rows, timeout=None):
