@@ -48,7 +48,7 @@ def withdraw(assessment: Assessment, by: str) -> None:
 
 
 def refuse_without_role(assessment: Assessment) -> None:
-    """Raises Refused unless the present request may start runs on each service that the plan has a step for."""
+    """Raises Refused unless the present request may start runs on each service that the plan has a fault for."""
     if not _has_role(assessment):
         raise Refused(
             "The plan has faults on a service for which you lack the role Operator.",
@@ -72,7 +72,10 @@ def refuse_after_lost_role(assessment: Assessment) -> None:
 
 def _has_role(assessment: Assessment) -> bool:
     with everything():
-        names = {step["service"] for part in ("steps", "repairs") for step in assessment.plan[part]}
+        steps = [*assessment.plan["steps"], *assessment.plan["repairs"]]
+        names = {
+            part.get("service") for step in steps for part in (step, *step["document"].get("faults", ()))
+        }
         keys = [service["key"] for service in assessment.involved if service["name"] in names]
         existing = Target.objects.filter(pk__in=keys).count()
     return bool(Target.objects.filter(pk__in=keys).count() >= existing)

@@ -143,7 +143,7 @@ def _why_stop(assessment: Assessment, last: Attempt | None) -> str:
 def _waits_for_other_run(assessment: Assessment) -> bool:
     """The faults of another run would be blamed on the application."""
     keys = [service["key"] for service in assessment.involved]
-    other = Run.objects.filter(state__in=Run.ACTIVE, target__in=keys).values_list("pk", flat=True).last()
+    other = Run.objects.hitting(keys).filter(state__in=Run.ACTIVE).values_list("pk", flat=True).last()
     if other and assessment.state == State.RUNNING:
         _set(assessment, State.RUNNING, f"Waits for the end of run {other}.")
     return other is not None

@@ -33,7 +33,9 @@ def end_with_service(target: Target) -> None:
         raise Refused(f"{target.name} has a scheduled assessment.", "Delete the schedule first.")
     if target.runs.listed().exists():
         return  # they keep the service from being deleted
-    if Injection.objects.filter(run__target=target, state__in=Injection.UNFINISHED).exists():
+    if Injection.objects.filter(
+        Q(run__target=target) | Q(service=target), state__in=Injection.UNFINISHED
+    ).exists():
         raise Refused(
             f"A rollback on {target.name} is not verified.", "Resolve it under Active faults first."
         )

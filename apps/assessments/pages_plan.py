@@ -16,7 +16,6 @@ class Choice(NamedTuple):
     faults: list[str]
     warning: str
     duration: float
-    killed: str
     selected: bool
 
 
@@ -40,7 +39,6 @@ def _choice(steps: list[Step], unselected: Collection[str]) -> Choice:
         list(last.asked),
         last.warning,
         sum(step.duration for step in steps),
-        last.service if last.warning and not is_tipping(last) else "",
         last.key not in unselected,
     )
 
@@ -48,11 +46,12 @@ def _choice(steps: list[Step], unselected: Collection[str]) -> Choice:
 def context(plan: Plan, unselected: Collection[str] = ()) -> dict[str, object]:
     every = choices(plan, unselected)
     selected = [choice for choice in every if choice.selected]
+    ended = (name for step in plan.steps if step.key not in unselected for _, _, name in step.endings)
     return {
         "plan": plan,
         "choices": every,
         "selected": len(selected),
         "duration": sum(choice.duration for choice in selected),
         "span": _duration.in_words([step for step in plan.steps if step.key not in unselected]),
-        "killed": list(dict.fromkeys(choice.killed for choice in selected if choice.killed)),
+        "killed": list(dict.fromkeys(ended)),
     }

@@ -20,6 +20,7 @@ from engine.experiment import Experiment
 from engine.experiment.from_document import ExperimentReader
 from engine.json_object import Json
 from engine.target import Target as EngineTarget
+from engine.text import join
 
 ASK = "Ask an administrator."
 
@@ -94,7 +95,19 @@ class _Scope:
         )
 
     def _allow(self, document: Json) -> None:
-        row = self._rows[document["target"]]
+        names = [
+            document["target"],
+            *(fault["service"] for fault in document["faults"] if "service" in fault),
+        ]
+        rows = [self._rows[name] for name in dict.fromkeys(names)]
+        for row in rows:
+            self._allow_on(row, document)
+        if len({row.site for row in rows if row.local and row.site}) > 1:
+            raise Refused(
+                f"Different hosts control {join([row.name for row in rows])}.", "Use a remote driver."
+            )
+
+    def _allow_on(self, row: Target, document: Json) -> None:
         if row.pk not in self._operated:
             raise Refused(f"Faults on {row.name} need the role Operator in its team and environment.", ASK)
         refuse_other_environment(row, self._entry)

@@ -44,7 +44,7 @@ def _failed_rollbacks() -> list[Item]:
     return [
         {
             "text": f"{shown(row.state)}: {row.line}. {row.text}".strip(),
-            "note": f"{row.run.target.name} · Check the system, then roll back or resolve",
+            "note": f"{row.place.service} · Check the system, then roll back or resolve",
             "url": reverse("runs:hurt"),
             "tone": "bad",
         }

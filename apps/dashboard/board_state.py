@@ -9,7 +9,7 @@ from typing import Any
 import redis
 from django.conf import settings
 from django.db import DatabaseError, connection
-from django.db.models import Exists, Min, OuterRef
+from django.db.models import Min
 from django.utils import timezone
 
 from apps.accounts import visibility
@@ -17,6 +17,7 @@ from apps.dashboard.latest import Latest
 from apps.live import presence
 from apps.live.presence import Process
 from apps.runs.models import Run
+from apps.runs.queue import has_free_services
 from apps.targets.models import Node
 from engine import text
 from engine.host import reserves
@@ -193,8 +194,7 @@ def _hosts(alive: list[Process]) -> Iterator[Part]:
 def _queue() -> Part:
     """Runs that wait although their service is free."""
     now = timezone.now()
-    busy = Run.objects.filter(target=OuterRef("target"), state=Run.State.RUNNING)
-    waiting = Run.objects.filter(~Exists(busy), state=Run.State.QUEUED)
+    waiting = Run.objects.filter(has_free_services(), state=Run.State.QUEUED)
     oldest = waiting.aggregate(oldest=Min("created_at"))["oldest"]
     if oldest is None:
         return Part("Queue", OK, "No run waits for a worker")

@@ -9,9 +9,11 @@ from django.http import QueryDict
 from django.utils import timezone
 
 from apps import paging
+from apps.accounts.visibility import everything
 from apps.assessments import _standing
 from apps.assessments.models import Assessment
 from apps.dashboard import attention
+from apps.experiments import outgoing
 from apps.live.relay import Relay
 from apps.monitors import uptime
 from apps.reports import trials
@@ -127,9 +129,9 @@ def _plan(planned: Planned) -> tuple[float, list[dict[str, float]]] | None:
     """How long a run lasts at most, and its faults as shares of that time; None where it cannot be planned."""
     run = planned.run
     try:
-        steps = plan(
-            run.version.to_engine(), EngineTarget.from_dict(run.target_document), str(run.pk)
-        ).to_dict()
+        with everything():  # the result has only times, and is kept for all readers
+            definition = outgoing.bound(run.version.to_engine())
+        steps = plan(definition, EngineTarget.from_dict(run.target_document), str(run.pk)).to_dict()
     except EngineError:  # a plug-in that it needs is gone
         return None
     total = steps["duration"] or 1.0

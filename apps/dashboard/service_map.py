@@ -6,7 +6,8 @@ from functools import reduce
 from operator import or_
 from urllib.parse import urlencode
 
-from django.db.models import OuterRef, Q, Subquery
+from django.db.models import OuterRef, Q, QuerySet, Subquery
+from django.db.models.functions import Coalesce
 from django.http import QueryDict
 from django.urls import reverse
 
@@ -15,6 +16,8 @@ from apps.accounts.visibility import editable
 from apps.assessments.pages_matrix import strength
 from apps.assessments.services import arrows
 from apps.experiments.outgoing import editor_url
+from apps.runs._fault_places import other_service
+from apps.runs.injections import in_sight
 from apps.runs.models import Event, Injection, Run
 from apps.targets.models import Node, Target
 from engine.assessment.result import HARD, OPTIONAL
@@ -95,20 +98,24 @@ def _node(target: Target, node: Node, hurt: set[tuple[int, str]], edited: bool) 
 
 
 def _hurt(targets: list[int]) -> set[tuple[int, str]]:
-    rows = Injection.objects.filter(state__in=Injection.UNFINISHED, run__target__in=targets)
-    return set(rows.values_list("run__target", "node"))
+    return set(_injections(targets).values_list("hit", "node"))
+
+
+def _injections(targets: list[int]) -> QuerySet[Injection]:
+    """The unfinished ones on these services, each with the key of its service as `hit`."""
+    return in_sight().annotate(hit=Coalesce("service", "run__target")).filter(hit__in=targets)
 
 
 def _cuts(targets: list[int]) -> dict[int, set[tuple[str, str]]]:
     """The links that active faults block now, as (from, to), by the key of the service."""
-    runs = Injection.objects.filter(state__in=Injection.UNFINISHED, run__target__in=targets).values("run")
-    events = Event.objects.filter(run__in=runs, kind="fault").order_by("n")
+    events = Event.objects.filter(run__in=_injections(targets).values("run"), kind="fault").order_by("n")
     last = {(e.run_id, e.data.get("id")): e for e in events.select_related("run").defer(*WIDE)}
     cuts: dict[int, set[tuple[str, str]]] = {}
     for event in last.values():
         if event.data.get("state") in Injection.UNFINISHED:
             links = {(str(a), str(b)) for a, b in event.data.get("links") or ()}
-            cuts.setdefault(event.run.target_id, set()).update(links)
+            other = event.data.get("service") and other_service(event.run.version, event.data["id"])
+            cuts.setdefault(other.pk if other else event.run.target_id, set()).update(links)
     return cuts
 
 

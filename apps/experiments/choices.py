@@ -32,6 +32,12 @@ def faults_offered(target: Target, *, outgoing: bool = False) -> dict[str, str]:
     return reasons
 
 
+def service_of_step(name: str, target: Target) -> Target:
+    """Returns the service that a fault names, or else the target."""
+    other = named(name) if name else None
+    return other.to_engine() if other else target
+
+
 def takes_destination(fault: str) -> bool:
     return fault in FAULTS and hasattr(FAULTS.get(fault), "why_not_outgoing")
 

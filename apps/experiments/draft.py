@@ -15,7 +15,13 @@ from django.http import QueryDict
 
 from apps import parameters
 from apps.experiments import abort_conditions, watched_draft
-from apps.experiments.choices import default_nodes, faults_offered, nodes_offered, takes_destination
+from apps.experiments.choices import (
+    default_nodes,
+    faults_offered,
+    nodes_offered,
+    service_of_step,
+    takes_destination,
+)
 from apps.experiments.watched_draft import compared
 from engine import units
 from engine.errors import Problem
@@ -141,6 +147,7 @@ class Draft:
         self.steps.append(step)
         for key in STEP_KEYS:
             self.values[f"step-{step}-{key}"] = str(data.get(key, STEP_DEFAULTS[key] if key == "at" else ""))
+        self.values[f"step-{step}-during"] = "yes" if data.get("during") else ""
         kind = next((key for key in data if key not in STEP_KEYS), "")
         self.values[f"step-{step}-fault"] = kind
         if kind in FAULTS and isinstance(data[kind], dict):
@@ -168,7 +175,7 @@ class Draft:
             nodes = f"step-{step}-{kind}-nodes"
             if not kind:
                 self._default_fault(step, target)
-            elif self.values.get(nodes) not in offered:
+            elif self.values.get(nodes) not in offered and not self.values.get(f"step-{step}-service"):
                 self.values[nodes] = default_nodes(target)
 
     def settle(self, target: Target) -> None:
@@ -179,8 +186,13 @@ class Draft:
             self.add_step(target)
         for step in self.steps:
             kind = self.values.get(f"step-{step}-fault", "")
+            name = self.values.get(f"step-{step}-service", "")
+            service = service_of_step(name, target)
             if (nodes := f"step-{step}-{kind}-nodes") not in self.values:
-                self.values[nodes] = self._before(step, "nodes") or default_nodes(target)
+                self.values[nodes] = self._before(step, "nodes") or default_nodes(service)
+            is_moved = self.values.get(f"drawn_service-{step}", name) != name
+            if is_moved and self.values[nodes] not in dict(nodes_offered(service, "")):
+                self.values[nodes] = default_nodes(service)
             if takes_destination(kind):
                 self.values.setdefault(f"step-{step}-{kind}-to", self._before(step, "to"))
         workload, drawn = self.values.get("workload", ""), self.values.get("drawn_workload", "")

@@ -14,6 +14,7 @@ from apps.experiments.choices import (
     faults_offered,
     nodes_offered,
     probes_offered,
+    service_of_step,
     takes_destination,
     topologies_offered,
     workloads_offered,
@@ -113,8 +114,12 @@ class EditorForm(forms.Form):
             required=False,
             widget=forms.TextInput(attrs={"placeholder": "Leader failure under load", "autocomplete": "off"}),
         )
+        self._environments = dict(Target.objects.values_list("name", "environment__name"))
         self.fields["target"] = forms.ChoiceField(
-            label="service", choices=_targets(), required=False, widget=forms.Select(attrs=REDRAW)
+            label="service",
+            choices=[("", "Select a service"), *((name, name) for name in self._environments)],
+            required=False,
+            widget=forms.Select(attrs=REDRAW),
         )
         for name, (label, help_text, example) in TEXTS.items():
             self.fields[name] = text_field(label, help_text, example)
@@ -157,9 +162,12 @@ class EditorForm(forms.Form):
         self.fields["load-command"].required = False
         for name, label in {"load-cwd": "directory", "load-env": "variables"}.items():
             self.fields[name].label = label
-        self._reasons = faults_offered(target, outgoing=True)
-        self._nodes = cache(partial(nodes_offered, target))
-        self._topologies = cache(partial(topologies_offered, target))
+        service = cache(partial(service_of_step, target=target))
+        self._reasons = cache(lambda name: faults_offered(service(name), outgoing=True))
+        self._nodes = cache(lambda name, now: nodes_offered(service(name), now))
+        self._topologies = cache(lambda name, now: topologies_offered(service(name), now))
+        beside = (name for name, place in self._environments.items() if place == target.environment)
+        self._services = {"": target.name} | {name: name for name in beside if name != target.name}
         for step in self.draft.steps:
             self._draw_step(step)
         self.watched = WatchedForm(named(target.name), self.draft)
@@ -171,7 +179,22 @@ class EditorForm(forms.Form):
             self.fields.update(parameters.form_fields(registry.get(kind), f"{name}-{kind}"))
 
     def _draw_step(self, step: str) -> None:
-        reasons = self._reasons
+        service = self.draft.values.get(f"step-{step}-service", "")
+        reasons = self._reasons(service)
+        self.fields[f"step-{step}-service"] = forms.ChoiceField(
+            label="inject into",
+            choices=lambda: (self._services | ({service: service} if service else {})).items(),
+            required=False,
+            widget=forms.Select(attrs=REDRAW),
+            help_text="Any service in the same environment.",
+        )
+        is_in_turn = (self.draft.base.get("recovery") or {}).get("after_each")
+        if is_in_turn or self.draft.values.get(f"step-{step}-during"):
+            self.fields[f"step-{step}-during"] = forms.ChoiceField(
+                label="begins",
+                choices=[("", "After the previous fault"), ("yes", "During the previous fault")],
+                required=False,
+            )
         kind = self.draft.values.get(f"step-{step}-fault", "")
         self.fields[f"step-{step}-fault"] = forms.ChoiceField(
             label="fault",
@@ -199,7 +222,7 @@ class EditorForm(forms.Form):
             now = self.draft.values.get(f"{prefix}-nodes", "")
             self.fields[f"{prefix}-nodes"] = forms.ChoiceField(
                 label="nodes",
-                choices=partial(self._nodes, now),
+                choices=partial(self._nodes, service, now),
                 initial=now or "one",
                 required=False,
                 help_text="Nodes are chosen when the fault starts.",
@@ -212,10 +235,10 @@ class EditorForm(forms.Form):
                 )
                 to.widget.attrs |= {"list": "destinations", "placeholder": "pay.example.test:443"}
             if f"{prefix}-topology" in self.fields:
-                self._draw_topology(prefix)
+                self._draw_topology(prefix, service)
 
-    def _draw_topology(self, prefix: str) -> None:
-        choices, reasons = self._topologies(self.draft.values.get(f"{prefix}-topology", ""))
+    def _draw_topology(self, prefix: str, service: str) -> None:
+        choices, reasons = self._topologies(service, self.draft.values.get(f"{prefix}-topology", ""))
         self.fields[f"{prefix}-topology"] = forms.ChoiceField(
             label="topology",
             choices=choices,
@@ -304,7 +327,7 @@ class EditorForm(forms.Form):
     def steps(self) -> list[dict[str, object]]:
         """Each step with its fields, or with their values as `hidden` until it is chosen."""
         steps = self.draft.steps if self.aimed else []
-        size = len(steps) * max(len(self.aimed.nodes), 3) if self.aimed else 0
+        size = len(steps) * max(len(self.aimed.nodes), len(self._services) // 10, 3) if self.aimed else 0
         drawn = steps if size <= MAX_DRAWN else [self.chosen()]
         values = defaultdict(list)
         nodes = {name: field.initial for name, field in self.fields.items() if name.endswith("-nodes")}
@@ -320,12 +343,13 @@ class EditorForm(forms.Form):
 
     def _step(self, step: str) -> dict[str, object]:
         main = (f"step-{step}-fault", f"step-{step}-at", f"step-{step}-for")
-        rhythm = (f"step-{step}-pulse", f"step-{step}-moments", f"step-{step}-until")
+        timing = (f"step-{step}-{key}" for key in ("during", "pulse", "moments", "until"))
+        rhythm, service = [name for name in timing if name in self.fields], self[f"step-{step}-service"]
         kind = self.draft.values.get(f"step-{step}-fault", "")
         unasked = (
             [f"step-{step}-{kind}-{name}" for name in NODE_PARAMETERS] if self.draft.by_links(step) else []
         )
-        options = self._fields(f"step-{step}-", but=(*main, *rhythm, *unasked))
+        options = self._fields(f"step-{step}-", but=(service.name, *main, *rhythm, *unasked))
         shown = [field for field in options if field.field.required or field.name.endswith(ALWAYS_SHOWN)]
         unused = f"step-{step}-{kind}-between" if self.draft.values.get(f"step-{step}-{kind}-to") else ""
         shown += [field for field in options if field not in shown and field.name != unused][
@@ -334,6 +358,7 @@ class EditorForm(forms.Form):
         folded = [field for field in options if field not in shown]
         return {
             "fault": self[main[0]],
+            "service": service if service.value() or len(self._services) > 1 else None,
             "times": [self[name] for name in main[1:]],
             "parameters": [field for field in options if field in shown],
             "folded": folded,
@@ -352,13 +377,6 @@ class EditorForm(forms.Form):
         """The number of further probes in the document, which the form does not show but keeps."""
         services = [state.get("service") for state in self.draft.base.get("steady_state", [])]
         return len(services) - len(set(services))
-
-
-def _targets() -> list[tuple[str, str]]:
-    return [
-        ("", "Select a service"),
-        *((name, name) for name in Target.objects.values_list("name", flat=True)),
-    ]
 
 
 def _target(name: str) -> EngineTarget | None:

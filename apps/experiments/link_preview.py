@@ -53,7 +53,8 @@ def preview_links(document: Any, target: Target) -> LinkPreview:
     filters = False
     faults = document.get("faults") if isinstance(document, dict) else None
     for i, step in enumerate(faults if isinstance(faults, list) and len(faults) <= MAX_ENTRIES else []):
-        fault = _fault(step, preview) if isinstance(step, dict) else None
+        is_on_map = isinstance(step, dict) and step.get("service") in (None, "", target.name)
+        fault = _fault(step, preview) if is_on_map else None
         if fault is not None:
             fault_cuts = _cuts(fault, engine, target.leader or None, preview)
             filters |= fault.filters

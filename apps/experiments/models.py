@@ -11,6 +11,7 @@ from django.utils.functional import cached_property
 from apps.accounts.per_reader import per_reader
 from apps.accounts.visibility import VisibleManager, team_of_new_rows
 from apps.targets import veiled_documents
+from apps.targets.models import Target
 from engine import experiment as engine_experiment
 
 ASSESSED = "assessment/"  # begins the origin of the archived experiments that assessments make for their runs
@@ -119,8 +120,40 @@ class ExperimentVersion(models.Model):
     def __str__(self) -> str:
         return f"{self.experiment} v{self.number}"
 
+    def save(self, *args: Any, **kwargs: Any) -> None:
+        names = self.fault_names if self._state.adding else set()
+        super().save(*args, **kwargs)
+        for service in Target.objects.filter(name__in=names):
+            FaultService.objects.create(version=self, target=service, name=service.name)
+
     def to_engine(self) -> engine_experiment.Experiment:
         return engine_experiment.Experiment.from_dict(self.document)
+
+    @property
+    def fault_names(self) -> set[str]:
+        """The names of the services beside the target that get a fault."""
+        document = self.document
+        names = {fault.get("service") for fault in document.get("faults") or ()}
+        return names - {None, "", document.get("target")}
+
+    @property
+    def has_same_services(self) -> bool:
+        """Whether each of those names still means the service that it meant when the version was saved."""
+        names = self.fault_names
+        return not names or self.fault_services.filter(name=models.F("target__name")).count() == len(names)
+
+
+class FaultService(models.Model):
+    """A service beside the target that gets a fault. A service that takes its name later gets none."""
+
+    version = models.ForeignKey(ExperimentVersion, models.CASCADE, related_name="fault_services")
+    target = models.ForeignKey("targets.Target", models.CASCADE, related_name="faulted_by")
+    name = models.TextField(help_text="in the document")
+
+    objects = VisibleManager()
+
+    def __str__(self) -> str:
+        return self.name
 
 
 def last_runs(experiments: Iterable[int]) -> dict[int, Any]:

@@ -162,6 +162,8 @@ def save_template(experiment: Experiment, by: str) -> SavedTemplate:
     if version is None:
         raise Refused(f"{experiment.name} has no version.", "Save it first.")
     definition = version.to_engine()
+    if definition.fault_services:
+        raise Refused("A template has faults on one service.", "Remove those on other services first.")
     document = {key: value for key, value in version.document.items() if key not in LEFT_OUT}
     limits = _of_dependents(version.document)
     document |= {"watch": [{"service": DEPENDENTS, "expect": limits}]} if limits else {}

@@ -17,8 +17,10 @@ MAX_ASKED = 10  # nodes whose way the page of a service looks up
 
 
 def bound(definition: Definition) -> Definition:
-    """With the services that its faults name in `to`, as far as the reader sees them."""
-    return destinations.bound(definition, _known(destinations.services(definition)))
+    """With the services that its faults name in `to` and `service`, as far as the reader sees them."""
+    return destinations.bound(
+        definition, _known([*destinations.services(definition), *definition.fault_services])
+    )
 
 
 def problems_of_journeys(definition: Definition) -> list[Problem]:

@@ -11,7 +11,7 @@ from django.db import IntegrityError, transaction
 from django.db.models import ProtectedError
 
 from apps import rights
-from apps.experiments import foreign, outgoing
+from apps.experiments import _fault_services, foreign, outgoing
 from apps.experiments.models import Experiment, ExperimentVersion, SavedTemplate
 from apps.rights import By
 from apps.targets import guard_rails, veiled_documents
@@ -25,6 +25,7 @@ from engine.experiment import load, sizes
 from engine.experiment.documents import ExperimentDocument
 from engine.experiment.plan import Plan, plan, problems_of
 from engine.experiment.privileges import of_experiment
+from engine.experiment.reader import Reader
 
 _SEALED = re.compile(rf"{credentials.SEALED}[\w=-]{{22,}}")
 
@@ -49,6 +50,8 @@ def check(
     target = named(definition.target)
     if target is None:
         problems.append(Problem("target", _no_such_target(definition.target)))
+    elif unusable := _fault_services.problems(definition, target):
+        problems += _at_their_places(unusable, document)
     else:
         impossible = problems_of(outgoing.bound(definition), target.to_engine())
         refused = guard_rails.problems(definition, target.environment)
@@ -83,7 +86,9 @@ def watching(definition: Definition, target: Target) -> Definition:
 
 def planned(definition: Definition, target: Target) -> Plan:
     """Raises BadInput where the experiment is impossible on `target`, or its environment refuses it."""
-    if refused := guard_rails.problems(definition, target.environment):
+    if refused := _fault_services.problems(definition, target) or guard_rails.problems(
+        definition, target.environment
+    ):
         raise BadInput(refused)
     return plan(
         outgoing.bound(watching(definition, target)), target.to_engine(), leader=target.leader or None
@@ -112,7 +117,11 @@ def _at_their_places(problems: Iterable[Problem], document: object) -> list[Prob
 def _order_of_steps(document: Any) -> list[int]:
     """For each step of the engine, which sorts them by time, its position in the document."""
     steps = document.get("faults") or []
-    return sorted(range(len(steps)), key=lambda i: units.parse(steps[i].get("at", 0), "duration"))
+    times: list[float] = []
+    for step in steps:
+        is_nested = Reader({}).yes_no(step.get("during"), "")
+        times.append(times[-1] if is_nested else units.parse(step.get("at", 0), "duration"))
+    return sorted(range(len(steps)), key=times.__getitem__)
 
 
 def read(document: Mapping[str, object] | str, by: By | None = None) -> tuple[Definition, Target, str]:
@@ -184,7 +193,7 @@ def _store(
 def add_version(experiment: Experiment, document: ExperimentDocument, text: str, by: str) -> None:
     """Stores a document that was checked, unless the newest version has it."""
     current = experiment.current
-    if current and current.document == document:
+    if current and current.document == document and current.has_same_services:
         if current.text != text:  # only comments or layout changed
             ExperimentVersion.objects.filter(pk=current.pk).update(text=text)
         return

@@ -25,10 +25,15 @@ counts = attrgetter(*COUNTS)
 
 def disturbed() -> dict[int, int]:
     """The keys of the services that have an active fault or recover from one, or depend on such a one, with the run's."""
-    running = Target.objects.filter(runs__state="running", runs__phase__in=DISTURBED_PHASES)
-    injected = Target.objects.filter(runs__injections__state__in=DISTURBED_STATES)
-    columns = ("pk", "runs__pk")
-    hit = dict(running.order_by().values_list(*columns).union(injected.order_by().values_list(*columns)))
+    first, *more = (
+        Target.objects.filter(**condition).order_by().values_list("pk", f"{runs}__pk")
+        for runs in ("runs", "faulted_by__version__runs")
+        for condition in (
+            {f"{runs}__state": "running", f"{runs}__phase__in": DISTURBED_PHASES},
+            {f"{runs}__injections__state__in": DISTURBED_STATES},
+        )
+    )
+    hit = dict(first.union(*more))
     needed_by = services.needed_by() if hit else {}
     return {pk: run for target, run in hit.items() for pk in services.dependent_keys(target, needed_by)} | hit
 

@@ -58,7 +58,9 @@ def advice(
     `entry` is the service whose assessment would try the other faults.
     """
     single = len(nodes) == 1
-    alone = single or any(nodes and set(fault.nodes) >= set(nodes) for fault in result.faults)
+    alone = single or any(
+        nodes and set(fault.nodes) >= set(nodes) for fault in result.faults if not fault.service
+    )
     tips = [
         *_ending(result),
         *_effects(result),

@@ -9,13 +9,16 @@ from celery import Task
 from django.db.models import Q
 
 from apps import sites
+from apps.accounts.visibility import everything
 from apps.audit.log import record
 from apps.audit.models import Entry
 from apps.notifications import alerts
-from apps.runs import site_faults
-from apps.runs.injections import state_directory
+from apps.runs import _fault_places, site_faults
+from apps.runs._fault_places import Place
+from apps.runs.injections import in_sight, state_directory
 from apps.runs.models import Injection, Run
 from apps.runs.site_faults import Described
+from apps.targets.models import Target
 from engine import undo
 from engine.errors import Unreachable
 from engine.target.capabilities import ReadBack
@@ -53,6 +56,8 @@ class ActiveFault:
     ends_at: datetime | None = None
     heard_at: datetime | None = None
     elsewhere: bool = False
+    step: str = ""
+    service: str = ""  # empty where the database does not know the run
 
 
 def context() -> dict[str, Any]:
@@ -74,6 +79,7 @@ def active() -> list[ActiveFault]:
             state=row.state,
             text=row.text,
             run=row.run,
+            service=row.place.service,
             ends_at=row.expires_at,
             elsewhere=row.run.site not in sites.here(),
         )
@@ -125,7 +131,7 @@ def _at_its_site(task: Task, id: str, *arguments: object) -> ActiveFault | None:
     if stored := undo.record_of(state_directory(), id):
         site = "" if _visible([site_faults.described(stored)]) else None
     else:
-        site = Injection.objects.filter(record_id=id).values_list("run__site", flat=True).first()
+        site = in_sight().filter(record_id=id).values_list("run__site", flat=True).first()
     fault = None if site is None else sites.ask(site, task, id, *arguments, seconds=HEAL_TIMEOUT)
     return _visible([fault])[0] if fault else None
 
@@ -135,15 +141,26 @@ def _visible(faults: list[Described]) -> list[ActiveFault]:
     numbers = [fault["run"] for fault in faults if fault["run"]]
     runs = Run.objects.select_related("version__experiment", "target").defer("result", "target_document")
     reached = runs.in_bulk(numbers)
-    hidden = {*Run._base_manager.filter(pk__in=numbers).values_list("pk", flat=True)} - {*reached}
-    return [_shown(fault, reached.get(fault["run"])) for fault in faults if fault["run"] not in hidden]
+    with everything():
+        known = Run.objects.defer("result", "target_document").in_bulk(set(numbers) - {*reached}) | reached
+    shown = []
+    for fault in faults:
+        if (run := known.get(fault["run"])) is None:
+            shown.append(_shown(fault, None, Place("", str)))
+            continue
+        service = _fault_places.other_service(run.version, fault.get("step", ""))
+        if run.pk in reached or (service and Target.objects.filter(pk=service.pk).exists()):
+            shown.append(_shown(fault, reached.get(run.pk), run.place_of(service)))
+    return shown
 
 
-def _shown(fault: Described, run: Run | None) -> ActiveFault:
-    veiled = run.of_fault if run else str
+def _shown(fault: Described, run: Run | None, place: Place) -> ActiveFault:
+    veiled = place.sentence
     seen = ReadBack(fault["seen"][0], veiled(fault["seen"][1])) if fault["seen"] else None
     own: dict[str, Any] = {
         "run": run,
+        "service": place.service,
+        "node": place.node(fault["node"]),
         "seen": seen,
         "line": veiled(fault["line"]),
         "text": veiled(fault["text"]),

@@ -73,11 +73,12 @@ def annotation(run: Run, fault: Fault) -> dict[str, Any]:
     zero = datetime.fromisoformat(started).timestamp()
     end = run.finished_at.timestamp() if fault.healed_at is None else zero + fault.healed_at
     report = f"{settings.CHAOSBOARD_URL.rstrip('/')}{reverse('runs:report', args=[run.pk])}"
+    service = fault.service or run.target.name
     return {
         "time": round((zero + fault.injected_at) * 1000),
         "timeEnd": round(end * 1000),
-        "tags": ["chaosboard", run.target.name, run.target.environment.name, fault.name],
-        "text": format_html('{}: {}<br><a href="{}">{}</a>', run.target.name, fault.line, report, run.name),
+        "tags": ["chaosboard", service, run.target.environment.name, fault.name],
+        "text": format_html('{}: {}<br><a href="{}">{}</a>', service, fault.line, report, run.name),
     }
 
 

@@ -14,6 +14,8 @@ from django.db.models.functions import Now
 from django.utils import timezone
 
 from apps import rights, sites
+from apps.accounts.visibility import everything
+from apps.experiments import _fault_services
 from apps.journeys import surroundings
 from apps.runs import involved, transitions, worker_shutdown
 from apps.runs.halt import reconcile
@@ -75,11 +77,17 @@ def why_waiting(run: Run) -> str:
         return (
             f"Another process still runs an experiment on {name}: a worker that hangs, or one in a terminal."
         )
+    with everything():
+        others = run.version.fault_names
+    if any(files.is_locked(runner.lock_file(state_directory(), other)) for other in others):
+        return "Another experiment is active on a service that gets a fault."
     return reserves.state_full(state_directory())
 
 
 def _perform(run: Run, recorder: Recorder, perform: Perform) -> Result:
     experiment = Experiment.from_dict(run.version.document)
+    for service in _fault_services.checked(run.version, run.target):  # it may have changed in the queue
+        rights.refuse_unlisted(service.privileges())
     services = surroundings.of_run(experiment, Target.from_dict(run.target_document), run.target)
     # An error may name these before the run has its first event.
     run.involved = involved.of_run(run.target_document, {}, run.directory, services.names)

@@ -5,15 +5,17 @@ from pathlib import Path
 from typing import TypedDict
 
 from django.conf import settings
-from django.db.models import F
+from django.db.models import Q, QuerySet
 from django.urls import reverse
 
 from apps import sites
 from apps.notifications import alerts
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
+from apps.runs import _fault_places
 from apps.runs.models import Injection, Run
 from apps.targets.hidden import as_team_of
+from apps.targets.models import Target
 from engine import undo
 from engine.json_object import Json
 
@@ -27,8 +29,14 @@ def record(run: Run, data: Json) -> None:
     if data["state"] == "planned":
         return
     ids = dict(zip(data["nodes"], data.get("records", ()), strict=False))
+    service = _fault_places.other_service(run.version, data["id"]) if data.get("service") else None
     for node in data["nodes"]:
-        row = {"line": data["line"], "state": data["state"], "text": data.get("text") or ""}
+        row = {
+            "line": data["line"],
+            "state": data["state"],
+            "text": data.get("text") or "",
+            "service": service,
+        }
         if node in ids:
             row["record_id"] = ids[node]
             if stored := undo.record_of(state_directory(), ids[node]):
@@ -59,18 +67,26 @@ def refresh() -> int:
 
 def _tell_if_stuck(injection: Injection) -> None:
     if injection.state == "stuck":
-        with as_team_of(injection.run.target):
+        service = injection.service or injection.run.target
+        with as_team_of(service):
             line, text = injection.line, injection.text
         notify(
             Severity.CRITICAL,
             f"Rollback failed: {line}",
             text,
-            target=injection.run.target_id,
+            target=service.pk,
             path=reverse("runs:hurt"),
             key=f"rollback {injection.pk}",
         )
     elif injection.state not in Injection.UNFINISHED:
         alerts.resolve(f"rollback {injection.pk}")
+
+
+def in_sight() -> QuerySet[Injection]:
+    """Those of the reader's runs, and those that runs of other teams have on the reader's services."""
+    own = Q(pk__in=Injection.objects.filter(state__in=Injection.UNFINISHED))
+    reached = own | Q(service__in=Target.objects.all())
+    return Injection._base_manager.filter(reached, state__in=Injection.UNFINISHED)
 
 
 class ActiveRow(TypedDict):
@@ -87,13 +103,12 @@ class ActiveRow(TypedDict):
 
 def active_faults() -> list[ActiveRow]:
     """The active faults as the database knows them; those that did not heal stay until they are clean."""
-    rows = Injection.objects.filter(state__in=Injection.UNFINISHED)
-    rows = rows.annotate(target=F("run__target__name")).select_related("run")
+    rows = in_sight().select_related("run__target", "service")
     rows = rows.defer("run__result", "run__target_document")
     return [
         {
             "run_id": row.run_id,
-            "target": row.target,
+            "target": row.place.service,
             "node": row.node,
             "line": row.line,
             "state": row.state,

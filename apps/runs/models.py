@@ -1,3 +1,4 @@
+from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -10,10 +11,13 @@ from django.utils import timezone
 
 from apps.accounts.per_reader import per_reader
 from apps.accounts.visibility import VisibleManager, everything, is_limited, once
+from apps.experiments.models import FaultService
+from apps.runs import _fault_places
 from apps.runs._public import PublicVeil
 from apps.runs.involved import Involved, of_run
 from apps.runs.veil import Veil
 from apps.targets import dashboard
+from apps.targets.models import Target
 from engine import state as files
 from engine.events import StoredEvent
 
@@ -31,6 +35,12 @@ LISTED = ~Q(trigger__startswith=ASSESSMENT, state="done")
 class Runs(VisibleManager):
     def listed(self) -> "models.QuerySet[Run]":
         rows: models.QuerySet[Run] = self.filter(LISTED)
+        return rows
+
+    def hitting(self, services: Collection[int | None]) -> "models.QuerySet[Run]":
+        """The runs that have one of these services as their target, or a fault on it."""
+        versions = FaultService._base_manager.filter(target__in=services).values("version")
+        rows: models.QuerySet[Run] = self.filter(Q(target__in=services) | Q(version__in=versions))
         return rows
 
 
@@ -109,6 +119,12 @@ class Run(models.Model):
         return Path(settings.CHAOSBOARD_STATE) / "runs" / str(self.pk)
 
     @property
+    def service_keys(self) -> list[int]:
+        """Of its target, and of the other services that get a fault."""
+        others = FaultService._base_manager.filter(version=self.version_id)
+        return [self.target_id, *others.values_list("target", flat=True)]
+
+    @property
     def channel(self) -> str:
         return f"run.{self.pk}"
 
@@ -138,6 +154,12 @@ class Run(models.Model):
     def of_fault(self, text: str) -> str:
         """A sentence about one of its faults, as the present reader may see it."""
         return self.veil.fault(text) if self.involved else text
+
+    def place_of(self, service: Target | None) -> _fault_places.Place:
+        """Of a fault on that service; None is the target."""
+        if service is None:
+            return _fault_places.Place(self.target.name, self.of_fault)
+        return _fault_places.beside_target(service, self.involved or [])
 
     @everything()
     def _involved(self) -> list[Involved]:
@@ -253,7 +275,11 @@ class Intervention(models.Model):
         return f"{self.kind} by {self.by}"
 
 
-@per_reader(line=lambda row, text: row.run.of_fault(text), text=lambda row, text: row.run.of_fault(text))
+@per_reader(
+    line=lambda row, text: row.place.sentence(text),
+    text=lambda row, text: row.place.sentence(text),
+    node=lambda row, name: row.place.node(name),
+)
 class Injection(models.Model):
     """The copy of one undo record: one fault on one node, from before its injection until it is clean."""
 
@@ -261,6 +287,9 @@ class Injection(models.Model):
 
     run = models.ForeignKey(Run, models.CASCADE, related_name="injections")
     step = models.CharField(max_length=20)
+    service = models.ForeignKey(
+        "targets.Target", models.SET_NULL, null=True, related_name="+", help_text="null for the run's target"
+    )
     node = models.CharField(max_length=200)
     record_id = models.CharField(max_length=64, blank=True)
     line = models.TextField()
@@ -275,6 +304,10 @@ class Injection(models.Model):
 
     def __str__(self) -> str:
         return f"{self.line}: {self.state}"
+
+    @property
+    def place(self) -> _fault_places.Place:
+        return self.run.place_of(self.service)
 
 
 class Halt(models.Model):

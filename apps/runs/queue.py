@@ -5,11 +5,12 @@ from datetime import datetime, timedelta
 
 from celery import current_app
 from django.conf import settings
-from django.db.models import Exists, OuterRef, Q
+from django.db.models import Q
 from django.utils import timezone
 from kombu.exceptions import KombuError, OperationalError
 
 from apps import sites
+from apps.experiments.models import FaultService
 from apps.live.publish import reachable
 from apps.runs.models import Run
 
@@ -40,7 +41,7 @@ def enqueue(run_id: int) -> bool:
 
 def enqueue_next(target_id: int) -> None:
     """Sends the oldest run that waits for this target, which has just become free."""
-    waiting = Run.objects.filter(target_id=target_id, state=Run.State.QUEUED).order_by("pk")
+    waiting = Run.objects.hitting([target_id]).filter(state=Run.State.QUEUED).order_by("pk")
     if (following := waiting.values_list("pk", flat=True).first()) is not None:
         enqueue(following)
 
@@ -50,12 +51,19 @@ def _was_long_ago(field: str, now: datetime, interval: timedelta) -> Q:
     return Q(**{f"{field}__lt": now - interval}) | Q(**{f"{field}__gt": now + interval})
 
 
+def has_free_services() -> Q:
+    """The condition that no running run has a service of this run."""
+    running, uses = Run._base_manager.filter(state=Run.State.RUNNING), FaultService._base_manager
+    others = uses.filter(version__in=running.values("version"))
+    busy = Q(target__in=running.values("target")) | Q(target__in=others.values("target"))
+    return ~busy & ~Q(version__in=uses.filter(busy).values("version"))
+
+
 def requeue() -> None:
     """Sends the overdue runs again whose targets are free."""
     now = timezone.now()
-    busy = Run.objects.filter(target=OuterRef("target"), state=Run.State.RUNNING)
     waiting = Run.objects.filter(
-        ~Exists(busy),
+        has_free_services(),
         Q(enqueued_at=None) | _was_long_ago("enqueued_at", now, RESEND_INTERVAL),
         _was_long_ago("created_at", now, OVERDUE),
         state=Run.State.QUEUED,

@@ -12,6 +12,7 @@ from apps.accounts.visibility import everything
 from apps.audit.log import record
 from apps.audit.models import Entry
 from apps.audit.origin import acting
+from apps.experiments import _fault_services
 from apps.runs import agents, approvals, injections, lost_hosts, metrics, transitions
 from apps.runs.execution import execute, reap, why_waiting
 from apps.runs.halt import halt, halted, reconcile, resume
@@ -72,12 +73,16 @@ def request_run(
         raise Refused(f"{experiment.name} has no version.", "Save it first.")
     with everything():  # also the services of other teams, whoever starts the run
         definition, document = version.to_engine(), experiment.target.to_engine().to_dict()
+    others = _fault_services.checked(version, experiment.target)
+    if trigger.startswith(("schedule ", "search ")):
+        _fault_services.refuse_lost_role(others, experiment.target, by)
     if refused := guard_rails.problems(definition, experiment.target.environment):
         raise Refused(f"Run not started: {refused[0].message}")
     if why := guard_rails.why_not_at(timezone.now(), experiment.target.environment):
         raise Refused(f"Run not started: {why}", "Try again then.")
     rights.refuse_unlisted([*of_experiment(definition), *experiment.target.privileges()])
-    site = _site_for(experiment.target)
+    site = _site_for_all(experiment.target, others)
+    rights.refuse_unlisted(privilege for service in others for privilege in service.privileges())
     if approval is None and not assessed:
         approvals.require(
             version, confirmation=confirmation, by=by, trigger=trigger, target_version=target_version
@@ -95,6 +100,17 @@ def request_run(
         metrics.label_faults(run, definition)
         transaction.on_commit(partial(enqueue, run.pk))
     return run
+
+
+def _site_for_all(target: Target, others: list[Target]) -> str:
+    """One worker injects all faults of a run. Raises Refused where the services need different sites."""
+    needed = {_site_for(target), *(service.site for service in others if service.local)} - {""}
+    if len(needed) > 1 or (needed - {*sites.here()} and needed - {*sites.others()}):
+        raise Refused(
+            "Run not started: no responding host controls all services with a fault.",
+            "Save them on one host, or use a remote driver.",
+        )
+    return next(iter(needed), "")
 
 
 def _site_for(target: Target) -> str:
@@ -137,11 +153,13 @@ def _start_approved(approval: Approval) -> Run:
 
 
 def waits_for(run: Run) -> Run | None:
-    """The run for whose end this one must wait, because it has the same target."""
+    """The run for whose end this one must wait, because they share a service."""
     if run.state != Run.State.QUEUED:
         return None
-    others = Run.objects.exclude(pk=run.pk)  # this one may have begun since it was read
-    return others.filter(target_id=run.target_id, state=Run.State.RUNNING).first()
+    others = Run.objects.hitting(run.service_keys).exclude(
+        pk=run.pk
+    )  # this one may have begun since it was read
+    return others.filter(state=Run.State.RUNNING).first()
 
 
 def refuse_while_halted(what: str = "Run") -> None:

@@ -3,7 +3,7 @@
 import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 from celery import shared_task
 
@@ -27,6 +27,7 @@ class Described(TypedDict):
     injected_at: datetime
     ends_at: datetime | None
     heard_at: datetime | None
+    step: NotRequired[str]
 
 
 def described(record: UndoRecord) -> Described:
@@ -41,6 +42,7 @@ def described(record: UndoRecord) -> Described:
         "injected_at": _time(record.injected_at),
         "ends_at": _time(record.healed_at) if record.healed_at else None,
         "heard_at": None,
+        "step": record.step,
     }
 
 

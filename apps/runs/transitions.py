@@ -25,6 +25,7 @@ from apps.runs import annotations, injections, involved, metrics
 from apps.runs.models import ASSESSMENT, Event, Run
 from apps.runs.queue import enqueue_next
 from apps.targets.hidden import as_team_of
+from apps.targets.models import Target
 from engine.ending import Early, StopReason, last_events
 from engine.events import Event as Reported
 from engine.json_object import Json
@@ -57,7 +58,7 @@ def local_process(claim: str) -> int | None:
 
 
 def claim(run_id: int, role: str = "worker") -> Run | None:
-    """The run, now held by this process; None where it is taken or over, or its target has another run."""
+    """The run, now held by this process; None where it is taken or over, or a service of it has another run."""
     token = new_claim(role)
     try:
         with transaction.atomic():
@@ -70,9 +71,19 @@ def claim(run_id: int, role: str = "worker") -> Run | None:
                 heartbeat_at=Now(),
                 phase="preflight",
             )
+            if claimed and _shares_a_service(run_id):
+                transaction.set_rollback(True)
+                return None
     except IntegrityError:
         return None
     return Run.objects.select_related("version__experiment", "target").get(pk=run_id) if claimed else None
+
+
+def _shares_a_service(run_id: int) -> bool:
+    """Locks the rows of the run's services first, so that the later of two claims sees the earlier one."""
+    keys = Run.objects.only("target", "version").get(pk=run_id).service_keys
+    list(Target.objects.filter(pk__in=keys).order_by("pk").select_for_update(no_key=True).values("pk"))
+    return Run.objects.hitting(keys).filter(state=Run.State.RUNNING).exclude(pk=run_id).exists()
 
 
 def take_over(run: Run, role: str = "reaper") -> bool:
@@ -154,7 +165,8 @@ def finish(run: Run, result: Json, events: Iterable[Reported] = ()) -> None:
         metrics.store(run, Result.from_dict(result))
         _tell(run, ending, result)
     publish_events(run, events)
-    enqueue_next(run.target_id)
+    for key in run.service_keys:
+        enqueue_next(key)
 
 
 def _tell(run: Run, ending: str | None, result: Json) -> None:

@@ -211,8 +211,12 @@ class Veil:
         return shown
 
     def _destinations(self, value: Any, key: str = "") -> Any:
-        """What is about the target names another service only as the `to` of a fault."""
+        """What is about the target names another service only as the `to` or `service` of a fault."""
+        if isinstance(value, dict) and "line" in value and value.get("service") in self.names:
+            return self._hidden_fault(value)
         if isinstance(value, str) and key in OF_FAULTS:
+            if any(f" in {name}" in value for name in self.names):
+                return self.text(value)
             return self._word.sub(
                 lambda word: word[0] if word[0] in self._seen else self.names.get(word[0], word[0]), value
             )
@@ -221,6 +225,17 @@ class Veil:
         if isinstance(value, dict):
             return {name: self._destinations(item, name) for name, item in value.items()}
         return value
+
+    def _hidden_fault(self, fault: Json) -> Json:
+        """Keeps the kind, the state and the times of a fault on a hidden service."""
+        name = self.names[fault["service"]]
+        shown: Json = {
+            **{key: fault.get(key) and LEFT_OUT for key in (*OF_FAULTS, "open")},
+            **{key: [] for key in ("nodes", "links", "cuts", "traffic")},
+            "service": name,
+            "line": f"{fault.get('fault') or fault.get('name')} in {name}",
+        }
+        return {key: shown.get(key, item) for key, item in fault.items()}
 
     def _of_hidden(self, name: str, part: Json) -> Json:
         """In place of the details in a probe, a cause, a note, a journey or the load of a hidden service."""

@@ -14,6 +14,7 @@ from django.utils import timezone
 from apps import hours, sites
 from apps.assessments.planning import Planned
 from apps.audit.origin import acting
+from apps.experiments import _fault_services
 from apps.experiments.models import Experiment
 from apps.monitors.models import Incident
 from apps.notifications.models import Severity
@@ -23,6 +24,7 @@ from apps.runs.models import Run
 from apps.runs.services import abort, request_run
 from apps.schedules import assessing, cron, permitted
 from apps.schedules.models import Schedule, Slot
+from apps.targets.hidden import neutral
 from engine import units
 from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.text import seconds
@@ -86,7 +88,24 @@ def _take_subject(schedule: Schedule, data: Mapping[str, object], by: str) -> li
             problems.append(Problem("experiment", "Select an experiment."))
         else:
             schedule.experiment, schedule.assesses, schedule.duration = experiment, None, None
+    if not problems and (version := schedule.experiment.current):
+        try:
+            if data.get("enabled", schedule.enabled) and _fault_services.checked(
+                version, schedule.experiment.target
+            ):
+                schedule.created_by = by  # whose roles its runs need
+        except Refused as error:
+            problems.append(Problem("experiment", str(error)))
     return problems
+
+
+def _service_keys(schedule: Schedule) -> list[int]:
+    """Of its target, and of the other services that get a fault."""
+    version = schedule.experiment.current
+    others = (
+        version.fault_services.values_list("target", flat=True) if version and version.fault_names else ()
+    )
+    return [schedule.experiment.target_id, *others]
 
 
 def _take(schedule: Schedule, data: Mapping[str, object]) -> list[Problem]:
@@ -237,22 +256,29 @@ def _tell(slot: Slot) -> None:
 
 def _incident(schedule: Schedule) -> str:
     """Why no run may start now: its service has trouble already, of which the run would be blamed. "" without any."""
-    incident = Incident.objects.filter(target=schedule.experiment.target, ended_at=None).first()
-    return f"{incident.target} has an incident since {incident.began_at:%H:%M} UTC." if incident else ""
+    incident = Incident.objects.filter(target__in=_service_keys(schedule), ended_at=None).first()
+    if incident is None:
+        return ""
+    is_own = incident.target.team_id == schedule.experiment.target.team_id
+    return f"{incident.target if is_own else neutral(incident.target_id)} has an incident since {incident.began_at:%H:%M} UTC."
 
 
 def _make_way(schedule: Schedule) -> None:
     """Raises Refused where the run should not wait for the other runs of its service."""
     target = schedule.experiment.target
-    others = list(Run.objects.filter(target=target).exclude(state=Run.State.DONE).order_by("pk"))
+    others = list(Run.objects.hitting(_service_keys(schedule)).filter(state__in=Run.ACTIVE).order_by("pk"))
     if schedule.assesses:
         replaced = assessing.make_way(schedule)
         others = [run for run in others if run.assessment_id not in replaced]
-    scheduled = [run for run in others if run.trigger.startswith("schedule ")]
+    own = [run for run in others if run.target_id == target.pk or run.target.team_id == target.team_id]
+    scheduled = [run for run in own if run.trigger.startswith("schedule ")]
     if schedule.busy == Schedule.Busy.REPLACE and len(scheduled) == len(others):
         for run in others:
             abort(run, f"schedule {schedule.pk}")
     elif others and (schedule.busy != Schedule.Busy.QUEUE or len(others) > 1):  # or they would pile up
         run = others[0]
         what = "is active" if run.state == Run.State.RUNNING else "is queued"
-        raise Refused(f"{target.name} is in use: run {run.pk} ({run.name}) {what}.")
+        service = target.name if target.pk in run.service_keys else "A service with a fault"
+        raise Refused(
+            f"{service} is in use: run {run.pk} ({run.name if run in own else 'of another team'}) {what}."
+        )

@@ -9,6 +9,7 @@ from django.db import transaction
 from django.urls import reverse
 
 from apps.audit.origin import acting
+from apps.experiments import _fault_services, outgoing
 from apps.experiments.models import Experiment
 from apps.experiments.services import free_name, save_experiment
 from apps.notifications.models import Severity
@@ -18,10 +19,11 @@ from apps.runs.models import Run
 from apps.runs.services import abort, request_run
 from apps.searches.models import Search
 from apps.targets import guard_rails
+from apps.targets.hidden import as_team_of
 from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.experiment import Experiment as Definition
 from engine.experiment.plan import problems_of
-from engine.experiment.search import Schedule, Try, in_words, next_schedule, weakest
+from engine.experiment.search import Schedule, Try, in_words, next_schedule, weakest, why_not_searchable
 from engine.target import Target
 
 MAX_RUNS = 100
@@ -38,6 +40,9 @@ def begin(experiment: Experiment, *, by: By, runs: object = 20, seed: str = "") 
     version, environment = experiment.current, experiment.target.environment
     if version is None or not version.document.get("faults"):
         raise Refused(f"{experiment.name} has no faults to choose from.", "Add some first.")
+    if why := why_not_searchable(version.to_engine().faults):
+        raise Refused(why)
+    _fault_services.checked(version, experiment.target)
     if environment.confirmation:
         raise Refused(f"Each run in {environment} needs a confirmation.", "Search in another environment.")
     seed = version.document.get("seed") or seed or secrets.token_hex(4)
@@ -80,10 +85,11 @@ def _advance(search: Search) -> None:
     if why := _why_stop(runs):
         _end(search, State.STOPPED, why)
         return
+    _fault_services.checked(search.experiment.versions.get(number=1), search.experiment.target)
     tries = tries_of(runs)
     schedule = None
     if len(runs) < search.max_runs:
-        faults, target = _all_faults(search), search.experiment.target.to_engine()
+        faults, target = outgoing.bound(_all_faults(search)), search.experiment.target.to_engine()
         schedule = next_schedule(
             faults.faults, tries, search.seed, partial(_possible, search, faults, target)
         )
@@ -131,6 +137,8 @@ def _conclude(search: Search, smallest: Schedule | None) -> None:
     if _end(search, State.FOUND if smallest else State.NOTHING):
         if smallest:
             _save(search, smallest)
+            with as_team_of(search.experiment.target):
+                smallest = search.experiment.current.to_engine().faults
         text = in_words(smallest, search.experiment.target.to_engine()) if smallest else "No run failed."
         notify(
             Severity.INFO,

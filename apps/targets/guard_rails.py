@@ -23,10 +23,6 @@ def problems(experiment: Experiment, environment: Environment) -> list[Problem]:
     """What the environment refuses of an experiment."""
     found = []
     for i, step in enumerate(experiment.faults):
-        if step.service:
-            found.append(
-                Problem(f"faults.{i}.service", "Works only on the command line. Run the file there.")
-            )
         if why := why_not_allowed(step.kind, environment):
             found.append(Problem(f"faults.{i}.{step.kind}", why))
         if why := why_too_long(step.duration, environment):

@@ -52,7 +52,7 @@ def save_target(data: object, *, instance: Target | None = None, force: bool = F
     accepted. Raises BadInput if `data` is invalid, a driver refuses a node or, without `force`, an address does not
     answer; raises Refused during a run.
     """
-    if instance is not None and instance.runs.filter(state="running").exists():
+    if instance is not None and _has_active_run(instance):
         raise Refused(f"{instance.name} has an active run.", "Wait until the run ends.")
     described, own = read(data, instance)
     described = _find(described, instance, by)
@@ -78,6 +78,14 @@ def save_target(data: object, *, instance: Target | None = None, force: bool = F
             raise BadInput([Problem("name", name_taken(described.name))]) from None
     release(known.values(), keeping=described.nodes)
     return target
+
+
+def _has_active_run(target: Target) -> bool:
+    own, others = (
+        target.runs.filter(state="running"),
+        target.faulted_by.filter(version__runs__state="running"),
+    )
+    return own.exists() or others.exists()
 
 
 def _find(described: EngineTarget, instance: Target | None, by: By) -> EngineTarget:
@@ -144,6 +152,7 @@ def delete_target(target: Target) -> None:
             f"{target.name} is in use by {len(experiments)} experiment{'s' * (len(experiments) > 1)}: {names}.",
             "Delete or change them first.",
         )
+    _refuse_while_faulted(target)
     nodes = [node.to_engine() for node in target.nodes.all()]
     try:
         with transaction.atomic():
@@ -156,6 +165,18 @@ def delete_target(target: Target) -> None:
             "Delete its runs first.",
         ) from None
     release(nodes)
+
+
+def _refuse_while_faulted(target: Target) -> None:
+    """Raises Refused while experiments on other services have faults on this one."""
+    if _has_active_run(target):
+        raise Refused(f"{target.name} has an active run.", "Wait until the run ends.")
+    uses = target.faulted_by.filter(
+        version__experiment__archived=False, version__experiment__target__in=Target.objects.all()
+    )  # another team's experiment can't keep a service: its runs are refused from now on
+    for use in uses.select_related("version__experiment"):
+        if use.version == (experiment := use.version.experiment).current:
+            raise Refused(f"{target.name} gets a fault in “{experiment}”.", "Delete or change that first.")
 
 
 def check_target(target: Target) -> Json:

@@ -24,6 +24,9 @@ def document(row: object, stored: Json) -> Json:
     if not names:
         return stored
     probes: dict[str, str] = {}
+    calling["faults"] = [
+        _without_nodes(f) if f.get("service") in names else f for f in calling["faults"] or ()
+    ]
     parts = {
         **_renamed(calling, names),
         "watch": [
@@ -69,6 +72,14 @@ def _renamed(part: Any, names: dict[str, str]) -> Any:
     return {
         key: names.get(inner, inner) if key in NAMING and isinstance(inner, str) else _renamed(inner, names)
         for key, inner in part.items()
+    }
+
+
+def _without_nodes(fault: Json) -> Json:
+    return {
+        key: _without_nodes(part) if isinstance(part, dict) else part
+        for key, part in fault.items()
+        if key not in ("nodes", "topology", "links")
     }
 
 

@@ -33,7 +33,7 @@ class FaultState(Schema):
 
     @staticmethod
     def resolve_service(fault: ActiveFault) -> str | None:
-        return fault.run.target.name if fault.run else None
+        return fault.service or None
 
     @staticmethod
     def resolve_run(fault: ActiveFault) -> int | None:

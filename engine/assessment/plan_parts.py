@@ -6,8 +6,10 @@ from typing import Annotated
 
 from engine import units
 from engine.experiment.until import Until
+from engine.faults import REGISTRY as FAULTS
 from engine.json_object import Json, JsonObject
 from engine.judge.result import Result
+from engine.target.capabilities import Evict, Kill, Restart, Wrap, ways_of
 from engine.text import capitalize, join
 
 DOWN, HANGING, SLOW, ERRORS, LOST_RESPONSE = "down", "hanging", "slow", "errors", "lost-response"
@@ -18,6 +20,14 @@ FAIL_ON = (FINDINGS, DEFECTS)
 PART = "#"  # in the key of a part of a step, before its questions
 CHECK = "(check)"  # the key of the step that tells whether the application works
 ENDS_NODES = {"kill": "kills", "stop": "stops", "restart": "restarts", "rolling-restart": "restarts"}
+
+
+def _ending(kind: str) -> str:
+    """Returns the verb for a fault that may end a node, also that of a plug-in; "" for any other word."""
+    if kind in ENDS_NODES or kind not in FAULTS:
+        return ENDS_NODES.get(kind, "")
+    needs = {need for way in ways_of(FAULTS.get(kind).needs) for need in way}
+    return "kills" if needs & {Kill, Evict} else "restarts" if needs & {Restart, Wrap} else ""
 
 
 def active_limit(fault: Json) -> float:
@@ -92,12 +102,20 @@ class Step(JsonObject):
             duration=round(self.duration * (len(kept) + 1) / (len(self.questions) + 1), 1),
         ).with_warning()
 
+    @property
+    def endings(self) -> list[tuple[str, str, str]]:
+        """The question, the verb and the service of each fault that kills, stops or restarts nodes."""
+        return [
+            (self.question(f"f{i}"), verb, fault.get("service", self.service))
+            for i, fault in enumerate(self.document.get("faults", ()))
+            for verb in filter(None, map(_ending, fault))
+        ]
+
     def with_warning(self) -> "Step":
         """The step with the `warning` that is true of its faults."""
         verbs: dict[str, dict[str, None]] = {}  # by service, in order
-        for fault in self.document["faults"]:
-            for kind in fault.keys() & ENDS_NODES:
-                verbs.setdefault(fault.get("service", self.service), {})[ENDS_NODES[kind]] = None
+        for _, verb, service in self.endings:
+            verbs.setdefault(service, {})[verb] = None
         if not verbs:
             return replace(self, warning="")
         what = ". ".join(f"{capitalize(join(list(own)))} nodes of {name}" for name, own in verbs.items())

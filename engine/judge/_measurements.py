@@ -52,7 +52,7 @@ def _rows(run: Recording, name: str) -> list[Json]:
         by_node.setdefault((line["service"], line["node"]), []).append(entry)
 
     def own_faults(service: str, node: str) -> list[Json]:
-        return [fault for fault in faults if service == run.target.name and node in fault["nodes"]]
+        return [f for f in faults if service == (f["service"] or run.target.name) and node in f["nodes"]]
 
     return [
         {**row, "service": service, "node": node}

@@ -30,6 +30,7 @@ from engine.target.capabilities import Redirect, ways_of
 from engine.target.destination import Destination
 from engine.text import join, shown
 from engine.undo import UndoRecord
+from engine.undo.recorded_fault import STEP_IN
 
 EXTRA_TIME = 3600.0  # seconds beyond the plan, since people may make a run longer
 READ_INTERVAL = 0.5  # seconds between two readings of outgoing calls
@@ -59,19 +60,21 @@ class Redirects:
 
         Raises EngineError where outgoing calls can't be reached.
         """
-        wanted: list[tuple[Node, StandingRedirect]] = []
+        wanted: list[tuple[Node, StandingRedirect, str]] = []
         calls: list[tuple[str, tuple[Node, StandingCalls]]] = []
         steps = destinations.bound(experiment).faults
         for name, service in {step.service: step.service_in(target) for step in steps}.items():
             part = replace(experiment, faults=tuple(step for step in steps if step.service == name))
             _reset_unparsed(part, service)
-            wanted += _wanted(part, service)
+            wanted += [(node, fault, name) for node, fault in _wanted(part, service)]
             calls += [(name, call) for call in _outgoing(part, service)]
         if wanted or calls:
             threading.Thread(target=self._renew, name="redirects", daemon=True).start()
         self._open_redirects(wanted, seconds)
         with ThreadPoolExecutor(undo.MAX_PARALLEL, "calls") as pool:
-            work = [pool.submit(self._stand, _standing_calls.NAME, *call, seconds) for _, call in calls]
+            work = [
+                pool.submit(self._stand, _standing_calls.NAME, *call, seconds, name) for name, call in calls
+            ]
         records = [future.result() for future in work]
         self._followers = [
             threading.Thread(target=self._follow, args=[record, name], daemon=True)
@@ -103,9 +106,11 @@ class Redirects:
             ):
                 raise Refused(why)
 
-    def _open_redirects(self, wanted: list[tuple[Node, StandingRedirect]], seconds: float) -> None:
+    def _open_redirects(self, wanted: list[tuple[Node, StandingRedirect, str]], seconds: float) -> None:
         with ThreadPoolExecutor(undo.MAX_PARALLEL, "redirect") as pool:
-            work = [(node, pool.submit(self._open, node, fault, seconds)) for node, fault in wanted]
+            work = [
+                (node, pool.submit(self._open, node, fault, seconds, name)) for node, fault, name in wanted
+            ]
         standing = []
         for node, future in work:
             try:
@@ -119,16 +124,17 @@ class Redirects:
                 "chaosboard resets them once before the baseline and once after the recovery.",
             )
 
-    def _open(self, node: Node, fault: StandingRedirect, seconds: float) -> bool:
+    def _open(self, node: Node, fault: StandingRedirect, seconds: float, service: str) -> bool:
         """Whether the redirect stands: a remote host may find that it needs none."""
-        record = self._stand(NAME, node, fault, seconds)
+        record = self._stand(NAME, node, fault, seconds, service)
         if undo.effect(record).holds is False:
             undo.heal(self._state, record.id)
             return False
         return True
 
-    def _stand(self, kind: str, node: Node, fault: Fault, seconds: float) -> UndoRecord:
-        record = undo.prepare(self._state, self._run, "redirect", kind, fault, node, seconds + EXTRA_TIME)
+    def _stand(self, kind: str, node: Node, fault: Fault, seconds: float, service: str) -> UndoRecord:
+        step = STEP_IN + service if service else "redirect"
+        record = undo.prepare(self._state, self._run, step, kind, fault, node, seconds + EXTRA_TIME)
         self._records.append(record)
         return undo.inject(self._state, record)
 

@@ -22,6 +22,7 @@ STANDING: dict[str, type[Fault]] = {  # what lasts for a whole run, and disturbs
     _standing_redirect.NAME: _standing_redirect.StandingRedirect,
     _standing_calls.NAME: _standing_calls.StandingCalls,
 }
+STEP_IN = "redirect in "  # begins the step of a standing record on another service than the target
 
 
 def heal_and_read_back(record: UndoRecord, patience: float) -> ReadBack:

@@ -28,8 +28,9 @@ export class RunMap {
     this.say(cuts, shares, watched)
   }
 
+  /** The active faults on the target, whose nodes the map shows. */
   hurting() {
-    return [...this.ledger.faults.values()].filter((fault) => HURTING.includes(fault.state))
+    return [...this.ledger.faults.values()].filter((fault) => HURTING.includes(fault.state) && !fault.service)
   }
 
   cuts() {

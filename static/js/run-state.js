@@ -75,7 +75,7 @@ export class Ledger {
   _fault(data, at) {
     const fault = this.faults.get(data.id) ?? { from: null, to: null }
     this.faults.set(data.id, fault)
-    for (const key of ['id', 'fault', 'line', 'nodes', 'state', 'text', 'expires_at', 'links']) {
+    for (const key of ['id', 'fault', 'line', 'nodes', 'state', 'text', 'expires_at', 'links', 'service']) {
       if (data[key] !== undefined) fault[key] = data[key]
     }
     if (data.state === 'injecting' || data.state === 'active') fault.from = at // as in the report

@@ -1,0 +1,71 @@
+"""What an experiment needs for faults on other services than its target.
+
+All of them share the target's environment, so its guard rails, freeze periods and approvals cover each one.
+"""
+
+from django.contrib.auth.models import User
+
+from apps.accounts.visibility import all_that_is_seen, everything, is_limited
+from apps.experiments.models import ExperimentVersion
+from apps.targets import hidden, veiled_documents
+from apps.targets.models import Target
+from apps.targets.services import named
+from engine.errors import Problem, Refused
+from engine.experiment import Experiment as Definition
+
+ASK = "Ask an administrator."
+
+
+def problems(definition: Definition, target: Target) -> list[Problem]:
+    """Returns one for each fault on a service that the present request may not use."""
+    reasons = {name: _why_not(name, target) for name in definition.fault_services}
+    steps = enumerate(definition.faults)
+    return [Problem(f"faults.{i}.service", why) for i, step in steps if (why := reasons.get(step.service))]
+
+
+def _why_not(name: str, target: Target) -> str:
+    if service := named(name):
+        if service.environment_id == target.environment_id:
+            return ""
+        return f"{name} is in environment {service.environment}. Select a service in {target.environment}."
+    with all_that_is_seen():
+        if Target.objects.filter(name=name).exists() or veiled_documents.stand_ins([name]):
+            return f"Your role doesn't allow faults on {name}. {ASK}"
+    return f"Unknown service {name!r}. Add it first, or correct the name."
+
+
+def checked(version: ExperimentVersion, target: Target) -> list[Target]:
+    """Returns the other services that get a fault.
+
+    Raises Refused if the present request lacks its role for one, or one is no longer what was saved.
+    """
+    with everything():
+        if not (names := version.fault_names):
+            return []
+        saved = {row.name: row.target for row in version.fault_services.select_related("target")}
+    if names - saved.keys():
+        raise Refused("A service with a fault was deleted.", "Edit the experiment.")
+    for name, service in saved.items():
+        if not Target.objects.filter(pk=service.pk).exists():
+            raise Refused(f"Your role doesn't allow faults on {_shown(service, target)}.", ASK)
+        if service.name != name:
+            raise Refused(f"{_shown(service, target)} was renamed.", "Save the experiment again.")
+        if service.environment_id != target.environment_id:
+            why = f"{_shown(service, target)} is no longer in the environment of {target.name}."
+            raise Refused(why, "Move it back, or remove its faults.")
+    return list(saved.values())
+
+
+def refuse_lost_role(services: list[Target], target: Target, username: str) -> None:
+    """For a run that starts in a user's absence: faults on another team's service still need that user's role."""
+    for service in (service for service in services if service.team_id != target.team_id):
+        user = User.objects.filter(username=username, is_active=True).first()
+        if not (user and user.has_perm("accounts.run", service)):
+            why = f"{username} lacks the role Operator for {_shown(service, target)}."
+            raise Refused(why, "Have an operator of both services set it up again.")
+
+
+def _shown(service: Target, target: Target) -> str:
+    """Without a reader, a refusal is stored for the whole team of the target."""
+    is_seen = service.pk in hidden.known().seen if is_limited() else service.team_id == target.team_id
+    return service.name if is_seen else hidden.neutral(service.pk)
