@@ -7,7 +7,7 @@ from django.utils import timezone
 
 from apps import sites
 from apps.accounts.visibility import everything
-from apps.assessments import consent, course, findings, planning, veiled
+from apps.assessments import _kills, consent, course, findings, planning, veiled
 from apps.assessments.course import tick
 from apps.assessments.findings import accept, reopen
 from apps.assessments.models import Assessment, Finding
@@ -244,6 +244,21 @@ def restartable(assessment: Assessment) -> list[str]:
     return list(veiled.shown(names, assessment.involved))
 
 
+def _without_new_kills(prepared: Planned, row: Finding) -> Planned:
+    """Nobody sees this plan, so it keeps to the kills of the one that showed the finding. Raises Refused."""
+    remedy = "Start an assessment, which shows its plan first."
+    with everything():
+        if before := row.assessment:
+            agreed = set(_kills.of_plan(Plan.from_dict(before.plan), before.involved))
+        else:
+            agreed = _kills.earlier(prepared.involved)
+    limited = _kills.limited(prepared, agreed, remedy)
+    left_out = {gap.question for gap in limited.plan.not_tested if gap.remedy == remedy}
+    if not limited.plan.steps or row.shown.question in left_out:
+        raise Refused("Can't run the finding again: that now needs a further kill, stop or restart.", remedy)
+    return limited
+
+
 def run_again(row: Finding, by: By, confirmation: str = "", trigger: str = "hand") -> Assessment:
     """An assessment of the one question that showed the finding. It closes the finding if that passes."""
     with everything():
@@ -263,6 +278,7 @@ def run_again(row: Finding, by: By, confirmation: str = "", trigger: str = "hand
             "Can't run the finding again: its fault is no longer in the plan.",
             "See what the plan leaves out, or accept the finding.",
         )
+    prepared = _without_new_kills(prepared, row)
     return begin(
         row.target, options, by=by, trigger=trigger, confirmation=confirmation, prepared=prepared, finding=row
     )

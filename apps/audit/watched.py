@@ -74,7 +74,7 @@ WATCHED = (
              "confirmation")),
     Watched("experiments.Experiment", "experiment", ("archived",)),
     Watched("schedules.Schedule", "schedule",
-            ("experiment", "cron", "timezone", "delay", "enabled", "busy", "catch_up", "window", "assesses")),
+            ("experiment", "cron", "timezone", "delay", "enabled", "busy", "catch_up", "window", "assesses", "agreed")),
     Watched("schedules.Freeze", "freeze period", ("name", "starts_at", "ends_at", "environment")),
     Watched("schedules.FreezeCalendar", "freeze calendar", ("name", "url", "timezone", "environment")),
     Watched("status.StatusPage", "status page", ("title", "public", "key"), ("targets",), ("key",)),

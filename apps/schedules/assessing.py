@@ -3,14 +3,16 @@
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import datetime
+from functools import partial
 
 from django.contrib.auth.models import User
+from django.db import transaction
 
-from apps.assessments import experiments, options, services, veiled
+from apps.assessments import _kills, experiments, options, planning, services, veiled
 from apps.assessments.models import Assessment
 from apps.assessments.planning import Planned
 from apps.runs.approvals import ApprovalNeeded
-from apps.schedules import permitted
+from apps.schedules import _consent, permitted
 from apps.schedules.models import Schedule, Slot
 from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
@@ -31,9 +33,13 @@ def take(schedule: Schedule, data: Mapping[str, object], by: str) -> list[Proble
     chosen = {key: value for key, value in {**before, **data}.items() if key in options.KEYS}
     try:
         wanted = options.options_from(chosen)
-        schedule.duration = services.preview(service, wanted, by=by, rehearse=False).duration
+        plan, involved, _ = planning.planned(service, wanted, by, rehearse=False, preview=True)
     except BadInput as error:
         return list(error.problems)
+    schedule.duration = plan.duration
+    if not before:  # saving it again, as with another time, agrees to nothing new
+        schedule.agreed = sorted(_kills.of_plan(plan, involved))
+        transaction.on_commit(partial(_consent.agree_to_fallbacks, schedule))
     schedule.experiment, schedule.assesses = experiments.of_whole_plan(service, by), wanted.to_dict()
     schedule.created_by = by  # whose roles its plans have
     return []
@@ -70,6 +76,7 @@ def start(slot: Slot, prepared: Planned | EngineError) -> None:
     if isinstance(prepared, EngineError):
         raise prepared
     schedule = slot.schedule
+    prepared = _consent.limited(schedule, prepared)
     Schedule.objects.filter(pk=schedule.pk).update(duration=prepared.plan.duration)
     service, wanted = schedule.experiment.target, Options.from_dict(schedule.assesses or {})
     try:

@@ -18,9 +18,15 @@ class ScheduleForm(forms.Form):
         empty_label="Select an experiment",
         required=False,
     )
-    service = forms.ModelChoiceField(Target.objects.none(), empty_label="Select a service", required=False)
+    service = forms.ModelChoiceField(
+        Target.objects.none(),
+        empty_label="Select a service",
+        required=False,
+        help_text="Selecting a service allows the kills, stops and restarts of its present plan.",
+    )
     restart = forms.BooleanField(label="Restart a service that stays broken", required=False)
     tipping_point = forms.BooleanField(label="Find the tipping point", required=False)
+    quick = forms.BooleanField(label="Quick assessment", required=False)
     fail_on = forms.ChoiceField(
         label="Fail on", choices=[(DEFECTS, "Defects"), (FINDINGS, "Defects and risks")], required=False
     )

@@ -42,6 +42,12 @@ class Schedule(models.Model):
         null=True,
         help_text="engine.assessment.Options, where it starts an assessment of the experiment's service",
     )
+    agreed = models.JSONField(
+        "allowed kills and restarts",
+        null=True,
+        editable=False,
+        help_text="see apps.assessments._kills; null where it was saved before these were stored",
+    )
     duration = models.FloatField(
         null=True, editable=False, help_text="seconds that such an assessment usually takes"
     )

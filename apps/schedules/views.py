@@ -1,3 +1,4 @@
+from copy import copy
 from typing import Any
 from zoneinfo import ZoneInfo
 
@@ -11,7 +12,7 @@ from django.views.decorators.http import require_http_methods, require_POST, req
 
 from apps import deletions, hours, paging
 from apps.experiments.models import Experiment
-from apps.schedules import calendars, cron, permitted, services
+from apps.schedules import _consent, calendars, cron, permitted, services
 from apps.schedules.forms import CalendarForm, FreezeForm, ScheduleForm
 from apps.schedules.models import Freeze, FreezeCalendar, Schedule, Slot
 from apps.targets.models import Target
@@ -164,6 +165,9 @@ def edit(request: HttpRequest, pk: int) -> HttpResponse:
 
 def _edit(request: HttpRequest, schedule: Schedule | None, initial: dict[str, object]) -> HttpResponse:
     form = ScheduleForm(request.POST if request.method == "POST" else None, initial=initial)
+    if schedule and schedule.assesses and "offered" in request.POST:
+        _consent.choose(schedule, request.POST.getlist("offered"), request.POST.getlist("agreed"))
+    stored = copy(schedule)  # saving changes the instance, also where it fails
     if form.is_bound and form.is_valid():
         try:
             saved = services.save_schedule(form.values(), by=request.user.get_username(), instance=schedule)
@@ -175,6 +179,7 @@ def _edit(request: HttpRequest, schedule: Schedule | None, initial: dict[str, ob
             messages.success(request, f"{saved.experiment} {text}")
             return redirect("schedules:list")
     context = {"form": form, "schedule": schedule, **_preview(form.data if form.is_bound else initial)}
+    context["kills"] = _consent.choices(stored) if stored and stored.assesses else []
     context["zones"] = hours.common_zones()
     context["slots"] = schedule.slots.select_related("run")[:20] if schedule else []
     return render(request, "schedules/edit.html", context, status=400 if form.is_bound else 200)

@@ -154,5 +154,6 @@ def test_an_assessment_in_progress_keeps_its_services_and_repeats_deleted_runs(s
 
 def test_run_again_of_a_step_that_has_the_name_of_its_service_runs_no_other(shop: Target) -> None:
     finished(shop, None, needed="db")
+    shop.assessments.update(plan=services.preview(shop, by="ada").to_dict())
     plan = services.plan_of(services.run_again(Finding.objects.get(), "bob"))
     assert [step.key for step in plan.steps] == ["db"]

@@ -1,0 +1,61 @@
+"""The kills, stops and restarts that a scheduled assessment may perform. Only a person adds to them."""
+
+from collections.abc import Collection
+from contextlib import suppress
+from typing import NamedTuple
+
+from apps.assessments import _kills, planning
+from apps.assessments.planning import Planned
+from apps.schedules.models import Schedule
+from engine.assessment import Options
+from engine.errors import EngineError
+from engine.text import capitalize
+
+
+class Choice(NamedTuple):
+    token: str
+    label: str
+    is_agreed: bool
+
+
+def _agreed(schedule: Schedule, planned: Planned) -> set[str]:
+    return _kills.earlier(planned.involved) if schedule.agreed is None else set(schedule.agreed)
+
+
+def _planned(schedule: Schedule, *, rehearse: bool) -> Planned:
+    """With the roles of the present request. Raises BadInput."""
+    options = Options.from_dict(schedule.assesses or {})
+    return planning.planned(schedule.experiment.target, options, "", rehearse=rehearse)
+
+
+def limited(schedule: Schedule, planned: Planned) -> Planned:
+    remedy = "Edit the schedule, and allow it under Kills and restarts."
+    return _kills.limited(planned, _agreed(schedule, planned), remedy)
+
+
+def choices(schedule: Schedule) -> list[Choice]:
+    """Returns what the present plan would do; nothing where no plan can be made, which saving explains."""
+    try:
+        planned = _planned(schedule, rehearse=True)
+    except EngineError:
+        return []
+    agreed = _agreed(schedule, planned)
+    kills = sorted(_kills.of_plan(planned.plan, planned.involved).items(), key=lambda item: item[1].service)
+    return [
+        Choice(token, f"{capitalize(kill.verb)} {kill.service} ({kill.question})", token in agreed)
+        for token, kill in kills
+    ]
+
+
+def choose(schedule: Schedule, offered: Collection[str], ticked: Collection[str]) -> None:
+    """Changes only what the page has `offered`: the plan may have grown since. Does not save."""
+    with suppress(EngineError):  # saving explains it
+        planned = _planned(schedule, rehearse=False)
+        schedule.agreed = sorted(_agreed(schedule, planned) - set(offered) | set(ticked) & set(offered))
+
+
+def agree_to_fallbacks(schedule: Schedule) -> None:
+    """Completes a new agreement. Only the nodes tell whether a question must fall back to stopping a service."""
+    if more := {choice.token for choice in choices(schedule) if not choice.is_agreed}:
+        schedule.agreed = sorted({*(schedule.agreed or ()), *more})
+        schedule.save(update_fields=["agreed"])

@@ -1,0 +1,86 @@
+"""Nothing that is stored gains a kill, stop or restart when a question does."""
+
+from collections.abc import Callable
+
+import pytest
+from django.test import Client
+
+from apps.assessments import services
+from apps.assessments.models import Assessment, Finding
+from apps.runs.services import approve
+from apps.schedules.models import Schedule
+from apps.schedules.services import save_schedule
+from apps.targets.models import Environment, Target
+from engine.assessment import Options, questions
+from engine.assessment.questions import Asking, Scenario, Subject
+from engine.errors import Refused
+from tests.apps.assessments.test_schedules import fire
+from tests.support.stored_assessments import CACHE_DOWN, HARD, perform
+
+Upgrade = Callable[[], None]
+
+
+@pytest.fixture
+def upgrade(monkeypatch: pytest.MonkeyPatch) -> Upgrade:
+    """Makes the question `down` also kill the shop."""
+
+    def scenarios(self: object, subject: Subject) -> list[Scenario]:
+        kill = Asking("kill", {"nodes": "one"}, 1, 1, service="shop", during=True)
+        return [[Asking("reset", subject.calls, 2, 2), kill]]
+
+    return lambda: monkeypatch.setattr(questions.REGISTRY.get("down"), "scenarios", scenarios)
+
+
+def killing(assessment: Assessment | None) -> set[str]:
+    """Stops it, and returns its questions that kill."""
+    assert assessment
+    services.stop(assessment, "ada")
+    return {question for step in services.plan_of(assessment).steps for question, _, _ in step.endings}
+
+
+@pytest.mark.parametrize("is_earlier", [False, True])
+def test_a_schedule_leaves_it_out_until_a_person_allows_it(
+    shop: Target, upgrade: Upgrade, admin_client: Client, is_earlier: bool
+) -> None:
+    hourly = {"cron": "0 * * * *", "timezone": "UTC", "enabled": True}
+    schedule = save_schedule({**hourly, "service": "shop", "only": ["down", "node-killed"]}, by="ada")
+    if is_earlier:
+        Schedule.objects.update(agreed=None)
+    upgrade()
+    address, form = f"/schedules/{schedule.pk}/edit/", {**hourly, "service": shop.pk}
+    assert admin_client.post(address, form).status_code == 302
+    assert killing(fire().assessment) == {"node-killed"}
+    gap = services.plan_of(Assessment.objects.get()).not_tested[-1]
+    assert (gap.question, gap.reason) == ("down", "This question kills shop, which needs consent.")
+
+    (new,) = (kill for kill in admin_client.get(address).context["kills"] if not kill.is_agreed)
+    assert new.label == "Kills shop (down)"
+    admin_client.post(address, {**form, "offered": new.token, "agreed": new.token})
+    assert killing(fire(4).assessment) == {"node-killed", "down"}
+
+
+def test_an_approval_and_a_resume_keep_the_plan_that_was_shown(shop: Target, upgrade: Upgrade) -> None:
+    Environment.objects.update(confirmation="approval")
+    assessment = services.begin(shop, Options(only=("down",)), by="ada")
+    upgrade()
+    assert assessment.approval
+    approve(assessment.approval, "bob")
+    services.stop(assessment, "ada")
+    services.resume(assessment, "ada")
+    assert perform(assessment).state == "done"
+    assert set(assessment.attempts.values_list("run__labels__name", flat=True)) == {"reset"}
+
+
+def test_run_again_refuses_a_kill_that_the_finding_did_not_need(shop: Target, upgrade: Upgrade) -> None:
+    perform(services.begin(shop, CACHE_DOWN, by="ada"), HARD)
+    upgrade()
+    with pytest.raises(Refused, match="needs a further kill"):
+        services.run_again(Finding.objects.get(), "ada")
+
+
+def test_the_run_of_a_step_holds_each_service_with_a_fault(shop: Target, upgrade: Upgrade) -> None:
+    upgrade()
+    assessment = services.begin(shop, CACHE_DOWN, by="ada")
+    run = services.current_run(assessment)
+    assert run
+    assert run.service_keys[1:] == [shop.pk]
