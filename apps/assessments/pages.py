@@ -62,7 +62,7 @@ def context(assessment: Assessment) -> dict[str, object]:
         "defects": [card for card in every if not card.finding.is_risk],
         "risks": [card for card in every if card.finding.is_risk],
         "matrix": pages_matrix.rows(report),
-        "restarted": [step.service for step in plan.repairs if step.warning],
+        "restarted": [step.service for step in plan.repairs if step.warning and not step.only_after],
         "linked": _linked(assessment),
         "closed": assessment.closed_findings.all(),
         "restartable": services.restartable(assessment) if waits else (),

@@ -7,7 +7,7 @@ from engine import text
 from engine.assessment import sign
 from engine.assessment.kinds import NO_TIMEOUT
 from engine.assessment.observations import Observation
-from engine.assessment.questions import MIN_CALLS, Trait
+from engine.assessment.questions import LIFECYCLE, MIN_CALLS, Trait
 from engine.assessment.result import DEFECT, RISK, Cleared
 from engine.assessment.rules import REGISTRY, Clear, Found, History, NotMeasured, Outcome
 from engine.assessment.sign import Sign
@@ -35,7 +35,7 @@ def last_runs(checks: list[Checked]) -> list[Checked]:
 
 def check(observation: Observation, history: History, *kinds: str) -> Checked:
     signs, gaps = [], []
-    clear: dict[tuple[tuple[str, ...], tuple[str, ...]], list[str]] = {}  # kinds, by journeys and effects
+    clear: dict[tuple[tuple[str, ...], tuple[str, ...], bool], list[str]] = {}  # kinds, by scope
     for kind in kinds:
         try:
             for outcome in _outcomes(kind, observation, history):
@@ -43,7 +43,8 @@ def check(observation: Observation, history: History, *kinds: str) -> Checked:
                     signs.append(_sign(kind, observation, outcome))
                 elif isinstance(outcome, Clear):
                     journeys = observation.journeys if outcome.journeys is None else outcome.journeys
-                    clear.setdefault((tuple(j.name for j in journeys), outcome.effects), []).append(kind)
+                    names = tuple(j.name for j in journeys)
+                    clear.setdefault((names, outcome.effects, outcome.only_effects), []).append(kind)
                 else:
                     gaps.append(outcome)
         except Exception as error:  # another package's rule must not cost the findings of all others
@@ -58,7 +59,8 @@ def check(observation: Observation, history: History, *kinds: str) -> Checked:
         # One call that was given up does show a timeout.
         clear = {scope: [NO_TIMEOUT] for scope, own in clear.items() if NO_TIMEOUT in own and calls.gave_up}
     cleared = [
-        Cleared(observation.again, tuple(own), *scope, observation.cut_after) for scope, own in clear.items()
+        Cleared(observation.again, tuple(own), names, effects, observation.cut_after, only_effects)
+        for (names, effects, only_effects), own in clear.items()
     ]
     return Checked(observation, [_with_causes(each, signs) for each in signs], cleared, gaps)
 
@@ -74,6 +76,8 @@ def _with_causes(symptom: Sign, signs: list[Sign]) -> Sign:
 def _outcomes(kind: str, observation: Observation, history: History) -> list[Outcome]:
     rule = REGISTRY.get(kind)()
     if observation.has(Trait.RAISES_LOAD) and not rule.at_raised_load:
+        return []
+    if observation.traits & LIFECYCLE and not observation.traits & rule.provoked_by:
         return []
     returned = rule.check(observation, history)
     outcomes = [returned] if isinstance(returned, Outcome) else list(returned or ())

@@ -42,6 +42,12 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     if not finding.dependency:  # it happened without the fault, so the fault's evidence would mislead
         return finding
     exits = [row for row in observation.crashes(finding.service) if not _is_recycled(row)]
+    if observation.has(Trait.DEPLOYS):
+        exits = observation.exits(finding.service)
+    if any(row.get("outcome") == "abandoned" for row in observation.restarts):  # the rollback started it
+        exits = [
+            row | {"back_at": None} if (row["back_at"] or 0) > observation.end - 1 else row for row in exits
+        ]
     responses = list(_responses(finding, observation))
     if finding.is_risk:
         return replace(finding, evidence=tuple(responses))
@@ -50,6 +56,10 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     has_crashed = is_recovery and bool(exits)
     if has_crashed:
         telling = _last_words(logs, exits[0])
+    elif observation.has(Trait.STARTS_CALLER):
+        telling = sorted(logs, key=lambda log: (not log.trace, log.row["count"], log.row["at"]))
+    elif observation.has(Trait.DEPLOYS):
+        telling = [log for log in logs if log.trace]
     elif is_recovery:
         telling = [log for log in logs if log.row["last_at"] > observation.end + STILL_FAILING]
     else:

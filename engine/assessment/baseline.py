@@ -102,6 +102,7 @@ def _finding(entry: dict[str, Any], place: str) -> Finding:
         run="",
         key=key(kind, service, dependency),
         step=_text(entry, "step", place),
+        question=_text(entry, "question", place),
         covers=tuple(map(str, covers)) if isinstance(covers, list) else (),
         effect=_text(entry, "effect", place),
         fault_duration=duration if isinstance(duration, int | float) else 0.0,

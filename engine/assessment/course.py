@@ -123,7 +123,8 @@ def _repair(plan: Plan, record: Record) -> Action | None:
     if _is_restart(since[-1][0]):
         return Action(RUN, check)
     for step in filter(_is_restart, plan.repairs):
-        if step.service in suspects and step.service not in restarted:
+        is_allowed = not step.only_after or cause.whole in step.only_after
+        if is_allowed and step.service in suspects and step.service not in restarted:
             return Action(RUN, step, f"{why}.")
     return Action(WAIT, check, f"{why}. Restart {text.join(suspects)}.", suspects)
 

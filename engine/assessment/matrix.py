@@ -49,12 +49,15 @@ def _trials(checks: Sequence[Checked], name: str, call: paths.Call) -> Iterator[
         observation = checked.observation
         harms_data = any(name in found.journeys and found.service in call for found in _of_data(checked))
         for journey in (journey for journey in observation.journeys if journey.name == name):
-            if harms_data or (_meets(observation, journey, call) and not observation.is_hardly_hit):
+            is_telling = not observation.is_hardly_hit and not observation.traits & questions.LIFECYCLE
+            if harms_data or (_meets(observation, journey, call) and is_telling):
                 yield _Trial(checked, journey, harms_data)
 
 
 def _of_data(checked: Checked) -> list[Finding]:
     """Returns the findings about effects that the fault caused."""
+    if checked.observation.has(Trait.STARTS_CALLER):
+        return []
     return [sign.finding for sign in checked.signs if sign.finding.effect and sign.finding.dependency]
 
 

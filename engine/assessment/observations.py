@@ -163,6 +163,12 @@ class Observation:
         rows = [row for row in self.result.measurements.get("exits", ()) if workers or not row.get("worker")]
         return [row for row in rows if row["service"] == service and start <= row["at"] < end]
 
+    @property
+    def restarts(self) -> list[Json]:
+        """How the nodes took the restarts of its question in this run."""
+        rows = self.result.measurements.get("restarts", ())
+        return [row for row in rows if self.step.question(row["fault"]) == self.question]
+
     def crashes(self, service: str) -> list[Json]:
         """Returns the exits of nodes and of their workers that no fault asked for."""
         rows = self.exits(service, workers=True)
@@ -214,7 +220,11 @@ def _of_run(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
         plan = _pace.as_run(plan, tried.result)
         step = plan.step(step.key)
     result, spoiled = tried.result, answers(step, tried.result)
+    last = {step.question(fault.id): fault for fault in result.faults}
     for fault in sorted(result.faults, key=lambda fault: fault.injected_at):
+        question = step.question(fault.id)
+        if questions.named(question).traits & questions.LIFECYCLE and fault is not last[question]:
+            continue  # the last restart stands for the faults that prepare it
         journeys = _journeys(step, result, fault) if plan.journeys else _checks(plan.entry, result, fault)
         seen = Observation(plan, step, tried.run, result, fault, tuple(journeys))
         if spoiled.get(seen.question) == "" and _proves_something(seen):

@@ -19,7 +19,14 @@ FINDINGS, DEFECTS = "findings", "defects"
 FAIL_ON = (FINDINGS, DEFECTS)
 PART = "#"  # in the key of a part of a step, before its questions
 CHECK = "(check)"  # the key of the step that tells whether the application works
-ENDS_NODES = {"kill": "kills", "stop": "stops", "restart": "restarts", "rolling-restart": "restarts"}
+ENDS_NODES = {
+    "kill": "kills",
+    "stop": "stops",
+    "restart": "restarts",
+    "rolling-restart": "restarts",
+    "deploy": "restarts",
+    "cold-start": "restarts",
+}
 
 
 def _ending(kind: str) -> str:
@@ -70,6 +77,7 @@ class Step(JsonObject):
     max_duration: Annotated[
         float | None, "to which a lower load may lengthen a fault; null without a limit"
     ] = 0.0
+    only_after: Annotated[tuple[str, ...], "for a repair, the steps that it may follow; empty for all"] = ()
 
     def question(self, fault: str) -> str:
         """What the fault with this id asks; "" for none. Each pulse of a fault, such as f0.2, asks the same."""

@@ -115,6 +115,8 @@ def _lacking(scope: Scope) -> list[NotTested]:
 def _rank(step: Step, scope: Scope) -> int:
     """A caller that never reconnects to a store ends the assessment, unless it is restarted. So stores come late."""
     dependency, of_nodes = scope.known[step.dependency], questions.named(step.asked[0]).of_nodes
+    if questions.named(step.asked[0]).own_step:
+        return 7
     if dependency.kind in (*SPEAKS_HTTP, WORKER):
         return 1 if of_nodes else 0
     if of_nodes:
@@ -169,7 +171,10 @@ class _Planner:
                 try:
                     asked[question] = self._scenario(question, dependency, caller)
                 except EngineError as error:
-                    refused.setdefault(question, {})[caller.name] = error
+                    if questions.named(question).own_step:
+                        self.not_tested.append(_why(caller.name, dependency.name, question, error))
+                    else:
+                        refused.setdefault(question, {})[caller.name] = error
             self._add_arrow(caller, dependency, asked)
         instead = {}
         for question, errors in refused.items():
@@ -196,6 +201,7 @@ class _Planner:
             bool(scope.callers_of(service)),
             self.failovers[service.name].seconds,
             caller=caller,
+            services=scope.services,
         )
         scenarios = questions.named(question).scenarios(subject)
         return self._first_possible(caller or service, scenarios) if scenarios else ()
@@ -206,6 +212,9 @@ class _Planner:
         That would hide which fault a client of a store never reconnects after, so such a run comes separately.
         """
         key, title = f"{caller.name} -> {dependency.name}", f"Calls from {caller.name} to {dependency.name}"
+        for name in list(asked):
+            if own := questions.named(name).own_step.format(caller=caller.name, dependency=dependency.name):
+                self._add(f"{key} ({name})", own, caller, dependency, {name: asked.pop(name)}, [caller.name])
         is_apart = dependency.kind not in SPEAKS_HTTP and not all(node.upstream for node in dependency.nodes)
         apart = {name: asked.pop(name) for name in list(asked) if is_apart and _loses_responses(name)}
         self._add(key, title, caller, dependency, asked, [caller.name])
@@ -331,7 +340,14 @@ class _Planner:
         callers = [scope.known[caller] for caller in dict.fromkeys(c for step in steps for c in step.callers)]
         check = {**scope.document(f"Check {name}", scope.entry, [], callers), "baseline": "1s"}
         found = [Step(CHECK, name, name, {}, check, START_AND_END + 3, check["name"])]
-        for caller in callers if self._options.restart else ():
+        starts = [step for step in steps if Trait.STARTS_CALLER in questions.named(step.asked[0]).traits]
+        for caller in callers:
+            # A step that restarts a caller without its dependency may restart it once more, with it.
+            after = (
+                () if self._options.restart else tuple(s.whole for s in starts if s.service == caller.name)
+            )
+            if not (after or self._options.restart):
+                continue
             way = restart_of(caller)
             document = scope.repair(caller, self._entry(way, caller))
             with suppress(EngineError):  # a person must restart it then
@@ -339,7 +355,14 @@ class _Planner:
                 key, duration = f"(restart {caller.name})", START_AND_END + 3 + way.usual
                 found.append(
                     Step(
-                        key, caller.name, caller.name, {}, document, duration, document["name"]
+                        key,
+                        caller.name,
+                        caller.name,
+                        {},
+                        document,
+                        duration,
+                        document["name"],
+                        only_after=after,
                     ).with_warning()
                 )
         return found

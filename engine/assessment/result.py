@@ -94,13 +94,14 @@ class Cleared(JsonObject):
     journeys: tuple[str, ...]
     effects: Annotated[tuple[str, ...], "of these journeys, which were counted"] = ()
     cut_after: Annotated[float | None, "the fault's limit, if that ended it"] = None
+    only_effects: Annotated[bool, "whether it closes only findings about these effects"] = False
 
     def closes(self, finding: Finding) -> bool:
         return (
-            self.step == finding.step
+            self.step in (finding.step, f"{finding.step}#{finding.question}")  # it may have gained questions
             and finding.kind in self.kinds
             and finding.journey in ("", *self.journeys)
-            and finding.effect in ("", *self.effects)
+            and (finding.effect in self.effects if finding.effect else not self.only_effects)
             and (self.cut_after is None or self.cut_after >= finding.fault_duration)
         )
 

@@ -14,6 +14,8 @@ ENDING = (
     "stop",
     "restart",
     "rolling-restart",
+    "deploy",
+    "cold-start",
     "crash-loop",
     "evict",
     "corrupt-files",

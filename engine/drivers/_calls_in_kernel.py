@@ -12,7 +12,7 @@ from engine.drivers import control
 from engine.drivers._pids import callers_of, key_of
 from engine.drivers.redirect import in_networks
 from engine.errors import EngineError, Refused
-from engine.host import actor, host_names, networks, nft, packet_queue, ports, processes
+from engine.host import _newcomers, actor, host_names, networks, nft, packet_queue, ports, processes
 from engine.host.namespaces import OWN_NETWORK
 from engine.host.segments import packed, text_of
 from engine.target import Node, split_address
@@ -57,6 +57,7 @@ class InKernel:
             "found": _resolved(node, pids[0], to, addresses),
             "proxied": proxied,
             "serves": _serves(node, to),
+            "origin": _newcomers.origin(pids[0]) if any("answer" in how for how in hows) else None,
         }
 
     def begin(self, captured: Captured, mark: str) -> str:

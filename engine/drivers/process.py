@@ -244,7 +244,8 @@ class Process(FoundProcess):
 
     def _shut_down(self, captured: Captured, grace: float) -> None:
         main = captured["family"][0]
-        processes.send(main, shutdowns.signal_for(main, captured.get("kind", "")))
+        usual = shutdowns.signal_for(main, captured.get("kind", ""))
+        processes.send(main, signals.Signals[captured.get("stop_signal", usual.name)])
         if not wait_until(lambda: status(main) == "gone", grace):
             self.signal(captured, "KILL")
             wait_until(lambda: status(main) == "gone", 5.0)
@@ -256,11 +257,7 @@ class Process(FoundProcess):
         A node with a manager is left to it, and a former leader is never started as a second one.
         Idempotent; a killed process that still ends does not count.
         """
-        main = captured["family"][0]
-        with shutdowns.taken_over(main) as begun:
-            if begun and status(main) != "gone":
-                self._shut_down(captured, MAX_GRACE)
-        wait_until(lambda: not processes.dying(main), processes.KILL_TIMEOUT)
+        self.finish_shutdown(captured)
         if manager := managers.of(captured):
             captured["asked"] = manager.start(captured) or captured.get("asked", False)
             return
@@ -270,6 +267,18 @@ class Process(FoundProcess):
                 return self._start_unaided(captured, time.monotonic() - began)
             time.sleep(SUPERVISOR_POLL_INTERVAL)
         dependents.start(captured.get("dependents"))
+
+    def finish_shutdown(self, captured: Captured) -> None:
+        """Ends a process whose shutdown has begun, also if the run that began it is dead."""
+        main = captured["family"][0]
+        with shutdowns.taken_over(main) as begun:
+            if begun and status(main) != "gone":
+                self._shut_down(captured, MAX_GRACE)
+        wait_until(lambda: not processes.dying(main), processes.KILL_TIMEOUT)
+
+    def current(self, node: Node, captured: Captured) -> int:
+        """Returns the pid of the captured process or of its successor, which may still be starting; or 0."""
+        return self._runs(node, captured)
 
     def _start_unaided(self, captured: Captured, waited: float) -> None:
         """Starts a node that no supervisor has started in `waited` seconds."""

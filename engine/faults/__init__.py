@@ -51,6 +51,9 @@ class Fault(ABC):
     sample_interval: ClassVar[float] = 0.5  # seconds between two calls of `effect`; less in a short fault
     silences: ClassVar[bool] = False  # calls get no answer, so the run takes stacks of the callers
     sequential: ClassVar[bool] = False  # injected into one node after another
+    outlasts: ClassVar[bool] = (
+        False  # with `during`: captured before the outer fault, and rolled back after it
+    )
     setup: ClassVar[float] = 0.0  # seconds that an injection may take, which are no part of the duration
 
     @classmethod
@@ -194,6 +197,10 @@ class Fault(ABC):
             return Effect(None, now.text)
         restarted = now.gone and not now.untouched and ends_node(self.required(), driver)
         return Effect(not (now.gone or now.replaced), now.text, ended=now.replaced or restarted)
+
+    def follow_outer(self, captured: Captured, hits: int | None, *, is_over: bool) -> bool:
+        """With `outlasts`: learns what the outer fault has hit so far, and returns whether that may end now."""
+        return True
 
     def is_tested(self, lasted: float, planned: float) -> bool:
         """Whether the fault was in effect for long enough to test what it is for; both in seconds."""

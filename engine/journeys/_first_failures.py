@@ -13,8 +13,11 @@ from engine.journeys import recorded
 from engine.journeys._trail import Trail
 from engine.journeys.player import Pass, Player
 from engine.journeys.sites import Origin
+from engine.wire.http_reader import CLOSED
 from engine.wire.words import MAX_READ
 
+MIN_OPEN = 10**7  # ns
+MAX_BROKEN = 1000  # requests that are stored after each change
 RECENT = 256  # failed passes that stay in memory, because the runner reports a change after it has happened
 
 
@@ -36,12 +39,14 @@ class FirstFailures:
         self._player = player
         self._file = directory / recorded.FAILURES
         self._recent: deque[_Failed] = deque(maxlen=RECENT)
+        self._broken = 0
         self._changes: set[int] = set()
         self._wanted: set[tuple[int, int]] = set()  # the earliest start and end of each pass to be stored
 
     def faults_changed(self, times: Iterable[int]) -> None:
         new = set(times) - self._changes
         self._changes |= new
+        self._broken = 0
         self._wanted |= {(began, time) for time in new for began in (0, time)}
         for failed in self._recent:
             self._store_if_first(failed)
@@ -52,6 +57,17 @@ class FirstFailures:
             trail.answer = replace(trail.answer, body=trail.answer.body[:MAX_READ])
         self._recent.append(_Failed(began, ended, outcome, trail))
         self._store_if_first(self._recent[-1])
+        self._store_if_broken(self._recent[-1])
+
+    def _store_if_broken(self, failed: _Failed) -> None:
+        """A reset does not count: the kernel sends one in place of a close if the request was never read."""
+        sent, status = failed.trail.sent, failed.trail.answer.status if failed.trail.answer else 0
+        is_broken = status >= 500 if status else CLOSED in failed.outcome.error
+        if is_broken and sent and failed.ended - sent >= MIN_OPEN and self._broken < MAX_BROKEN:
+            self._broken += 1
+            row = recorded.BrokenRequest(journey=self._journey, sent=sent, ended=failed.ended, status=status)
+            with contextlib.suppress(OSError), self._file.with_name(recorded.BROKEN).open("ab") as file:
+                file.write(orjson.dumps(row) + b"\n")
 
     def _store_if_first(self, failed: _Failed) -> None:
         met = {

@@ -36,6 +36,7 @@ class Trail:
     request: bytes = b""
     answer: Response | None = None
     secrets: Iterable[str] = ()
+    sent: int = 0  # monotonic ns
     steps: "list[Trail] | None" = None  # if it is a list, the player adds a copy after each good step
 
     def traceparent(self) -> bytes:

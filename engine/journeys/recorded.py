@@ -23,6 +23,7 @@ PASSES, ERRORS, STALLS, JOURNEYS = (
 )
 START = "pace.json"  # with `pace`: the fields of `OwnLoad` that no sample shows
 FAILURES = "failed-requests.jsonl"  # a `FailedPass` on each line; it quotes the answers of services
+BROKEN = "broken-requests.jsonl"  # a `BrokenRequest` on each line
 ACKNOWLEDGED = 0x8000
 UNMEASURED = 0x4000  # it counts for the effects alone: a first try, or one that this machine held up
 REQUEST = UNMEASURED - 1
@@ -66,6 +67,15 @@ class FailedPass(TypedDict):
     text: str
     trace_id: str
     step: NotRequired[int]  # only of a good answer that had lost content
+
+
+class BrokenRequest(TypedDict):
+    """A request that a server may have read, and then dropped or failed. Times are monotonic ns."""
+
+    journey: int
+    sent: int
+    ended: int
+    status: int  # 0 without an answer
 
 
 def failures(directory: Path, journey: int) -> list[FailedPass]:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 from urllib.parse import urljoin
 
+from engine.clock import now_ns
 from engine.errors import Refused
 from engine.journeys import Request, _rate_limits, keeping, templates
 from engine.journeys._trail import TRAIL, Trail, header_secrets
@@ -268,7 +269,7 @@ class Sender:
             if own and (self._origin or self._referer):
                 host += self._page_lines(endpoint, host, values)
             data = b"%b %b HTTP/1.1\r\n%b%b\r\n%b" % (method.encode(), path, host, rest, body)
-            answer = None
+            answer, sent = None, now_ns()
             try:
                 answer = await endpoint.pool.exchange(data, head=method == "HEAD")
             except NotConnected:
@@ -278,6 +279,7 @@ class Sender:
             finally:
                 if trail:
                     trail.origin, trail.request, trail.answer = endpoint.origin, data, answer
+                    trail.sent = sent
                 if self._context.listener:
                     self._context.listener(Sent(self.request, endpoint, data, answer, values))
             if answer.cookies and self._context.on_secret:

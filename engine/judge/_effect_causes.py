@@ -16,7 +16,19 @@ from engine.target import WORKER
 UNDER_WAY = NS  # before an injection, in which the fault can still harm a pass
 SETTLED = NS // 4  # after its pass, in which a prompt effect has arrived
 DELAYING = frozenset({"latency", "http-delay", "dns-delay", "bandwidth"})
-ENDING = frozenset({"kill", "kill-process", "crash-loop", "evict", "stop", "restart", "rolling-restart"})
+ENDING = frozenset(
+    {
+        "kill",
+        "kill-process",
+        "crash-loop",
+        "evict",
+        "stop",
+        "restart",
+        "rolling-restart",
+        "deploy",
+        "cold-start",
+    }
+)
 PAGE_SIZES = frozenset({10, 15, 20, 25, 30, 40, 50, 100, 200, 250, 500, 1000})
 
 

@@ -9,6 +9,7 @@ from contextlib import suppress
 from engine import collectors, state
 from engine.collectors import Entry, NodeRecording
 from engine.json_object import Json
+from engine.judge import _restarts
 from engine.judge.recording import Recording
 from engine.samples import LineTail
 
@@ -41,6 +42,8 @@ def measurements(run: Recording) -> Json:
         thread.join(max(0.0, deadline - time.monotonic()))
         if thread.is_alive():
             log.warning("The collector %s did not summarize its recording in %g s.", thread.name, TIMEOUT)
+    if restarts := _restarts.rows(run):
+        summaries["restarts"] = restarts
     return dict(sorted(summaries.items()))
 
 

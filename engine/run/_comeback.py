@@ -9,7 +9,7 @@ from engine.errors import EngineError
 from engine.run.window import FaultWindow
 from engine.undo import UndoRecord, _exited
 
-FAULTS = ("kill", "stop", "restart", "rolling-restart")
+FAULTS = ("kill", "stop", "restart", "rolling-restart", "deploy", "cold-start")
 POLL_INTERVAL = 0.2  # seconds
 WATCH = 30.0  # seconds after the rollback in which an exit counts as a failed start
 PROOF = 4.0  # seconds that a run waits for such an exit, if no port shows that the node works

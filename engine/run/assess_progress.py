@@ -25,7 +25,7 @@ def print_plan(plan: Plan) -> None:
         print(f"{number:>3}  {step.key:<{width}}  {step.duration:>4.0f} s  {', '.join(step.asked)}")
         if step.warning:
             print(f"{'':>7}{step.warning}")
-    if restarted := [step.service for step in plan.repairs if step.warning]:
+    if restarted := [step.service for step in plan.repairs if step.warning and not step.only_after]:
         print(f"Restarted if the application stays broken: {', '.join(restarted)}")
     reasons: dict[str, dict[str, list[str]]] = {}
     for one in plan.not_tested:

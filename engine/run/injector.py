@@ -116,7 +116,7 @@ class Injector:
         self._began = began
         self._follow_nested()
         for window in self.windows:
-            if window.state == "active" and now_ns() >= window.ends:
+            if window.state == "active" and now_ns() >= window.ends and not window.awaits_outer:
                 for sampler in window.samplers:
                     sampler.ask_last()
                 self._heal(window)
@@ -137,6 +137,9 @@ class Injector:
 
     def _follow_nested(self) -> None:
         """Begins the faults with `during` that wait for no condition, and ends the faults around finished ones."""
+        for window in self.windows:
+            if window.state == "active" and window.step.fault.outlasts:
+                window.follow_outer()
         for outer in (window.outer for window in self.windows):
             if outer is None or outer.state != "active":
                 continue
@@ -250,7 +253,7 @@ class Injector:
                 self._finish(window)
             elif window.state == "active":
                 self._note_ends(window)
-                if self._ended_by_itself(window):
+                if self._ended_by_itself(window) and not window.awaits_outer:
                     self._heal(window)
         self._keep_leases()
         if time.monotonic() - self._looked_at >= LOOK_INTERVAL and self.unfinished():
@@ -341,7 +344,7 @@ class Injector:
 
         A leader other than the first one is reported, never silently replaced.
         """
-        if (aimed := self._aim(window)) is None:
+        if (aimed := (window.selection, None) if window.records else self._aim(window)) is None:
             return False
         self._end_comeback()
         window.selection, leader = aimed
@@ -349,7 +352,9 @@ class Injector:
         if window.waited:
             self._postpone(self._planned(), (now_ns() - window.due) / 1e9)
         warden.ensure(self.state)
-        self._prepare(window)
+        if not window.records:
+            self._prepare(window)
+        self._prepare_inner(window)
         first = self._first_leaders.get(window.step.service) if window.step.service else self.first_leader
         moved = leader not in (None, first)
         text = f"leader changed from {first or 'none'} to {leader}" if moved else ""
@@ -364,6 +369,13 @@ class Injector:
                 self._pool.submit(self._inject, window, record, lasts) for record in window.records
             ]
         return True
+
+    def _prepare_inner(self, outer: FaultWindow) -> None:
+        """Captures the nodes of a fault that outlasts this one, since this one may make them exit."""
+        for inner in self._inner(outer)[:1]:
+            if inner.step.fault.outlasts and not outer.step.until and (aimed := self._aim(inner)):
+                inner.selection = aimed[0]
+                self._prepare(inner)
 
     def _inject(self, window: FaultWindow, record: UndoRecord, *lasts: float) -> UndoRecord:
         active = undo.inject(self.state, record, *lasts)

@@ -56,6 +56,7 @@ class Reporter:
             records=[r.id for r in window.records],
             links=[list(pair) for pair in window.selection.links],
             **({"service": window.step.service} if window.step.service else {}),
+            **({"observed": window.observed} if window.state == "healing" and window.observed else {}),
             **({"active_at": round(self.at(), 6)} if window.state == "active" else {}),
         )
         self.log.flush()

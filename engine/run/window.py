@@ -68,6 +68,28 @@ class FaultWindow:
         self.seconds = self.planned = (self.ends - (self.injected_at or self.ends)) / 1e9
 
     @property
+    def _around(self) -> list["FaultWindow"]:
+        return [self.outer, *self.outer._around] if self.outer else []
+
+    @property
+    def awaits_outer(self) -> bool:
+        """Whether its rollback must wait for that of a fault around it."""
+        return self.step.fault.outlasts and any(w.state in ("active", "healing") for w in self._around)
+
+    def follow_outer(self) -> None:
+        """Ends the faults around one that outlasts them, as soon as none of its nodes needs them."""
+        hits, fault = self.outer.hits if self.outer else None, self.step.fault
+        done = [fault.follow_outer(r.captured, hits, is_over=not self.awaits_outer) for r in self.records]
+        for outer in self._around if all(done) or now_ns() >= self.ends else ():
+            if outer.state == "active" and outer.seconds == outer.planned:
+                outer.end_now()
+
+    @property
+    def observed(self) -> dict[str, dict[str, Any]]:
+        """What the fault has noted about each node, for the judge."""
+        return {r.node_name: dict(r.captured["observed"]) for r in self.records if r.captured.get("observed")}
+
+    @property
     def has_effect(self) -> bool:
         """Whether the samples so far show that it did what it is for."""
         return bool(self.effect) and not self.shortfall and not any(s.never_held for s in self.samplers)
@@ -119,6 +141,8 @@ class FaultWindow:
     @property
     def early_end(self) -> str:
         """Where and when the fault ended before its time, in words."""
+        if self.step.fault.outlasts and all(self.lasted.values()):  # its `for` is only a limit
+            return ""
         return self._by_node(
             [(node, ended_early(t, self.planned) if t else "no effect") for node, t in self.lasted.items()]
         )

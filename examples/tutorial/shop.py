@@ -1,7 +1,9 @@
 """The shop of the tutorial. Its page shows a product with the ratings of another service."""
 
 import json
+import signal
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from threading import Thread
 from urllib.request import urlopen
 
 RATINGS = "http://127.0.0.1:8092/ratings.json"
@@ -33,4 +35,7 @@ class Shop(BaseHTTPRequestHandler):
 
 if __name__ == "__main__":
     ThreadingHTTPServer.request_queue_size = 128  # with the default of 5, a busy machine drops connections
-    ThreadingHTTPServer(("127.0.0.1", 8091), Shop).serve_forever()
+    ThreadingHTTPServer.daemon_threads = False  # open requests finish before the process exits
+    with ThreadingHTTPServer(("127.0.0.1", 8091), Shop) as server:
+        signal.signal(signal.SIGTERM, lambda *_: Thread(target=server.shutdown).start())
+        server.serve_forever()

@@ -91,6 +91,12 @@ class Taken:
     connections: Mapping[str, object] = field(
         default_factory=dict
     )  # of the API, where they differ from `POOL`
+    restart: Mapping[str, object] = field(default_factory=dict)  # a row of the measurement `restarts`
+
+
+DRAINED = {"signaled_at": BASELINE, "stopped_at": BASELINE + 0.3, "finished": 2, "cut_off": []}
+STARTED = {"outcome": "running", "tried": True, "manager": ""}
+ABANDONED = STARTED | {"outcome": "abandoned"}
 
 
 def step(service: str, dependency: str, questions: Sequence[str]) -> Step:
@@ -126,6 +132,8 @@ def sound(planned: Step, question: str) -> Taken:
     name = planned.dependency
     timeout = (0.251 if name in OPTIONAL else 2.02) if question == asks.HANGING else None
     users = USERS.get(name, ()) if planned.service != "worker" else ()
+    if restart := {"deploy": DRAINED, "cold-start": STARTED}.get(question):
+        return Taken(restart=restart)
     if named(question).of_nodes:
         return {"db": Taken(9.0, BOTH), "queue": Taken(20.0, users, until=3.0)}.get(name, Taken())
     if question == asks.LOST_RESPONSE and name not in ("payments", "recommendations"):
@@ -170,6 +178,7 @@ def result(planned: Step, taken: Sequence[Taken]) -> Result:
         target=planned.service,
         duration=at,
         measurements={
+            "restarts": [{"fault": fault.id, **each.restart} for fault, each in pairs if each.restart],
             "exits": [_exit(fault, **row) for fault, each in pairs for row in each.exits],
             "connections": [{**POOL, "fault": fault.id, **each.connections} for fault, each in pairs],
         },

@@ -55,6 +55,8 @@ SCENES = {
     "pause": Scene("process", r"pid \d+"),
     "restart": Scene("process", r"pid \d+"),
     "rolling-restart": Scene("process", r"pid \d+", {"pause": "0s"}, "12s"),
+    "deploy": Scene("process", r"pid \d+", {"wait": "0s"}),
+    "cold-start": Scene("process", r"pid \d+"),
     "crash-loop": Scene("process", r"[1-9]", {"lives": "200ms", "down": "100ms"}, "4s"),
     "clock-skew": Scene("process", r"set the clock of pid \d+ 1 h ahead"),
     "clock-strobe": Scene(

@@ -40,6 +40,12 @@ class Trait(Flag):
     KILLS = auto()
     HITS_LEADER = auto()
     RAISES_LOAD = auto()
+    DEPLOYS = auto()  # the service restarts gracefully, with work open
+    STARTS_CALLER = auto()  # the caller starts while the dependency is away
+
+
+# These faults break the caller on purpose, so only the rules that they provoke judge them.
+LIFECYCLE = Trait.DEPLOYS | Trait.STARTS_CALLER
 
 
 class Loss(NamedTuple):
@@ -124,6 +130,7 @@ class Subject(NamedTuple):
     has_callers: bool = True
     failover: float = 0.0  # seconds that one may take by the service's settings
     caller: Target | None = None  # whose nodes get the faults, with `at_caller`
+    services: Sequence[Target] = ()  # all of the assessment, the entry service first
 
     @property
     def calls(self) -> Json:
@@ -139,6 +146,7 @@ class Question:
     order: ClassVar[int] = 1000  # within a step, the mildest first
     quick: ClassVar[int] = 0  # its rank in a quick assessment, 1 for the most telling; 0 leaves it out
     of_nodes: ClassVar[bool] = False  # asked once for each service, and not for each of its callers
+    own_step: ClassVar[str] = ""  # the title of a late step for each caller, in which it is asked alone
     traits: ClassVar[Trait] = Trait.NONE
 
     def scenarios(self, subject: Subject) -> Sequence[Scenario]:

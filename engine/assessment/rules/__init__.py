@@ -40,6 +40,7 @@ class Clear:
 
     journeys: Sequence[Seen] | None = None  # for which that holds; by default, all that met the fault
     effects: tuple[str, ...] = ()  # of these journeys, which were counted
+    only_effects: bool = False  # it closes only findings about these effects
 
 
 @dataclass(frozen=True)

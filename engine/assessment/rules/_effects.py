@@ -7,6 +7,7 @@ from typing import NamedTuple
 from engine.assessment import kinds
 from engine.assessment.effect_signs import too_few_passes, unread
 from engine.assessment.observations import Observation, Seen
+from engine.assessment.questions import Trait
 from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome
 from engine.judge.journey_effects import Words
 from engine.judge.journey_result import LOST, EffectResult, WrongMark
@@ -54,11 +55,12 @@ def during_fault(observation: Observation, kind: str) -> list[Wrong]:
 
 def without_fault(observation: Observation, kind: str) -> list[Wrong]:
     """Returns the marks from before the run's first fault, to the observation of that fault alone."""
-    return (
-        _select(observation, kind, lambda mark: not mark.fault)
-        if observation.fault == observation.result.faults[0]
-        else []
+    first = observation.result.faults[0]
+    stands_for_it = (
+        observation.has(Trait.DEPLOYS) and observation.step.question(first.id) == observation.question
     )
+    is_first = observation.fault == first or stands_for_it
+    return _select(observation, kind, lambda mark: not mark.fault) if is_first else []
 
 
 def caused_by_fault(observation: Observation, kind: str, history: History) -> list[Wrong]:

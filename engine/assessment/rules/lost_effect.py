@@ -26,7 +26,7 @@ class LostEffect(Rule):
     identity = ("service",)
     category = DATA
     chart = kinds.MARKS
-    provoked_by = Trait.UNAVAILABLE | Trait.ENDS_NODE | Trait.LOSES_RESPONSES
+    provoked_by = Trait.UNAVAILABLE | Trait.ENDS_NODE | Trait.LOSES_RESPONSES | Trait.DEPLOYS
     needs = "a journey with an effect"
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:

@@ -82,6 +82,10 @@ class Pm2(Manager):
             return True
         return bool(self.shared_port) and not processes.listeners(self.shared_port)
 
+    def is_resting(self) -> bool:
+        """Whether pm2 has given the app up, or waits for its restart delay."""
+        return any(app.status in ("errored", "stopped") for app in self._apps())
+
     def stop(self) -> bool:
         for app in self._apps():
             pm2_daemon.call(self.socket, "stopProcessId", app.id)

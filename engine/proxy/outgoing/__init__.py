@@ -46,7 +46,8 @@ def serve(
     This thread stays in the network of the host, and follows the node and the host names.
     """
     sys.setswitchinterval(SWITCH_INTERVAL)
-    caller, to = Caller(captured["pids"], whole=captured["whole"]), Addresses()
+    caller = Caller(captured["pids"], whole=captured["whole"], origin=captured.get("origin"))
+    to = Addresses()
     to.add(captured["addresses"], caller.pids[0])
     for name, found in captured["found"].items():
         to.learn(name, {address for text in found if (address := packed(text))})

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from engine.errors import EngineError
-from engine.host import hierarchies, processes, standing
+from engine.host import _newcomers, hierarchies, processes, standing
 from engine.proxy import in_container
 
 GROUPS = "/sys/fs/cgroup"  # nftables names control groups from here
@@ -16,10 +16,11 @@ _HOST_GROUPS = 0xEFFFFFFB  # the inode of the host's own namespace of control gr
 class Caller:
     """`pids` are the node's processes, the main one first. With `whole`, all in its network namespace belongs to it.
 
-    The descendants of `pids` belong to it, too.
+    The descendants of `pids` belong to it, too. With `origin`, so does a successor from its first call on.
     """
 
-    def __init__(self, pids: list[int], *, whole: bool) -> None:
+    def __init__(self, pids: list[int], *, whole: bool, origin: _newcomers.Origin | None = None) -> None:
+        self._origin, self._began = origin, processes.ticks()
         self.pids = pids
         self.whole = whole
 
@@ -44,12 +45,16 @@ class Caller:
                 seen.add(child)
                 pids.append(child)
                 yield child
+        if self._origin:
+            yield from _newcomers.since(self._origin, self._began)
 
     def matches(self) -> list[str]:
         """Matches of nftables by user and control group: a packet that fits none of them is not the node's.
 
         They are the kernel's share of the selection. Control groups of v1 give it nothing to select by.
         """
+        if self._origin:  # a successor may call from a new control group before it is found
+            return []
         matches = set()
         for pid in self._family():
             with contextlib.suppress(OSError, EngineError):  # it has ended

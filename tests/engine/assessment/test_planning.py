@@ -15,10 +15,12 @@ from engine.json_object import Json
 from tests.support.applications import ORDER, planned, service, shop
 
 usual = cache(planned)
+CALLS = ("api -> db", "api -> queue", "mailer -> queue", "api -> pay", "api -> ads", "ads -> model")
+STARTS = [f"{call} (cold-start)" for call in CALLS]
 
 
 def asked(plan: Plan) -> dict[str, str]:
-    return {step.key: " ".join(step.questions.values()) for step in plan.steps}
+    return {step.key: " ".join(step.asked) for step in plan.steps}
 
 
 def reasons(plan: Plan) -> dict[str, str]:
@@ -30,9 +32,9 @@ def test_each_arrow_and_each_service_is_asked_and_stores_come_late() -> None:
         ("api -> pay", "slow unreachable hanging down lost-response"),
         ("api -> ads", "slow errors unreachable hanging down lost-response"),
         ("ads -> model", "slow errors unreachable hanging down lost-response"),
-        ("api", "node-killed"),
+        ("api", "node-killed deploy"),
         ("ads", "restart node-killed"),
-        ("mailer", "node-killed"),
+        ("mailer", "node-killed deploy"),
         ("model", "restart node-killed"),
         ("queue", "restart node-killed leader-killed"),
         ("api -> db", "slow unreachable hanging down"),
@@ -42,6 +44,7 @@ def test_each_arrow_and_each_service_is_asked_and_stores_come_late() -> None:
         ("api -> queue (responses)", "lost-response"),
         ("mailer -> queue (responses)", "lost-response"),
         ("db", "restart node-killed"),
+        *((key, "cold-start") for key in STARTS),
     ]
 
 
@@ -57,7 +60,7 @@ def test_a_plan_is_stored_as_json_and_its_steps_are_experiments_with_all_journey
 
 def test_exactly_the_steps_that_end_processes_say_so() -> None:
     warnings = {step.key: step.warning for step in usual().steps if step.warning}
-    assert set(warnings) == {"queue", "mailer", "api", "db", "ads", "model"}
+    assert set(warnings) == {"queue", "mailer", "api", "db", "ads", "model", *STARTS}
     assert warnings["db"] == "Restarts and kills nodes of db. Data that is only in their memory is lost."
     assert usual().step("db#restart").warning.startswith("Restarts nodes of db.")
 
@@ -84,7 +87,7 @@ def test_calls_of_processes_that_are_not_seen_count_as_out_of_reach(monkeypatch:
 
     monkeypatch.setattr(Step, "rehearse", unseen)
     plan = planning.plan(replace(shop()["api"], depends_on=("db",)), [shop()["db"]])
-    assert list(asked(plan)) == ["api", "all -> db", "db"]
+    assert list(asked(plan)) == ["api", "all -> db", "db", STARTS[0]]
 
 
 def test_without_journeys_the_health_check_judges_and_the_plan_says_so() -> None:
@@ -93,6 +96,7 @@ def test_without_journeys_the_health_check_judges_and_the_plan_says_so() -> None
         "api -> db": "slow unreachable hanging down",
         "api": "node-killed",
         "db": "restart node-killed",
+        STARTS[0]: "cold-start",
     }
     why = reasons(plan)
     assert "Add a journey" in why["api api "]
@@ -129,18 +133,18 @@ def test_a_guard_rail_is_the_reason_where_it_forbids_the_only_way() -> None:
 @pytest.mark.parametrize(
     ("only", "keys"),
     [
-        (("model",), ["ads -> model", "model"]),
+        (("model",), ["ads -> model", "model", STARTS[-1]]),
         (("pay", "model", "hanging"), ["api -> pay#hanging", "ads -> model#hanging"]),
         (("api -> db#down", "api -> db#slow", "mailer"), None),
         (("model#",), ["model"]),
-        (("api#node-killed",), ["api"]),
+        (("db#restart,node-killed",), ["db"]),
         (("leader-killed",), ["queue#leader-killed"]),
     ],
 )
 def test_only_selects_services_questions_and_steps(only: tuple[str, ...], keys: list[str] | None) -> None:
     steps, _ = plan_choice.chosen(usual().steps, (), only)
     mixed = ["mailer", "api -> db#slow,down", "mailer -> queue", "mailer -> queue (responses)"]
-    assert [step.key for step in steps] == (keys or mixed)
+    assert [step.key for step in steps] == (keys or [*mixed, STARTS[2]])
     assert [Plan("api", steps).step(step.key) for step in steps] == list(steps)
 
 
@@ -152,7 +156,7 @@ def test_a_misspelled_choice_is_refused() -> None:
 def test_a_cycle_in_the_map_and_a_journey_named_as_a_service_are_planned() -> None:
     api, ads = replace(shop()["api"], depends_on=("ads",), journeys=()), service("ads", depends_on=["api"])
     plan = planning.plan(api, [ads], [{**ORDER, "name": "api"}], rehearse=False)
-    assert {step.key: step.journeys for step in plan.steps} == {
+    assert {step.key: step.journeys for step in plan.steps if "cold-start" not in step.asked} == {
         "ads -> api": {"api 2": "api"},
         "api -> ads": {},
         "api": {},
@@ -161,7 +165,7 @@ def test_a_cycle_in_the_map_and_a_journey_named_as_a_service_are_planned() -> No
 
 
 def test_only_a_person_allows_restarts_and_these_need_no_journey() -> None:
-    assert [step.key for step in usual().repairs] == ["(check)"]
+    assert [step.key for step in usual().repairs if not step.only_after] == ["(check)"]
     restart = planned(Options(only=("db",), restart=True)).step("(restart api)")
     assert not Experiment.from_dict(restart.document).stored_journeys
 

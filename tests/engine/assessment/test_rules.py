@@ -16,7 +16,9 @@ from engine.assessment.reporting import report
 from engine.assessment.result import Report
 from engine.verdict import Verdict
 from tests.support.assessed import (
+    ABANDONED,
     BOTH,
+    DRAINED,
     Taken,
     assessed,
     example_report,
@@ -65,6 +67,10 @@ def seldom_called(plan, run):
     return plan, replace(run, result=replace(run.result, calls=(calls,)))
 
 
+def no_open_request(plan, run):
+    return unread(*taking(Taken(restart=DRAINED | {"finished": 0}))(plan, run))
+
+
 # For each rule: a step, how a weak shop takes it, and what keeps a run of the sound shop from measuring.
 CASES = {
     "blind-health-check": ("api -> db#down", Taken(failing=BOTH, blind=True), pageless),
@@ -83,6 +89,8 @@ CASES = {
     "single-point": ("queue", Taken(30, BOTH), taking(Taken(5, BOTH))),
     "slow-failover": ("queue", Taken(34, BOTH, until=31), taking(Taken(20, BOTH))),
     "slow-recovery": ("api -> db#down", Taken(6, BOTH, until=34), seldom_called),
+    "start-order": ("shop -> api", Taken(restart=ABANDONED), taking(Taken(restart={"outcome": "waiting"}))),
+    "unclean-shutdown": ("shop", Taken(restart=DRAINED | {"cut_off": [0]}), no_open_request),
     "wrong-answer": ("api -> db#down", Taken(emptied=["browse"]), seldom_called),
 }
 
@@ -96,6 +104,8 @@ def outcomes(kind, plan, run):
 @pytest.mark.parametrize("kind", rules.REGISTRY.built_in())
 def test_a_rule_finds_clears_and_says_what_it_could_not_measure(kind):
     (key, weak, spoil), plan = CASES[kind], shop_plan()
+    restarts = step("shop", "api", ["cold-start"]), step("shop", "shop", ["deploy"])
+    plan = replace(plan, steps=(*plan.steps, *restarts))
     sound = tried(plan, key, {}, "1")
     assert outcomes(kind, plan, tried(plan, key, {key: weak}, "1"))[0] == "signs"
     assert outcomes(kind, plan, sound) == ["cleared"]

@@ -4,7 +4,9 @@ Sending takes MAIL_TIME seconds, and ends with a row in the table `mails`.
 """
 
 import os
+import signal
 import sys
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -21,6 +23,7 @@ TAKEN = "mails:taken"  # the jobs in progress
 BLOCK = 1  # seconds for which one command waits for a job
 RETRY_AFTER = 0.5  # seconds
 SENDERS = 32  # threads
+_stopping = threading.Event()
 
 
 def take(queue: redis.Redis) -> str | None:
@@ -47,13 +50,17 @@ def work(queue: redis.Redis, senders: ThreadPoolExecutor) -> NoReturn:
     """Begins with the jobs that a crash or a lost connection has left."""
     while queue.lmove(TAKEN, jobs.WAITING, "LEFT", "RIGHT"):
         pass
-    while True:
+    while not _stopping.is_set():
         if ref := take(queue):
             senders.submit(send, queue, ref)
+    senders.shutdown()
+    sys.exit()
 
 
 def main() -> NoReturn:
     queue, senders = jobs.client("worker", BLOCK), ThreadPoolExecutor(SENDERS)
+    if "lost-effect" in WEAK:  # Redis no longer has the jobs in progress, so only a crash may drop them
+        signal.signal(signal.SIGTERM, lambda *_: _stopping.set())
     while True:
         try:
             work(queue, senders)

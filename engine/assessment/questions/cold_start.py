@@ -1,0 +1,52 @@
+from collections.abc import Iterator
+
+from engine import kinds
+from engine.assessment.questions import Asking, Question, Scenario, Subject, Trait
+from engine.drivers._supervision import can_refuse_first_call
+from engine.errors import Refused
+from engine.experiment.templates.promises import CLUSTER, shape_of
+from engine.target import Target
+
+LONGEST_OUTAGE, LONGEST_RETURN = 60.0, 60.0  # seconds
+PROCESSES = ("process", "lab", "linked")  # drivers
+
+
+class ColdStart(Question):
+    """The caller restarts while the dependency is away, which then comes back."""
+
+    circumstance = "after a start without {dependency}"
+    order = 88
+    own_step = "Start of {caller} without {dependency}"
+    traits = Trait.STARTS_CALLER
+
+    def scenarios(self, subject: Subject) -> list[Scenario]:
+        if not (caller := subject.caller):
+            return []
+        if not (outages := list(_outages(subject, caller))):
+            raise Refused(
+                f"Can't keep {subject.service.name} away from a new process of {caller.name}.",
+                f"Point {caller.name} at a link: a node of {subject.service.name} with an upstream address.",
+            )
+        # A node that still works could hide one that does not, so all restart if the blast radius allows it.
+        return [
+            [outage, Asking("cold-start", {"nodes": nodes}, 7, LONGEST_RETURN, during=True)]
+            for outage in outages
+            for nodes in ("all", "one")
+        ]
+
+
+def _outages(subject: Subject, caller: Target) -> Iterator[Asking]:
+    """Yields the ways that hit the very first call of a new process."""
+    service = subject.service
+    links = [node.upstream for node in service.nodes]
+    if not any(links) and all(map(can_refuse_first_call, caller.nodes)):
+        yield Asking("partition", {**subject.calls, "answer": "reset"}, 0, LONGEST_OUTAGE)
+    own = Asking("stop", {"nodes": "all"}, 3, LONGEST_OUTAGE, service=service.name)
+    if all(links):
+        yield own._replace(kind="reset", usual=0)
+    # A cluster whose nodes were all stopped may not form again by itself.
+    if shape_of(service) != CLUSTER and all(node.control for node in service.nodes):
+        if all(node.control in PROCESSES for node in service.nodes):  # a supervisor would undo `stop`
+            signal = kinds.of(service.kind).shutdown_signal.name
+            yield own._replace(kind="kill", parameters={"nodes": "all", "signal": signal, "keep_down": True})
+        yield own

@@ -1,0 +1,63 @@
+import math
+
+from engine.assessment.questions import NO_EFFECTS, SPEAKS_HTTP, Asking, Question, Scenario, Subject, Trait
+from engine.errors import Refused
+from engine.experiment.reader import shown
+from engine.target import WORKER, Target
+
+DELAY = "150ms"  # each way, which stays below usual timeouts
+MAX_SLOWED = 3  # dependencies
+MAX_NODES = 2
+LONGEST = 60.0  # seconds for a shutdown
+
+
+class Deploy(Question):
+    """The entry service and the workers restart gracefully while they have work open, up to 2 nodes in turn."""
+
+    circumstance = "when {dependency} was restarted gracefully"
+    order = 85  # after the kills, whose lost jobs would else be counted for it
+    quick = 3
+    of_nodes = True
+    traits = Trait.DEPLOYS
+
+    def scenarios(self, subject: Subject) -> list[Scenario]:
+        service = subject.service
+        if service.kind == WORKER:
+            if not subject.has_effects:
+                raise Refused(f"Only an effect shows the jobs that {service.name} loses.", NO_EFFECTS)
+        elif not _serves_users(subject) or subject.timing.rate == math.inf:
+            return []
+        slowed = _to_slow(subject)
+        choices = dict.fromkeys([slowed, *((name,) for name in slowed), ()])
+        nodes = [node.name for node in service.nodes if node.control][:MAX_NODES] or ["one"]
+        return [[way for node in nodes for way in _restart(subject, node, names)] for names in choices]
+
+
+def _serves_users(subject: Subject) -> bool:
+    """Whether it is the entry service, or the nodes behind an entry service that only balances."""
+    service, entry = subject.service, (*subject.services, subject.service)[0]
+    is_balanced = entry.depends_on == (service.name,) and len(service.nodes) > 1
+    return service.kind == "http" and (service.name == entry.name or is_balanced)
+
+
+def _to_slow(subject: Subject) -> tuple[str, ...]:
+    """Never a worker's queue: jobs would be on their way to it, where no handler can finish them."""
+    service = subject.service
+
+    def suits(other: Target) -> bool:
+        return other.kind != WORKER and (service.kind != WORKER or other.kind in SPEAKS_HTTP)
+
+    names = [other.name for other in subject.services if other.name in service.depends_on and suits(other)]
+    return tuple(sorted(names, key=lambda name: name in service.optional)[:MAX_SLOWED])
+
+
+def _restart(subject: Subject, node: str, slowed: tuple[str, ...]) -> list[Asking]:
+    delays = [
+        Asking("latency", {"nodes": [node], "to": name, "delay": DELAY}, 0, LONGEST, during=i > 0)
+        for i, name in enumerate(slowed)
+    ]
+    pause = min(10, math.ceil(len(subject.service.nodes) / subject.timing.rate))  # between a node's passes
+    timing = {"after": "1.5s" if slowed else "0s", "wait": shown(min(10, 3 * pause))}
+    if subject.service.kind == WORKER:
+        timing = {"backlog": shown(min(5, pause))}
+    return [*delays, Asking("deploy", {"nodes": [node], **timing}, 5, 5, during=bool(slowed))]

@@ -1,0 +1,107 @@
+from collections.abc import Iterator
+from dataclasses import replace
+
+from engine.assessment import paths
+from engine.assessment._stopped import first_stop
+from engine.assessment.observations import Observation, probes_of
+from engine.assessment.questions import Trait
+from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule, _effects
+from engine.assessment.sign import named, worst_first
+from engine.json_object import Json
+from engine.judge.journey_result import FAILED, LOST
+
+CONNECT_LATER = "Make {} retry its first connection to {} until it succeeds, or exit and be restarted."
+LIMITS = {
+    "systemd": "set Restart=always, RestartSec=2 and StartLimitIntervalSec=0",
+    "supervisord": "set autorestart=true and raise startretries",
+    "Docker": "use the restart policy unless-stopped",
+    "pm2": "set exp_backoff_restart_delay",
+}
+
+
+class StartOrder(Rule):
+    """A service that starts while a dependency is away stays down, or never connects, after that is back.
+
+    It may connect lazily, retry, or exit until its supervisor has brought it back.
+    """
+
+    title = "Start order"
+    harm = 60
+    fix = "Make {service} retry {dependency} at its start or connect on first use, or let a supervisor restart it."
+    category = RECOVERY
+    explains = ("crash", "no-reconnect", "slow-recovery", "hard-dependency", "retry-storm")
+    provoked_by = Trait.STARTS_CALLER
+    needs = "a caller that can be restarted while its dependency is away"
+
+    def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
+        if not observation.has(Trait.STARTS_CALLER) or not (rows := observation.restarts):
+            return
+        name, dependency = observation.step.service, observation.dependency
+        outcomes = {row.get("outcome"): row for row in rows}
+        if any(p.outages and p.outages[-1].end is None for p in probes_of(observation.result, dependency)):
+            yield NotMeasured(f"Start: {dependency} was not back by the end of the run", is_inconclusive=True)
+        elif "abandoned" in outcomes:
+            yield _stayed_down(observation, outcomes["abandoned"], history)
+        elif "waiting" in outcomes:
+            yield NotMeasured(f"Start: the supervisor of {name} was still waiting", "Shorten its backoff.")
+        elif not observation.has_recovered or first_stop(observation.result):
+            yield _never_connected(observation, history)
+        elif not all(row.get("tried") for row in rows):
+            yield NotMeasured(
+                f"Start: {name} was still starting when {dependency} came back", "Allow longer faults."
+            )
+        elif paths.in_background(observation.plan, name) and not any(
+            j.effects for j in observation.plan.journeys
+        ):
+            yield Clear()
+            yield NotMeasured(f"Start: only an effect shows whether {name} works", "Add one to a journey.")
+        else:
+            yield Clear()
+            yield from _effects.counted(observation, LOST, blamed_elsewhere=True)
+
+
+def _stayed_down(observation: Observation, row: Json, history: History) -> Outcome:
+    name, dependency, manager = observation.step.service, observation.dependency, row["manager"]
+    if not row.get("has_parent", True) and _was_supervised(name, history):
+        return NotMeasured(
+            f"Start: {name} no longer runs under its supervisor", "Restart it there, and assess again."
+        )
+    exits = [end for end in observation.crashes(name) if not end.get("worker")]
+    how = exits[-1].get("how", "exited") if exits else "exited"
+    then = f"{manager} gave up" if manager else "nothing started it again"
+    return Found(
+        name,
+        f"{name} stayed down after {dependency} was back: it {how} at its start, and {then}",
+        worst_first([journey for journey in observation.journeys if journey.under.impact == FAILED]),
+        share=1.0,
+        fix=f"Make {name} retry {dependency} at its start, or {LIMITS[manager]}."
+        if manager in LIMITS
+        else "",
+        is_certain=True,
+    )
+
+
+def _was_supervised(name: str, history: History) -> bool:
+    """A supervisor may have ended its work after the graceful exit in an earlier step."""
+    kills = (other for other in history if other.has(Trait.KILLS) and other.dependency == name)
+    return any(end["back_at"] and end["back_at"] < other.end for other in kills for end in other.exits(name))
+
+
+def _never_connected(observation: Observation, history: History) -> Outcome:
+    name, dependency = observation.step.service, observation.dependency
+    restarted = (name, observation.result.faults[0].service)
+    if observation.healed_idle or any(
+        other.dependency in restarted and (not other.has_recovered or first_stop(other.result))
+        for other in history
+        if not other.has(Trait.STARTS_CALLER)
+    ):
+        return NotMeasured(
+            f"Start: the failures after the restart of {name} may have another cause", "See the run."
+        )
+    sentence, fix = f"{name} started without {dependency}", CONNECT_LATER.format(name, dependency)
+    if failing := worst_first([journey for journey in observation.journeys if not journey.under.recovered]):
+        sentence += f", and {named(failing)} kept failing after {dependency} was back"
+        return Found(name, sentence, failing, share=1.0, fix=fix, is_certain=True)
+    sentence += f", and did no work after {dependency} was back"
+    wrong = _effects.during_fault(observation, LOST)
+    return replace(_effects.found(name, sentence, wrong) if wrong else Found(name, sentence), fix=fix)

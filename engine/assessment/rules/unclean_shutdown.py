@@ -1,0 +1,105 @@
+from collections.abc import Iterator
+from dataclasses import replace
+
+from engine import text
+from engine.assessment import paths
+from engine.assessment.observations import Observation
+from engine.assessment.questions import Trait
+from engine.assessment.rules import (
+    OUTAGE,
+    Clear,
+    Found,
+    History,
+    NotMeasured,
+    Outcome,
+    Rule,
+    _effects,
+    _losses,
+)
+from engine.assessment.sign import worst_first
+from engine.json_object import Json
+from engine.judge.journey_result import FAILED, LOST
+from engine.target import WORKER
+
+OF_JOBS = (
+    "At the stop signal, make {} take no new jobs, and finish or return those that it has before it exits."
+)
+OF_KILLED = "Make {} handle the stop signal within its grace time. As PID 1 it needs a handler, and a start script must use exec."
+OF_ERRORS = (
+    "At the stop signal, make {} finish its open requests first, and only then close its pools and clients."
+)
+GATEWAY_ERRORS = (0, 502)  # no answer, or a balancer's word for that
+
+
+class UncleanShutdown(Rule):
+    """A graceful restart cuts off requests that the node has read, or loses acknowledged jobs.
+
+    Refused connections, the listen backlog and idle connections don't count.
+    """
+
+    title = "Unclean shutdown"
+    harm = 45
+    fix = "At the stop signal, make {service} stop listening, finish its open requests, and only then exit."
+    identity = ("service",)
+    category = OUTAGE
+    explains = ("lost-effect",)
+    provoked_by = Trait.DEPLOYS
+    needs = "a node that can be restarted while it has work open"
+
+    def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
+        if not observation.has(Trait.DEPLOYS) or not (rows := observation.restarts):
+            return
+        name = observation.dependency
+        if found := _lost_jobs(observation, rows, history) or _cut_requests(observation, rows):
+            yield found
+        elif paths.service(observation.plan, name).kind == WORKER:
+            yield from _effects.counted(observation, LOST)
+        elif any(row.get("finished") for row in rows):
+            yield Clear()
+            yield from _effects.counted(observation, LOST)
+        else:
+            # Requests that only hand over a job are too quick to be open. Their effects still close a finding.
+            counted = _effects.counted(observation, LOST)
+            yield from (replace(each, only_effects=True) for each in counted if isinstance(each, Clear))
+            yield _unmeasured(name, rows)
+
+    def is_tested_by(self, observation: Observation) -> bool:
+        is_worker = paths.service(observation.plan, observation.dependency).kind == WORKER
+        return is_worker or any(row.get("finished") for row in observation.restarts)
+
+
+def _unmeasured(name: str, rows: list[Json]) -> NotMeasured:
+    if any("finished" in row for row in rows):
+        remedy = "Add a journey that calls a dependency, or that takes 100 ms or more."
+        return NotMeasured(f"Shutdown: no request was open when {name} got the signal", remedy)
+    return NotMeasured(
+        f"Shutdown: the open requests of {name} can't be seen", "Run chaosboard as root on its host."
+    )
+
+
+def _cut_requests(observation: Observation, rows: list[Json]) -> Found | None:
+    if not (statuses := [status for row in rows for status in row.get("cut_off", ())]):
+        return None
+    name, errors = observation.dependency, [status for status in statuses if status not in GATEWAY_ERRORS]
+    what, fix = f"{'was' if len(statuses) == 1 else 'were'} cut off", ""
+    if len(errors) == len(statuses):
+        what, fix = f"failed with status {errors[0]}", OF_ERRORS
+    sentence = f"{text.count(len(statuses), 'accepted request')} {what} {observation.circumstance}"
+    ends = observation.exits(name)[:1]
+    if not errors and any(end.get("signal") == "SIGKILL" or end.get("status") == 137 for end in ends):
+        waited = text.seconds(rows[-1]["stopped_at"] - rows[-1]["signaled_at"])
+        sentence, fix = f"{sentence}: it was killed {waited} after the stop signal", OF_KILLED
+    failed = worst_first([journey for journey in observation.journeys if journey.under.impact == FAILED])
+    return Found(name, sentence, failed, fix=fix.format(name), is_certain=len(statuses) - len(errors) > 1)
+
+
+def _lost_jobs(observation: Observation, rows: list[Json], history: History) -> Found | None:
+    """Jobs that slow calls lose anyway, or that were sent while the node was away, are only `lost-effect`."""
+    name, loss = observation.dependency, _losses.of(observation, history).get(_losses.Cause.DROPPED)
+    slowed = (other for other in history if other.traits == Trait.WAITS and other.step.service == name)
+    if not loss or any(_effects.during_fault(other, LOST) for other in slowed):
+        return None
+    if not any(mark.at < rows[-1]["stopped_at"] for wrong in loss.wrong for mark in wrong.marks):
+        return None
+    found = _effects.found(name, f"{loss.text} {observation.circumstance}, although acknowledged", loss.wrong)
+    return replace(found, fix=OF_JOBS.format(name), directness=1)

@@ -1,0 +1,122 @@
+import math
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any, ClassVar
+
+import psutil
+
+from engine.drivers import _supervision
+from engine.errors import EngineError
+from engine.faults import _ending
+from engine.faults._managed import _ManagedRestart
+from engine.host import ports, processes
+from engine.target import Node
+from engine.target.capabilities import Captured, Effect
+from engine.text import join
+
+# All times are in seconds.
+QUIET = 3.0  # a process that idles for this long is past its start
+BUSY = 0.3  # of processor time, which an idle process does not use in that time
+OUTAGE = 10.0  # for a node that exits: by default, systemd and supervisord have given up by then
+LONGEST_START = 40.0
+HITS_LAG = 0.6  # by which the count of refused calls may be behind
+STAYS_UP = 2.0
+
+
+@dataclass(frozen=True)
+class ColdStart(_ManagedRestart):
+    """Restart the node once during another fault, and leave further starts to its supervisor."""
+
+    measures: ClassVar[str] = "whether the node came up by itself"
+
+    def line(self, nodes: Sequence[str]) -> str:
+        return f"restart {join(nodes)} once"
+
+    def capture(self, driver: Any, node: Node) -> Captured:
+        captured = super().capture(driver, node)
+        before = _supervision.of(driver, node, captured).state()
+        return {**captured, "grace": _supervision.SHORT_GRACE, "listened": _listens(before.pid)}
+
+    def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
+        _supervision.of(driver, node, captured).restart_once()
+        captured.pop("own_wait", None)  # a run would take it for a wait of the rollback
+        now = time.monotonic()
+        captured["start"] = {"began": now, "changed": now, "busy": now, "life": None, "cpu": 0.0}
+
+    def follow_outer(self, captured: Captured, hits: int | None, *, is_over: bool) -> bool:
+        """The dependency stays away until the new process has tried to reach it."""
+        if not (start := captured.get("start")):
+            return False
+        now = time.monotonic()
+        if is_over:
+            start.setdefault("outer_ended", now)
+            return True
+        start["has_outer"], lasted = True, now - start["began"]
+        if lasted < HITS_LAG:
+            start["hits"] = hits
+        if start.get("exited"):
+            has_tried = bool(start.get("abandoned")) or now > start["exited"] + OUTAGE
+        else:
+            has_called = hits != start.get("hits") or lasted > (OUTAGE if hits is not None else 2 * QUIET)
+            is_past_start = now > min(start["busy"] + QUIET, start.get("serves", math.inf) + OUTAGE)
+            has_tried = is_past_start and (has_called or "serves" in start)
+        if has_tried or (lasted > LONGEST_START and hits != start.get("hits")):
+            captured["observed"]["tried"] = True
+        return bool(has_tried or lasted > LONGEST_START)
+
+    def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
+        """Ends when the node stays up after the outer fault, or when nothing will start it."""
+        if not (start := captured.get("start")):
+            return _ending.restarted(driver, node, captured)
+        state, now = _supervision.of(driver, node, captured).state(), time.monotonic()
+        _follow(start, state, now)
+        back = start.get("outer_ended", math.inf if start.get("has_outer") else start["began"])
+        is_ready = bool(state.life) and ("serves" in start or not captured["listened"] or not state.pid)
+        # A process that has just failed to connect may be about to exit.
+        is_up = (
+            is_ready
+            and now > max(back, start["changed"], 0 if "serves" in start else start["busy"]) + STAYS_UP
+        )
+        is_up = is_up or (is_ready and now > max(back, start["changed"]) + OUTAGE)
+        outcome = "running" if state.life else "abandoned" if start["abandoned"] else "waiting"
+        captured["observed"] |= {"outcome": outcome, "manager": state.manager, "has_parent": state.has_parent}
+        figure = f"restarted {_ending.victim(node, captured)}{'' if state.life else ', and it stayed down'}"
+        return Effect(True, figure, ended=is_up or (start["abandoned"] and now > back + _supervision.LAG))
+
+
+def _follow(start: Captured, state: _supervision.State, now: float) -> None:
+    """Notes when the node last began or ended, used the processor, and opened its port."""
+    if start["life"] and state.life != start["life"]:
+        start.setdefault("exited", now)
+    if state.life != start["life"]:
+        start.update(life=state.life, changed=now, busy=now, cpu=0.0)
+        start.pop("serves", None)
+    if not state.life and now > start["changed"] + _supervision.LAG:  # its lives are too short to be seen
+        start.setdefault("exited", start["changed"])
+    if (cpu := _processor_time(state.pid)) > start["cpu"] + BUSY:
+        start.update(cpu=cpu, busy=now)
+    if "serves" not in start and _listens(state.pid):
+        start["serves"] = now
+    if state.patience == math.inf:
+        start["expected"] = now
+    start["abandoned"] = now > start.get("expected", start["began"]) + state.patience
+
+
+def _family(pid: int) -> list[int]:
+    with suppress(EngineError):
+        return [process["pid"] for process in processes.tree(pid)] if pid else []
+    return []
+
+
+def _listens(pid: int) -> bool:
+    return bool(pid and ports.held_by(_family(pid), ports.sockets(pid, ports.TCP)))
+
+
+def _processor_time(pid: int) -> float:
+    total = 0.0
+    for member in _family(pid):
+        with suppress(psutil.Error):
+            total += sum(psutil.Process(member).cpu_times()[:4])
+    return total

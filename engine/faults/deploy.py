@@ -1,0 +1,103 @@
+import time
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import closing, suppress
+from dataclasses import dataclass, replace
+from typing import Any, ClassVar
+
+from engine.clock import NS, now_ns
+from engine.drivers import _supervision
+from engine.errors import EngineError
+from engine.faults import _ending
+from engine.faults._managed import _ManagedRestart
+from engine.host._open_requests import OpenRequests
+from engine.parameters import param
+from engine.target import WORKER, Node
+from engine.target.capabilities import Captured, Delayed, Effect
+from engine.text import join
+
+POLL_INTERVAL = 0.005  # seconds
+FRESH = NS // 20  # a request of this age has most of its time before it
+RESUME_TIME = 0.05  # seconds for a worker to take a job after its pause
+DRAINED = 5 * NS  # without a listener, after which only kept connections keep a server running
+MAX_REQUESTS = 500  # that are recorded
+
+
+@dataclass(frozen=True)
+class Deploy(_ManagedRestart):
+    """Restart the node while it has work open, with the signal and grace time of its manager."""
+
+    after: float = param(0.0, unit="duration", help="Least wait before the signal.", most=10.0)
+    wait: float = param(3.0, unit="duration", help="Longest further wait for an open request.", most=10.0)
+    backlog: float = param(0.0, unit="duration", help="Pause the node first, so that jobs pile up.", most=5.0)
+
+    measures: ClassVar[str] = "whether the process has ended"
+
+    def line(self, nodes: Sequence[str]) -> str:
+        return f"restart {join(nodes)} with work open"
+
+    def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> str:
+        began, supervision, observed = now_ns(), _supervision.of(driver, node, captured), captured["observed"]
+        time.sleep(self.after)
+        if self.backlog:
+            driver.pause(captured)
+            time.sleep(self.backlog)
+            driver.unpause(captured)
+            time.sleep(RESUME_TIME)
+
+        def stop() -> None:
+            observed["signaled"] = now_ns()
+            supervision.stop()
+            observed["stopped"] = now_ns()
+
+        if requests := _requests_of(node, supervision.state().pid):
+            with closing(requests):
+                self._wait_for_request(requests)
+                since = requests.listened_at  # the last poll before the signal
+                _watch(requests, stop, lambda: driver.signal(captured, "KILL"))
+            accepted = [r for r in requests.seen.values() if r.is_accepted and r.last_seen >= since]
+            observed["requests"] = [[r.received, r.last_seen] for r in accepted[-MAX_REQUESTS:]]
+        else:
+            stop()
+        return Delayed.by((observed["signaled"] - began) / NS)
+
+    def _wait_for_request(self, requests: OpenRequests) -> None:
+        """Prefers a request that has just arrived."""
+        began = now_ns()
+        while (waited := (now_ns() - began) / NS) < self.wait:
+            ages = [r.last_seen - r.received for r in requests.poll() if r.is_accepted]
+            if ages and (min(ages) < FRESH or waited > self.wait / 3):
+                return
+            time.sleep(POLL_INTERVAL)
+
+    def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
+        effect = _ending.restarted(driver, node, captured)
+        return replace(effect, ended=bool(effect.holds))
+
+    def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
+        if self.backlog:
+            driver.unpause(captured)
+        super().heal(driver, node, captured, mark)
+
+
+def _requests_of(node: Node, pid: int) -> OpenRequests | None:
+    with suppress(EngineError, OSError):  # the network of a container is closed to all but root
+        if pid and not node.portless and node.kind != WORKER:
+            return OpenRequests(pid, node.own_endpoint[1])
+    return None
+
+
+def _watch(requests: OpenRequests, stop: Callable[[], None], kill: Callable[[], None]) -> None:
+    """Follows the requests until `stop` returns.
+
+    Some servers go on serving kept connections after they have drained. A balancer would close those, and the run's
+    clients don't, so such a server is killed before its grace time is over.
+    """
+    with ThreadPoolExecutor(1, "stop") as pool:
+        stopping = pool.submit(stop)
+        while wait([stopping], POLL_INTERVAL).not_done:
+            now = requests.poll()
+            if now and all(request.received > requests.listened_at + DRAINED for request in now):
+                kill()
+                break
+    stopping.result()

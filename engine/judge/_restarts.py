@@ -1,0 +1,70 @@
+"""The rows of the measurement `restarts`: how each node took `deploy` or `cold-start`."""
+
+from collections.abc import Sequence
+
+from engine.clock import NS
+from engine.journeys import recorded
+from engine.journeys.recorded import BrokenRequest
+from engine.json_object import Json
+from engine.judge.recording import Recording
+from engine.samples import LineTail, Status
+
+EARLY, LATE = NS // 80, NS // 20  # by which the kernel's time of arrival may differ from that of sending
+NOTICED = NS  # within which a client sees the end of its request
+AFTER_SIGNAL = NS // 50  # a request that ends sooner may have been answered before the signal arrived
+AT_ONCE = NS
+PROLONGED = 3 * NS  # beyond the usual time, a slowed request may rightly exceed a grace time
+
+
+def rows(run: Recording) -> list[Json]:
+    events = {e.data["id"]: e.data for e in run.events if e.kind == "fault" and e.data.get("observed")}
+    return [
+        {
+            "fault": id,
+            "service": event.get("service", run.target.name),
+            "node": node,
+            **(_shutdown(run, observed) if "signaled" in observed else observed),
+        }
+        for id, event in events.items()
+        for node, observed in event["observed"].items()
+    ]
+
+
+def _shutdown(run: Recording, observed: Json) -> Json:
+    signaled, stopped = observed["signaled"], observed.get("stopped", run.end)
+    row = {"signaled_at": run.at(signaled), "stopped_at": run.at(stopped)}
+    if "requests" not in observed:
+        return row
+    passes = run.passes
+    ended, is_good = passes["scheduled"] + passes["latency"], passes["status"] == Status.OK
+    usual = int(passes["latency"][ended < run.first_injection].max(initial=0))
+    broken: list[BrokenRequest] = list(LineTail(run.directory / recorded.BROKEN).read())
+    # Errors of the slowed calls themselves begin before the signal.
+    failed_before = {(r["journey"], r["status"]) for r in broken if signaled - 2 * NS < r["ended"] < signaled}
+    cut = [
+        request
+        for request in _accepted(broken, observed["requests"])
+        if request["ended"] >= signaled
+        and (request["journey"], request["status"]) not in failed_before
+        and (request["ended"] < signaled + AT_ONCE or request["ended"] - request["sent"] < usual + PROLONGED)
+    ]
+    # A pass may fail at its next request, which the node rightly refuses.
+    has_gone_on = is_good | ((passes["node"] & recorded.REQUEST) > 0)
+    finished = sum(
+        bool((has_gone_on & (passes["scheduled"] <= received + EARLY) & (ended >= last_seen)).any())
+        for received, last_seen in observed["requests"]
+        if last_seen >= signaled + AFTER_SIGNAL
+    )
+    return {**row, "finished": finished, "cut_off": [request["status"] for request in cut]}
+
+
+def _accepted(broken: Sequence[BrokenRequest], seen: Sequence[Sequence[int]]) -> list[BrokenRequest]:
+    """Returns the requests that the node had read: each began and ended along with one that it was seen to hold."""
+    left, found = list(broken), []
+    for received, last_seen in seen:
+        for request in left:
+            if -EARLY <= received - request["sent"] <= LATE and 0 <= request["ended"] - last_seen <= NOTICED:
+                left.remove(request)
+                found.append(request)
+                break
+    return found

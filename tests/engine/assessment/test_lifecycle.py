@@ -1,0 +1,98 @@
+"""Deployments and starts without a dependency: their plan, and what the rules make of them."""
+
+from dataclasses import replace
+
+import pytest
+
+from engine.assessment import Options, course, reading
+from engine.assessment.plan_parts import CHECK, Try
+from engine.assessment.questions import Questions, Subject, named
+from engine.assessment.reporting import report
+from engine.errors import Refused
+from engine.verdict import Judgement, Verdict
+from tests.support.applications import planned, service
+from tests.support.assessed import ABANDONED, BOTH, DRAINED, STARTED, Taken, result, shop_plan, step, tried
+
+EXIT = {"status": 1, "how": "exited with status 1", "back_at": 6.5}
+START, DEPLOY = step("api", "cache", ["cold-start"]), step("api", "api", ["deploy"])
+PLAN = replace(shop_plan(), steps=(START, DEPLOY))
+
+
+def runs(asked, taken):
+    return [tried(PLAN, asked.key, {asked.key: taken}, run) for run in "12"]
+
+
+def findings(asked, taken):
+    return report(PLAN, runs(asked, taken)).findings
+
+
+def test_an_exit_at_the_start_is_only_start_order_although_the_rollback_revives_the_node():
+    (found,) = findings(START, Taken(failing=BOTH, calls=16, exits=[EXIT], restart=ABANDONED))
+    assert found.key == "start-order:api:cache"
+    assert found.text.endswith("it exited with status 1 at its start, and nothing started it again.")
+    assert found.evidence[0].text == "n1 exited with status 1"
+
+
+def test_a_supervisor_that_brings_the_caller_back_is_sound_even_if_it_takes_long():
+    found = report(PLAN, runs(START, Taken(6, BOTH, until=30, calls=16, exits=[EXIT], restart=STARTED)))
+    assert not found.findings
+    assert {cell.impact for cell in found.matrix} == {"untested"}
+
+
+def test_a_caller_that_never_connects_is_start_order():
+    assert [f.kind for f in findings(START, Taken(failing=BOTH, stuck=BOTH, restart=STARTED))] == [
+        "start-order"
+    ]
+
+
+def test_refused_connections_during_a_deployment_are_sound():
+    assert not findings(DEPLOY, Taken(failing=BOTH, restart=DRAINED))
+
+
+def test_jobs_that_a_deployment_loses_are_one_finding():
+    (found,) = findings(DEPLOY, Taken(lost={"mailed": 2}, restart=DRAINED))
+    assert (found.kind, found.effect) == ("unclean-shutdown", "mailed")
+
+
+def test_a_deployment_without_an_open_request_closes_only_a_finding_about_jobs():
+    (jobs,) = findings(DEPLOY, Taken(lost={"mailed": 2}, restart=DRAINED))
+    (requests,) = findings(DEPLOY, Taken(failing=["order"], restart=DRAINED | {"cut_off": [0]}))
+    idle = runs(DEPLOY, Taken(restart=DRAINED | {"finished": 0}))
+    assert reading.passed(jobs, PLAN, idle)
+    assert not reading.passed(requests, PLAN, idle)
+    assert reading.passed(requests, PLAN, runs(DEPLOY, Taken(restart=DRAINED)))
+
+
+def test_a_finding_closes_after_its_step_has_gained_a_question():
+    (old,) = report(
+        shop_plan(), [tried(shop_plan(), "worker", {"worker": Taken(lost={"mailed": 2})}, "1")]
+    ).findings
+    plan = replace(PLAN, steps=(step("worker", "worker", ["node-killed", "deploy"]),))
+    assert reading.passed(old, plan, [tried(plan, "worker", {}, "2")])
+
+
+def test_guard_rails_against_restarts_leave_the_other_questions():
+    def allow(document):
+        if "cold-start" in document["faults"][-1]:
+            raise Refused("No restarts.")
+
+    plan = planned(Options(only=("model",)), allow)
+    assert [one.key for one in (*plan.steps, *plan.repairs)] == ["ads -> model", "model", CHECK]
+    assert [gap.reason for gap in plan.not_tested if gap.question == "cold-start"] == ["No restarts."]
+
+
+def test_the_dependency_of_a_container_gets_the_fault_itself():
+    node = replace(service("ads").nodes[0], control="docker", control_params={"container": "ads"})
+    caller = replace(service("ads"), nodes=(node,))
+    ways = named("cold-start").scenarios(Subject(service("model"), Questions(5), True, caller=caller))
+    assert {outage.service for outage, _ in ways} == {"model"}
+
+
+@pytest.mark.parametrize(("key", "action"), [("api -> db (cold-start)", "run"), ("api -> db", "wait")])
+def test_only_a_cold_start_lets_the_assessment_restart_a_broken_caller(key, action):
+    plan = planned(Options(only=("db", "ads")))
+    asked = plan.step(key)
+    broken = result(asked, [Taken(failing=BOTH, stuck=BOTH)])
+    broken = replace(broken, evidence=(Judgement("recovery", Verdict.VIOLATED, ""),))
+    check = replace(result(plan.step(CHECK), []), ending="failed")
+    assert course.next_action(plan, [Try(key, "1", broken), Try(CHECK, "2", check)]).kind == action
