@@ -70,6 +70,11 @@ def refuse_beyond_links(to: Destination, hows: Sequence[LinkDisturbance]) -> Non
     for how in hows:
         if "answer" in how:
             raise Refused("A link can't answer blocked calls.", "Remove `answer`, or use the fault reset.")
+        if "fail_lookups" in how:
+            raise Refused(
+                f"Can't fail the lookups of {to.name}: neither a link nor exec sees them.",
+                "Call it directly, and run chaosboard as root.",
+            )
         if why := Link().why_not_disturb(Node(to.name, ""), how):
             raise Refused(why)
 

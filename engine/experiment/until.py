@@ -7,7 +7,8 @@ from typing import ClassVar
 from engine import units
 from engine.text import count
 
-WORDS = {"detected": "detected", "steady": "steady", "new leader": "new_leader"}  # with their fields
+# The conditions without a number, and their fields
+WORDS = {"detected": "detected", "steady": "steady", "new leader": "new_leader", "discarded": "discarded"}
 NOUNS = {
     "pass": "passes",
     "passes": "passes",
@@ -33,6 +34,7 @@ class Until:
     new_leader: bool = False  # a node without the fault leads
     calls: int = 0  # that the fault has hit; `passes` and `detected` then count from the first of them
     at_most: float = 0.0  # seconds after its first hit at which the fault ends, whatever the others say
+    discarded: bool = False  # the caller has closed the silent connections that it used, or does without them
 
     @classmethod
     def read(cls, text: str) -> "Until":

@@ -79,6 +79,11 @@ class Fault(ABC):
         """Where the calls go, if the fault is on the outgoing calls of its nodes."""
         return None
 
+    @property
+    def needs_kernel(self) -> bool:
+        """Whether the fault is on outgoing calls, and neither a link nor `exec` can inject it."""
+        return False
+
     def at_once(self, nodes: int) -> int:
         """How many nodes have the fault at the same time, of `nodes` that it hits."""
         return min(nodes, 1) if self.sequential else nodes

@@ -1,3 +1,4 @@
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -16,6 +17,9 @@ class HttpAbort(_RequestFault):
     status: int = param(503, help="HTTP status code.", least=200, most=599)
     reset: bool = param(False, help="Reset the connection instead of responding.")
     method: str = param("", help="HTTP method of affected requests, for example POST.")
+    retry_after: float = param(
+        0.0, unit="duration", help="Send Retry-After, rounded up to whole seconds.", most=86400.0
+    )
 
     def line(self, nodes: Sequence[str]) -> str:
         which = self.told(nodes, f"{self.method} requests".strip())
@@ -23,4 +27,6 @@ class HttpAbort(_RequestFault):
 
     def how(self) -> LinkDisturbance:
         answer = {"status": self.status, "reset": self.reset, "method": self.method}
+        if self.retry_after:  # the proxy of another host may be too old to know it
+            answer["retry_after"] = math.ceil(self.retry_after)
         return {"http_abort": {**answer, **self.which()}}

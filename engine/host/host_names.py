@@ -22,6 +22,7 @@ _TYPES = {1: 4, 28: 16}  # A and AAAA, with the size of their addresses
 _HEAD = struct.Struct("!6H")  # id, flags, and the numbers of questions and of three kinds of records
 _RECORD = struct.Struct("!HHIH")  # type, class, time to live, size
 _RECURSION, _RESPONSE = 0x0100, 0x8000
+_CODE, _SERVER_FAILURE = 0x000F, 2
 
 
 def look_up(pid: int, name: str) -> set[bytes]:
@@ -72,6 +73,13 @@ def answered(message: bytes) -> tuple[str, set[bytes]]:
                 at += size
             return name, addresses
     return "", set()
+
+
+def as_failure(response: bytes) -> bytes:
+    """Returns SERVFAIL for the question of a response that `answered` could read."""
+    id, flags, *_ = _HEAD.unpack_from(response)
+    question = response[_HEAD.size : _name(response, _HEAD.size)[1] + 4]
+    return _HEAD.pack(id, flags & ~_CODE | _SERVER_FAILURE, 1, 0, 0, 0) + question
 
 
 def _name(message: bytes, at: int) -> tuple[str, int]:

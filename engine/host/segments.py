@@ -7,6 +7,7 @@ from typing import NamedTuple
 FIN, SYN, RST, ACK = 0x01, 0x02, 0x04, 0x10
 SEQUENCE = 1 << 32  # sequence numbers wrap around here
 _TCP = struct.Struct("!HHIIBB")  # ports, sequence number, acknowledgment, size of the head, flags
+_UDP = struct.Struct("!HHH2x")  # ports, size
 _TTL = 64
 _QUOTED = 68  # bytes of a packet that an ICMP error repeats
 
@@ -69,13 +70,30 @@ def read(packet: bytes) -> Segment | None:
     protocol, start, end = carried(packet)
     if protocol != socket.IPPROTO_TCP or len(packet) < start + _TCP.size:
         return None
-    source, destination = (
-        (packet[12:16], packet[16:20]) if packet[0] >> 4 == 4 else (packet[8:24], packet[24:40])
-    )
+    source, destination = _addresses(packet)
     source_port, destination_port, sequence, acknowledged, words, flags = _TCP.unpack_from(packet, start)
     start += (words >> 4) * 4
     ends = Ends(source, source_port, destination, destination_port)
     return Segment(ends, sequence, acknowledged, flags, packet[start:end], end - start)
+
+
+def _addresses(packet: bytes) -> tuple[bytes, bytes]:
+    return (packet[12:16], packet[16:20]) if packet[0] >> 4 == 4 else (packet[8:24], packet[24:40])
+
+
+def read_datagram(packet: bytes) -> tuple[Ends, bytes] | None:
+    """Returns None for any other protocol than UDP."""
+    protocol, start, end = carried(packet)
+    if protocol != socket.IPPROTO_UDP or len(packet) < start + _UDP.size:
+        return None
+    source, destination = _addresses(packet)
+    source_port, destination_port, _ = _UDP.unpack_from(packet, start)
+    return Ends(source, source_port, destination, destination_port), packet[start + _UDP.size : end]
+
+
+def make_datagram(ends: Ends, data: bytes) -> bytes:
+    head = _UDP.pack(ends.source_port, ends.destination_port, _UDP.size + len(data))
+    return _packet(ends, socket.IPPROTO_UDP, head + data, 6)
 
 
 def make(ends: Ends, flags: int, sequence: int = 0, acknowledged: int = 0) -> bytes:

@@ -13,13 +13,16 @@ ESTABLISHED, SYN_SENT, TIME_WAIT, CLOSE_WAIT, LISTEN = 1, 2, 6, 8, 10
 OPEN = (ESTABLISHED, SYN_SENT, CLOSE_WAIT)  # the states of a socket that its program has not closed
 _QUERY = struct.Struct("=BBxxI")  # family, protocol, states
 _ID = struct.Struct("!HH16s16sI8s")  # ports, addresses, device, cookie
-_INODE = 4 + _ID.size + 16  # its offset in an answer
+_WRITE_QUEUE = 4 + _ID.size + 8  # its offset in an answer; the user and the inode follow
+_KEEPALIVE_TIMER = 2
 _ANY_COOKIE = b"\xff" * 8
 
 
 class Socket(NamedTuple):
     state: int
     inode: int  # 0 once no process has it open
+    unacknowledged: int = 0  # bytes that its program has written
+    keepalive: bool = False  # whether that timer runs; a retransmission hides it
 
 
 class Sockets:
@@ -57,4 +60,5 @@ class Sockets:
 
 
 def _socket(answer: bytes) -> Socket:
-    return Socket(answer[1], struct.unpack_from("=I", answer, _INODE)[0])
+    unacknowledged, _, inode = struct.unpack_from("=III", answer, _WRITE_QUEUE)
+    return Socket(answer[1], inode, unacknowledged, answer[2] == _KEEPALIVE_TIMER)

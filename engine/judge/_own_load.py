@@ -1,7 +1,8 @@
 """Finds the signs that a run's own passes and checks were too many for the application."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from http import HTTPStatus
 from pathlib import Path
 from typing import NamedTuple
 
@@ -11,11 +12,15 @@ from numpy.typing import NDArray
 from engine import samples, state
 from engine.clock import NS
 from engine.experiment import Experiment
+from engine.faults import Fault
+from engine.faults.grpc_abort import GrpcAbort
+from engine.faults.http_abort import HttpAbort
 from engine.journeys import _rate_limits, recorded
 from engine.judge.journey_result import CHECKS, LOGINS, PASSES, OwnLoad, Rejections
 from engine.judge.recording import Recording
 from engine.samples import Samples, Status
 
+COOL_DOWN = 5.0  # seconds after a rollback in which a caller may still honor the fault's rejections
 MIN_TIMEOUTS = 3
 MIN_STREAKS = 3  # of rejections between good answers, which tell a limiter that refills from an outage
 
@@ -33,8 +38,17 @@ class Lane(NamedTuple):
         return int(self.sent["scheduled"][self.rejected][0])
 
 
-def lanes(experiment: Experiment, directory: Path, since: int, first_fault: int) -> Iterator[Lane]:
-    """Those in which a rate limiter may have rejected requests after `since`. Times are monotonic ns."""
+def lanes(
+    experiment: Experiment,
+    directory: Path,
+    since: int,
+    first_fault: int,
+    throttled: Sequence[tuple[int, int]] = (),
+) -> Iterator[Lane]:
+    """Those in which a rate limiter may have rejected requests after `since`. Times are monotonic ns.
+
+    In the `throttled` periods, the application may only pass on the rejections of a fault.
+    """
     is_fresh = bool(experiment.pace and experiment.pace.measure)  # no earlier fault explains a 503
     for of, sent, errors, logins in _sent(experiment, directory):
         limited, likely, unavailable = (
@@ -42,6 +56,9 @@ def lanes(experiment: Experiment, directory: Path, since: int, first_fault: int)
             for test in (_rate_limits.is_limited, _rate_limits.may_be_limited, _rate_limits.is_unavailable)
         )
         likely |= unavailable & (sent["scheduled"] + sent["latency"] < first_fault) & is_fresh
+        for start, end in throttled:
+            outside = (sent["scheduled"] + sent["latency"] < start) | (sent["scheduled"] > end)
+            limited, likely = limited & outside, likely & outside
         rejected = likely if len(_streaks(sent, likely)) >= MIN_STREAKS else limited
         if rejected.any():
             first = sent[rejected][0]
@@ -90,6 +107,22 @@ def _too_high(run: Recording) -> float | None:
     return max(journey.rate for journey in run.experiment.journeys)
 
 
+def _throttled(run: Recording) -> Iterator[tuple[int, int]]:
+    throttling = {f"f{i}" for i, step in enumerate(run.experiment.faults) if _throttles(step.fault)}
+    for fault in run.faults:
+        if fault.id.partition(".")[0] in throttling:
+            yield (
+                run.ns(fault.injected_at),
+                run.ns(fault.healed_at + COOL_DOWN) if fault.healed_at else run.end,
+            )
+
+
+def _throttles(fault: Fault) -> bool:
+    if isinstance(fault, GrpcAbort):
+        return fault.code == "RESOURCE_EXHAUSTED"
+    return isinstance(fault, HttpAbort) and fault.status == HTTPStatus.TOO_MANY_REQUESTS
+
+
 def measured(run: Recording) -> OwnLoad | None:
     """None unless the experiment has `pace`."""
     experiment, start = run.experiment, state.read(run.directory / recorded.START) or {}
@@ -105,7 +138,7 @@ def measured(run: Recording) -> OwnLoad | None:
             admitted=round(_admitted(lane, wait if lane.of == PASSES else 0.0), 3),
             other_errors=bool((lane.sent["status"][~lane.rejected] != Status.OK).any()),
         )
-        for lane in lanes(experiment, run.directory, run.zero or 0, first_fault)
+        for lane in lanes(experiment, run.directory, run.zero or 0, first_fault, list(_throttled(run)))
         for ended in [lane.sent["scheduled"] + lane.sent["latency"]]
     ]
     took = (own["latency"][own["status"] == Status.OK] for own in _health_checks(experiment, run.directory))

@@ -3,6 +3,7 @@
 from base64 import b64decode
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from itertools import groupby
 from typing import Any, NotRequired, TypedDict
 
 import numpy as np
@@ -10,6 +11,7 @@ import numpy as np
 from engine.clock import NS
 from engine.faults import Fault
 from engine.faults._link import _LinkFault
+from engine.proxy._silenced import Silence
 from engine.proxy.meter import Outcome
 
 FILE_NAME = "calls.jsonl"
@@ -34,6 +36,7 @@ class Line(TypedDict):
     ended: str
     waiting: str
     clients: NotRequired[list[str]]
+    silences: NotRequired[list[Silence]]
     service: NotRequired[str]  # of the node; the target if empty
 
 
@@ -55,6 +58,7 @@ class Metered:
     gaps: list[tuple[int, int]] = field(default_factory=list)  # in which calls were missed
     connecting: list[tuple[int, Calls]] = field(default_factory=list)  # each reading's time and open attempts
     clients: set[str] = field(default_factory=set)
+    silences: dict[int, list[Silence]] = field(default_factory=dict)  # as last read, by when they began
     service: str = ""  # of the node; the target if empty
 
     def calls(self) -> Calls:
@@ -115,6 +119,8 @@ class CallLog:
             if line["missed"]:
                 meter.gaps.append((meter.until, line["now"]))
             meter.clients.update(line.get("clients", ()))
+            for began, together in groupby(line.get("silences", ()), lambda silence: silence["began"]):
+                meter.silences[began] = list(together)
             waiting = unpack(line["waiting"])
             meter.connecting.append((line["now"], waiting[waiting["outcome"] == Outcome.CONNECTING]))
             meter.offset, meter.until, meter.waiting = min(meter.offset, offset), line["now"], line["waiting"]

@@ -16,6 +16,22 @@ class CallsOfJourney(JsonObject):
 
 
 @dataclass(frozen=True)
+class DeadConnections(JsonObject):
+    """The connections that `half-open` silenced. Each time is the longest, and null without such a connection."""
+
+    count: int
+    discarded: Annotated[int, "that the caller or its kernel closed"] = 0
+    discarded_after: Annotated[float | None, "from the first write to that"] = None
+    kept_for: Annotated[float | None, "from the first write to the rollback, of those that stayed open"] = (
+        None
+    )
+    reused_for: Annotated[float | None, "the same of those to which the caller kept writing"] = None
+    listened_for: Annotated[
+        float | None, "of those that missed a message, with no write and no keepalive"
+    ] = None
+
+
+@dataclass(frozen=True)
 class CallsUnderFault(JsonObject):
     """The calls that began during one fault with `to`. Counts are of all nodes, waits of those with the fault."""
 
@@ -46,3 +62,4 @@ class CallsUnderFault(JsonObject):
     died_after: Annotated[float | None, "the longest wait of these"] = None
     first_at: Annotated[float | None, "when the first call met the fault, in seconds of the run"] = None
     client: Annotated[str, "the product in the User-Agent of plain HTTP/1 calls; empty if they differ"] = ""
+    dead: Annotated[DeadConnections | None, "null unless `half-open` hit a connection"] = None

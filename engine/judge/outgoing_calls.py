@@ -9,7 +9,7 @@ import numpy as np
 from engine import text
 from engine.clock import NS
 from engine.experiment import Expect, Step
-from engine.judge import call_log
+from engine.judge import _dead_connections, call_log
 from engine.judge.call_log import CallLog, Calls, begun, calls_of
 from engine.judge.call_result import CallsOfJourney, CallsUnderFault
 from engine.judge.expectations import not_tested
@@ -86,6 +86,7 @@ def _measure(run: Recording, log: CallLog, fault: Fault, to: str) -> tuple[Calls
         _with_waits(figures, met, end),
         client=clients.pop() if len(clients) == 1 else "",
         first_at=round((max(start, int(met["began"].min())) - run.ns(0)) / NS, 6) if len(met) else None,
+        dead=_dead_connections.between(own, start, end),
         connecting_for=_most((end - np.array(attempts)) / NS),
     )
     if not meters or any(meter.has_gap(start, end) for meter in meters):

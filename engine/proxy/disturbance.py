@@ -59,6 +59,9 @@ def toxics(mark: str, how: Mapping[str, Any], until: float, protocol: str = "tcp
     ]
     if at := options.pop("hang", None):
         toxics.append(_toxic(mark, "hang", "downstream", {"connect": at == "connect"}, until))
+    for type, stream in (("half_open", "downstream"), ("disconnect", "upstream")):
+        if options.pop(type, None):
+            toxics.append(_toxic(mark, type, stream, {}, until))
     if options:
         raise ValueError(f"unknown: {', '.join(options)}")
     return toxics

@@ -1,5 +1,6 @@
 """Counts the requests, connections or datagrams that a disturbance has changed on a link."""
 
+import time
 from typing import Protocol
 
 
@@ -10,10 +11,11 @@ class Counted(Protocol):
 
 
 class Hits:
-    __slots__ = ("count",)
+    __slots__ = ("count", "since")
 
     def __init__(self) -> None:
         self.count = 0
+        self.since = time.monotonic_ns()
 
     def add(self, connection: Counted) -> None:
         """Counts a connection once, however often and in whichever direction it is hit."""

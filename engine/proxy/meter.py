@@ -14,6 +14,7 @@ from typing import TypedDict
 from engine.clock import NS
 from engine.host.processes import Identity
 from engine.proxy._exits import GRACE, Exits
+from engine.proxy._silenced import Silence
 from engine.proxy.calls import BLOCKING, MAX_GAP, TURN, Calls
 from engine.proxy.http2 import heads
 
@@ -27,6 +28,8 @@ _USER_AGENT = re.compile(
 )
 _MAX_HEAD = 4096  # bytes that are searched for it
 _MAX_CLIENTS = 4
+_MAX_SILENCES = 500
+_SILENCES_KEPT = 5 * NS  # after the last of them has ended
 _DATA, _HEADERS, _RST_STREAM, _END_STREAM = 0, 1, 3, 0x1  # of HTTP/2
 
 
@@ -54,6 +57,7 @@ class Reading(TypedDict):
     first: int  # the number of the first call in `ended`
     ended: str  # FIELDS integers of 64 bits for each call, in base64
     waiting: str  # likewise, up to `now`; and calls that were just given up, whose process may yet exit
+    silences: list[Silence]  # the connections that `half-open` has hit
 
 
 class Meter:
@@ -61,6 +65,7 @@ class Meter:
         self.open: set[Conversation] = set()
         self.tls = False
         self.clients: set[str] = set()
+        self.silences: deque[Silence] = deque(maxlen=_MAX_SILENCES)
         self._id = os.urandom(8).hex()
         self._connections = 0
         self._count = 0  # of calls that have ended
@@ -111,6 +116,8 @@ class Meter:
 
     def reading(self, now: int) -> Reading:
         self._settle(now)
+        if all(now - silence["until"] > _SILENCES_KEPT for silence in self.silences):
+            self.silences.clear()
         ended, self._old, self._new = self._old + self._new, self._new, array("q")
         waits = sorted(wait for conversation in self.open for wait in conversation.waits())[:MAX_CALLS]
         waiting = array("q", [value for began, outcome in waits for value in (began, now, outcome)])
@@ -125,6 +132,7 @@ class Meter:
             "first": self._count - len(ended) // FIELDS,
             "ended": b64encode(ended).decode(),
             "waiting": b64encode(waiting).decode(),
+            "silences": list(self.silences),
         }
 
 

@@ -143,6 +143,7 @@ class JourneyGenerator:
         self._gaps: list[tuple[int, int]] = []  # times without passes that are not written yet
         self._rolled_back: int | None = None  # once the run is over; see `JourneyProcess.ask_to_stop`
         self._hurry = False
+        self._is_paused = False
         self._early: asyncio.Task[None] | None = None
 
     def follow(self, message: Json) -> None:
@@ -160,6 +161,8 @@ class JourneyGenerator:
             for track in self._tracks:
                 track.failures.faults_changed(message["faults_changed"])
                 track.answers.faults_changed()
+        elif "paused" in message:
+            self._is_paused = message["paused"]
         elif "patient" in message:
             for track in self._tracks:
                 track.player.context.patience.switch(on=message["patient"])
@@ -285,6 +288,8 @@ class JourneyGenerator:
 
     def _due(self, track: _Track, scheduled: int) -> None:
         """Passes that this machine let go by are left out: all at once, they would overload the service."""
+        if self._is_paused:
+            return
         if self._look_at_clock() - scheduled <= MAX_STALL_NS:
             self._open[self._loop.create_task(self._play(track, scheduled))] = scheduled
         elif not self._gaps or scheduled > self._gaps[-1][1]:

@@ -98,6 +98,10 @@ class JourneyProcess:
             self._is_patient = on
             self._child.tell({"patient": on})
 
+    def pause(self, *, on: bool) -> None:
+        if self._child:
+            self._child.tell({"paused": on})
+
     def end_surge(self) -> bool:
         """Returns the journeys to their own rates. False where they have these already."""
         if not self._child or self._rate_factor == 1:

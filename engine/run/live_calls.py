@@ -53,6 +53,7 @@ class LiveCalls:
             "ended": b64encode(ended[max(0, calls - first) :].tobytes()).decode(),
             "waiting": reading["waiting"],
             "clients": reading.get("clients", []),  # the proxy of another host may be older
+            "silences": reading.get("silences", []),
         }
 
     def is_complete(self, end: int) -> bool:

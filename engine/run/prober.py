@@ -15,6 +15,7 @@ import os
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -59,6 +60,7 @@ class Prober:
         self.writer = Writer(directory / "samples.bin")
         self._sink = untested.Sink(self.writer, directory)
         self.lanes: list[Lane] = []
+        self._is_paused = False
         self.tickers: list[Ticker] = []
         self.watch: LeaderWatch | None = None
         self.balance: BalanceWatch | None = None
@@ -83,7 +85,7 @@ class Prober:
             if row.get("entry") and (entry := service.entry_node):
                 lanes.append(Lane(_session(probe, entry, deadlines), sink, i, AT_ENTRY, deadlines))
             self.lanes += lanes
-            self._schedules.append((_fire_all(lanes), round(float(row["every"]) * NS), JITTER))
+            self._schedules.append((partial(self._fire, lanes), round(float(row["every"]) * NS), JITTER))
         if leader := spec.get("leader"):
             probe = build(REGISTRY.get(leader["kind"], "leader.kind"), {}, "leader")
             self.watch = LeaderWatch(probe, self.target, directory / "leaders.jsonl")
@@ -93,6 +95,17 @@ class Prober:
         if balancers:
             self.balance = BalanceWatch(balancers, directory / "balance.jsonl")
             self._schedules.append((self.balance.tick, round(BALANCE_INTERVAL * NS), 0.0))
+
+    def _fire(self, lanes: list[Lane], scheduled: int) -> None:
+        for lane in () if self._is_paused else lanes:
+            lane.fire(scheduled)
+
+    def handle(self, message: Any) -> None:
+        """The parent pauses or resumes the checks, or sends a service whose nodes have moved."""
+        if "paused" in message:
+            self._is_paused = message["paused"]
+        else:
+            self.follow(message)
 
     def follow(self, document: TargetDocument) -> None:
         """Checks the nodes of a service at their new addresses from now on."""
@@ -175,19 +188,11 @@ def _session(probe: Probe, node: Node, deadlines: Deadlines) -> CheckedSession:
     return session
 
 
-def _fire_all(lanes: list[Lane]) -> Callable[[int], None]:
-    def tick(scheduled: int) -> None:
-        for lane in lanes:
-            lane.fire(scheduled)
-
-    return tick
-
-
 async def main(pipe: ParentPipe, spec: ProberSpec) -> None:
     hurry()
     prober = Prober(spec)
     keep_pauses_short()
-    await prober.run(pipe.ending(prober.follow))
+    await prober.run(pipe.ending(prober.handle))
     say("done")
     sys.stdout.flush()
     os._exit(0)  # whatever is still open belongs to nodes that do not answer

@@ -21,6 +21,7 @@ from engine.inspection.checks import TIMEOUT, NodeSeen, unreachable
 from engine.judge.result import Result
 from engine.probes import Probe
 from engine.run import _exited_nodes, refusals, unused_addresses
+from engine.run._idle import Idle
 from engine.run._pace_watch import PaceWatch
 from engine.run.aborts import why_abort
 from engine.run.balance_watch import why_not_readable
@@ -422,8 +423,10 @@ class _Run:
         """Injects all faults and rolls them back; with `after_each`, only the next one and those `during` it."""
         self.injector.release(began)
         watches: dict[str, UntilWatch] = {}
+        idle = Idle(self.journeys, self.observers, self.directory)
         while not self.injector.settled():
             self.journeys.be_patient(on=self.injector.awaits_timeouts)
+            idle.follow(self.injector.windows, began)
             self.injector.tick(began)
             self.journeys.follow_faults(self.injector.windows)
             self.tick()
@@ -436,6 +439,7 @@ class _Run:
             time.sleep(EMIT_INTERVAL if self.injector.calm_for(EMIT_INTERVAL) else TICK_INTERVAL)
         for text in self.injector.drop_missed():
             self.report.emit("note", level="warn", text=text)
+        idle.pause(on=False)
         self.journeys.be_patient(on=False)
         self.rolled_back = now_ns()
 

@@ -8,8 +8,9 @@ import numpy as np
 from engine import samples
 from engine.clock import NS, now_ns
 from engine.experiment.until import Until
+from engine.faults._open_connections import NOTHING_TO_HIT
 from engine.journeys import recorded
-from engine.judge import call_log
+from engine.judge import _dead_connections, call_log
 from engine.judge.call_log import CallLog, Calls, Metered
 from engine.judge.leadership import leaders
 from engine.judge.readings import readings
@@ -22,6 +23,7 @@ from engine.samples import LineTail, Samples, Status, Tail
 LOOK_INTERVAL = NS // 4
 QUIET = 10.0  # seconds for which a fault waits for its first hit, and for timeouts while no call waits
 UNUSED = 40.0  # seconds without any call after which a fault with `at most` no longer waits for one
+UNHARMED = 3.0  # seconds of good passes which show that a caller does without its dead connections
 NO_ATTEMPT = 3.0  # seconds for which a hang at connect waits for a caller that neither connects nor waits
 # By the `at` of a hang: the calls that count as timeouts, and those that keep the fault active
 _TIMEOUTS: dict[str, tuple[tuple[Outcome, ...], tuple[Outcome, ...]]] = {
@@ -52,6 +54,8 @@ class UntilWatch:
             return False
         before, self._looked_at, lasted = self._looked_at, now, (now - self._began) / NS
         self._calls.add(self._call_file.read())
+        if self._window.effect == NOTHING_TO_HIT and not self._window.step.fault.needs_kernel:
+            return self._fewest(self._ended_passes()) > 0  # unlike a lookup, no connection can be hit later
         if until.calls or until.at_most:
             has_enough = self._has_hit(until.calls, before)
             if self._first_hit is None:
@@ -70,6 +74,7 @@ class UntilWatch:
                 or self._has_given_up(until.timeouts, lasted=(now - (self._first_hit or self._began)) / NS)
             )
             and (not until.detected or self._is_detected(passes))
+            and (not until.discarded or self._has_discarded(passes))
             and (not until.steady or self._is_steady())
             and (not until.new_leader or self._has_new_leader())
         )
@@ -148,6 +153,20 @@ class UntilWatch:
             return False  # only the shortest wait of several batches comes close to the timeout
         is_longer = waiting["ended"] - waiting["began"] > (given_up["ended"] - given_up["began"]).max()
         return not (is_longer | (waiting["began"] < given_up["began"][:times][-1])).any()
+
+    def _has_discarded(self, passes: Samples) -> bool:
+        """One discarded connection stands for the rest of its pool, unless another one has been kept for longer."""
+        now = now_ns()
+        if not (dead := _dead_connections.between(self._meters(), self._window.injected_at or 0, now)):
+            return True
+        if dead.listened_for and any(journey.effects for journey in self._metrics.experiment.journeys):
+            return False
+        if dead.kept_for is None or dead.kept_for < (dead.discarded_after or 0.0):
+            return True
+        failed = passes[passes["status"] != Status.OK]
+        since = failed["scheduled"].max(initial=now - int(dead.kept_for * NS))
+        is_unharmed = passes["scheduled"].max(initial=0) - since >= UNHARMED * NS
+        return bool(is_unharmed and not (failed["status"] == Status.TIMEOUT).any())
 
     def _is_detected(self, passes: Samples) -> bool:
         failed = np.unique(passes["probe"][passes["status"] != Status.OK]).tolist()

@@ -13,6 +13,9 @@ class LinkDisturbance(TypedDict, total=False):
     direction: str  # both (the default), to-node or from-node
     cut: bool  # holds all data back, and loses none; datagrams are lost
     hang: str  # read: holds responses back, but not those of logins; connect: also ignores handshakes
+    half_open: bool  # connections that are open now pass no packet any more
+    disconnect: bool  # connections that are open now are reset
+    fail_lookups: bool  # of the destination of outgoing calls; only the kernel can
     answer: str  # of a cut of outgoing calls, as in PacketDisturbance; only the kernel can
     delay: float  # each way
     jitter: float

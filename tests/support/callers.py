@@ -21,7 +21,7 @@ pool = {}
 def give_up(*_):
     raise TimeoutError
 signal.signal(signal.SIGUSR1, give_up)
-def call(address, pooled="", timeout=60, size=0):
+def call(address, pooled="", timeout=60, size=0, option=()):
     connection = pool.get(pooled) or http.client.HTTPConnection(address, timeout=timeout)
     if connection.sock:
         connection.sock.settimeout(timeout)
@@ -29,6 +29,7 @@ def call(address, pooled="", timeout=60, size=0):
     try:
         connection.request("POST", "/", b"x" * size)
         port, answer = connection.sock.getsockname()[1], connection.getresponse()
+        option and connection.sock.setsockopt(*option)
         return {"status": answer.status, "size": len(answer.read()), "seconds": time.monotonic() - began, "port": port}
     except (OSError, http.client.HTTPException) as error:
         pooled = ""

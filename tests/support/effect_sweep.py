@@ -4,10 +4,11 @@
 """
 
 import json
+import socket
 import sys
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -21,7 +22,7 @@ from engine.faults import REGISTRY
 from engine.json_object import Json
 from engine.run import runner
 from engine.run.injector import Injector
-from engine.target import Target
+from engine.target import Target, split_address
 from tests.support.deadline import until
 from tests.support.patience import bear_stalls
 from tests.support.wardens import end_warden
@@ -48,6 +49,7 @@ ACTION = {
     "verify": "chaosfile.actions.is_gone",
     **dict.fromkeys(("arguments", "rollback_arguments", "verify_arguments"), FILE),
 }
+OF_OPEN_CONNECTIONS = ("half-open", "disconnect")
 MESH = {"resource": {"kind": "PodChaos", "spec": {"action": "pod-failure"}}}
 SCENES = {
     "kill": Scene("process", r"pid \d+"),
@@ -84,6 +86,8 @@ SCENES = {
     "http-abort": Scene("link", _hit("request")),
     "http-delay": Scene("link", _hit("request")),
     "hang": Scene("link", _hit("connection")),
+    "half-open": Scene("link", _hit("connection")),
+    "disconnect": Scene("link", _hit("connection")),
     "lose-response": Scene("link", _hit("request")),
     "grpc-abort": Scene("grpc", _hit("request")),
     "isolate": Scene("container", r"."),
@@ -155,7 +159,7 @@ def injected(name: str, service: Json, params: Json, lasts: str) -> Json:
             driver.prepare(node)
     injector = Injector(experiment, target, state.root(), name, lambda window: None)
     try:
-        with _client(target):
+        with _client(target), _pooled(target) if name in OF_OPEN_CONNECTIONS else nullcontext():
             began = now_ns()
             until(lambda: injector.tick(began) or injector.settled())
     finally:
@@ -186,6 +190,10 @@ def _client(target: Target) -> Iterator[None]:
         yield
     finally:
         over.set()
+
+
+def _pooled(target: Target) -> socket.socket:
+    return socket.create_connection(split_address(target.nodes[0].address))
 
 
 def params_of(name: str, data: Path | None = None) -> Any:

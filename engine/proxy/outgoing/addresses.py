@@ -41,6 +41,9 @@ class Addresses:
             port in ports and address in self._found.get(name, ()) for name, ports in self.names.items()
         )
 
+    def is_named(self, asked: str) -> bool:
+        return asked in self._asked
+
     def learn(self, name: str, addresses: set[bytes]) -> bool:
         """Whether one of them is new. A failed lookup changes nothing."""
         before, now = self._found.get(name, {}), time.monotonic()

@@ -17,7 +17,7 @@ from engine.target.disturbances import LinkDisturbance
 
 KEYS = frozenset({
     "answer", "behind", "cut", "delay", "direction", "distribution", "duplicate", "hang", "jitter", "loss", "rate",
-    "reorder", "reset",
+    "reorder", "reset", "disconnect", "fail_lookups", "half_open",
 })  # fmt: skip
 _SPARED = {"to-node": False, "from-node": True}  # by direction: whether it spares packets that leave
 
@@ -44,7 +44,9 @@ class Disturbance:
 
     @property
     def unit(self) -> str:
-        return "connection" if "reset" in self.how or "hang" in self.how else "packet"
+        if "fail_lookups" in self.how:
+            return "lookup"
+        return "connection" if self.how.keys() & {"reset", "hang", "disconnect", "half_open"} else "packet"
 
     def drops(self) -> bool:
         return bool(self.how.get("cut")) or random.random() < self.how.get("loss", 0.0)
@@ -96,7 +98,7 @@ class Packets:
 
     def _answer(self, answer: str, packet: Packet, segment: Segment, *, leaves: bool) -> None:
         if answer == "reset" and leaves:
-            self._reset(segment)
+            self.reset(segment)
         elif answer in ("reset", "unreachable"):
             made = (
                 segments.reset_for(segment)
@@ -108,7 +110,7 @@ class Packets:
     def judge(self, call: Call, packet: Packet, segment: Segment, *, leaves: bool) -> None:
         if leaves and call in self.doomed and not segment.flags & RST:
             self._queue.drop(packet)
-            self._reset(segment)
+            self.reset(segment)
         elif not self.blocks(packet, segment, leaves=leaves):
             self._pass_on(call, packet, segment, leaves=leaves)
 
@@ -136,7 +138,12 @@ class Packets:
         if call.connected:  # else its next packet comes by itself
             self._to_caller.send(segments.make(call.ends.reversed(), ACK))
 
-    def _reset(self, segment: Segment) -> None:
+    def replace(self, packet: Packet, forged: bytes) -> None:
+        """Gives the caller another packet than the one that has arrived."""
+        self._queue.drop(packet)
+        self._to_caller.send(forged)
+
+    def reset(self, segment: Segment) -> None:
         """Resets both ends of the connection on which the caller has sent this."""
         self._to_caller.send(segments.reset_for(segment))
         if segment.flags & ACK:

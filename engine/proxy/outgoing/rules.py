@@ -41,7 +41,7 @@ def table(mark: str, log: int, proxy_port: int) -> str:
             f" set calls{v} {{ type ipv{v}_addr . inet_service . inet_service; flags dynamic; size {MAX_CONNECTIONS}; }}"
             for v in (4, 6)
         ),
-        *(f" chain {name} {{ }}" for name in (CHAIN, "hurt", "destinations", "callers", "marked")),
+        *(f" chain {name} {{ }}" for name in (CHAIN, "hurt", "lookups", "destinations", "callers", "marked")),
         *_chain(
             f"opens {{ type filter hook output priority {first};",
             *(f"{_OPENS} delete @calls{v} {{ {_key(ip, 'd', 's')} }}" for ip, v in _FAMILIES),
@@ -72,6 +72,7 @@ def table(mark: str, log: int, proxy_port: int) -> str:
             "arrives { type filter hook input priority 200;",
             f"meta priority {FORGED:#x} return",
             *_calls("s", "d", "goto hurt"),
+            f"udp sport 53 {nft.LEASED} goto lookups",
         ),
         *_chain(
             "arrived { type filter hook input priority 201;",
@@ -127,6 +128,10 @@ def callers(mark: str, matches: Sequence[str]) -> str:
 
 def gate(mark: str, *, open: bool) -> str:
     return refill(mark, "hurt", [f"goto {CHAIN}"] * open)
+
+
+def lookups(mark: str, *, queued: bool) -> str:
+    return refill(mark, "lookups", [f"goto {CHAIN}"] * queued)
 
 
 def elements(mark: str, verb: str, connections: Collection[Ends]) -> str:

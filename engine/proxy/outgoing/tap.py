@@ -11,7 +11,8 @@ from engine.host.segments import ACK, SYN, Segment
 from engine.proxy.in_container import LEASE
 from engine.proxy.loop import Loop
 from engine.proxy.meter import Meter
-from engine.proxy.outgoing import rules
+from engine.proxy.outgoing import _lookups, rules
+from engine.proxy.outgoing._half_open import HalfOpen
 from engine.proxy.outgoing._hanging import Hanging
 from engine.proxy.outgoing.addresses import Addresses
 from engine.proxy.outgoing.caller import Caller
@@ -44,7 +45,9 @@ class Tap:
         self.calls = Calls(loop, meter, lambda: self._read_log(MAX_BACKLOG))
         self.packets = Packets(loop, self._queue, mark, active)
         self._hanging = Hanging(self._queue, active)
+        self.half_open = HalfOpen(loop, self._queue, self.calls, self.packets, active)
         self._queues_all = False
+        self._failing_lookups: list[Disturbance] = []
         nft.make(mark, {"inet": rules.table(mark, self._log.number, proxy_port)})
         self._queue.attach(mark)
         self._session = nft.Session()  # closing one waits for the kernel, and packets would wait meanwhile
@@ -90,6 +93,17 @@ class Tap:
             if not wanted:
                 self.packets.held.release()
 
+    def fail_lookups(self, disturbances: list[Disturbance]) -> None:
+        """DNS responses wait for a verdict only while some disturbance asks for that."""
+        if bool(disturbances) != bool(self._failing_lookups):
+            self._session.order(rules.lookups(self._mark, queued=bool(disturbances)))
+        self._failing_lookups = disturbances
+
+    def established(self) -> list[Call]:
+        self._read_log(MAX_BACKLOG)
+        connected = [call for call in self.calls.all.values() if call.connected and not call.closed]
+        return [call for call in connected if self.calls.exists(call) and not call.closed]
+
     def renew(self) -> None:
         commands = [nft.renewal(self._mark, LEASE)]
         if ended := self.calls.sweep():  # the kernel may have deleted some, and refuses to do so twice
@@ -110,7 +124,7 @@ class Tap:
 
     def release(self) -> None:
         """To be called when a disturbance has ended. Passes on the packets that no hang holds any more."""
-        for packet in self._hanging.take():
+        for packet in (*self._hanging.take(), *self.half_open.take()):
             self._judge(packet)
 
     def _judge(self, packet: Packet) -> None:
@@ -120,8 +134,13 @@ class Tap:
         elif segment and (call := self.calls.all.get(segment.ends if leaves else segment.ends.reversed())):
             if segment.size and not leaves and call.metered.is_fresh:
                 self._read_log(MAX_BACKLOG)  # it may hold the request that this packet answers
-            if not self._hanging.holds(call, packet, segment, leaves=leaves):
+            holders = self.half_open, self._hanging
+            if not any(holder.holds(call, packet, segment, leaves=leaves) for holder in holders):
                 self.packets.judge(call, packet, segment, leaves=leaves)
+        elif self._failing_lookups and (failure := _lookups.failure_for(packet.data, self._caller, self._to)):
+            self.packets.replace(packet, failure)
+            for disturbance in self._failing_lookups:
+                disturbance.hits += 1
         else:
             self._queue.accept(packet)
 
@@ -162,8 +181,9 @@ class Tap:
         """Passes on what is held, which would be lost with this process."""
         with contextlib.suppress(EngineError), contextlib.closing(self._session):
             self._queue.detach(self._mark)
+        held = *self._hanging.take(), *self.half_open.take(everything=True)
         self.packets.close()
-        for packet in (*self._hanging.take(), *self._queue.receive(packet_queue.MAX_PACKETS)):
+        for packet in (*held, *self._queue.receive(packet_queue.MAX_PACKETS)):
             self._queue.accept(packet)
         self.calls.close()
         for source in (self._queue.socket, self._log.socket):

@@ -112,6 +112,14 @@ class Work:
         elif after is not None:
             reset()
 
+    def _break_open_calls(self, tap: Tap, mark: str, disturbance: Disturbance) -> None:
+        for call in tap.established():
+            disturbance.hits += disturbance.unit == "connection"
+            if "half_open" in disturbance.how:
+                self._meter.silences.append(tap.half_open.add(mark, call))
+            else:
+                self._doom(call)
+
     def answer(self, order: Order) -> Answer:
         if order["do"] == "close":
             self.stop()
@@ -144,6 +152,8 @@ class Work:
             self._update()
             for call in list(self.tap.calls.all.values()) if self.tap else ():
                 self._plan_reset(mark, disturbance, call)
+            if self.tap and how.keys() & {"half_open", "disconnect"}:
+                self._break_open_calls(self.tap, mark, disturbance)
         self._ends[mark] = self.loop.after(order["until"] - time.time(), partial(self._clear, mark))
 
     def _clear(self, mark: str) -> None:
@@ -161,6 +171,7 @@ class Work:
         self.loop.priority.update(self, self.tap is not None)  # each new connection waits for this process
         if self.tap:
             self.tap.queue_all(wanted=bool(self._active or self.resets))
+            self.tap.fail_lookups([d for d in self._active.values() if "fail_lookups" in d.how])
 
     def renew(self) -> None:
         if self.tap:

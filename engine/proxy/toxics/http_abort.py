@@ -19,6 +19,7 @@ class HttpAbort(_Requests):
         "reset": False,
         **SELECTION,
     }
+    extra_attributes: ClassVar[Attributes] = {"retry_after": 0}  # seconds
     _over = False
 
     @classmethod
@@ -41,7 +42,7 @@ class HttpAbort(_Requests):
             session.reset(block)
         else:
             status = str(self.toxic.attributes["status"]).encode()
-            session.answer(block, [(b":status", status), (b"content-length", b"0")])
+            session.answer(block, [(b":status", status), (b"content-length", b"0"), *self._more_fields()])
 
     def pass_on(self, piece: bytes) -> None:
         if not self._over:
@@ -53,4 +54,9 @@ class HttpAbort(_Requests):
             phrase = HTTPStatus(status).phrase
         except ValueError:
             phrase = "Unknown"
-        return (f"HTTP/1.1 {status} {phrase}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n").encode()
+        more = b"".join(b"%s: %s\r\n" % (name.title(), value) for name, value in self._more_fields()).decode()
+        return f"HTTP/1.1 {status} {phrase}\r\n{more}Content-Length: 0\r\nConnection: close\r\n\r\n".encode()
+
+    def _more_fields(self) -> list[tuple[bytes, bytes]]:
+        seconds = self.toxic.attributes.get("retry_after", 0)
+        return [(b"retry-after", b"%d" % seconds)] if seconds > 0 else []

@@ -247,6 +247,11 @@ def test_a_name_is_followed_as_the_caller_resolves_it(scene: Scene, tmp_path: Pa
         scene.api("unshare", "--mount", "sh", "-c", script, "sh") as (api, faults),
     ):
         assert "it can't resolve typo" in faults.prepare("x", "partition", to="typo:80")["error"]
+        known["mail.shop.test."] = HUB
+        with faults.during("disconnect", to=name, fail_lookups=True) as id:
+            assert api.call(name)["error"] == "gaierror"
+            assert faults.effect(id)["hits"]
+            assert api.call(f"mail:{PORT}")["status"] == 200
         with faults.during("partition", to=name, answer="reset"):
             assert api.call(name)["errno"] == errno.ECONNREFUSED
             assert api.call(NEAR)["status"] == 200
@@ -295,7 +300,8 @@ def test_a_connection_goes_on_while_the_process_that_holds_its_packet_hangs(scen
 
 
 @pytest.mark.parametrize(
-    ("fault", "params"), [("partition", {}), ("hang", {"at": "connect"}), ("http-delay", {"delay": NEVER})]
+    ("fault", "params"),
+    [("partition", {}), ("hang", {"at": "connect"}), ("http-delay", {"delay": NEVER}), ("half-open", {})],
 )
 def test_calls_pass_again_when_all_of_chaosboard_is_killed(
     scene: Scene, tmp_path: Path, fault: str, params: dict[str, Any]
@@ -303,8 +309,9 @@ def test_calls_pass_again_when_all_of_chaosboard_is_killed(
     far = FarEnd(tmp_path / "far", entering(scene.place, *HERE))
     with caller(entering(scene.place)) as api, far_faults(far, api.node.to_dict()) as faults:
         api.call(FAR, pooled="kept")
+        api.call(FAR, pooled=(old := "old" * (fault == "half-open")))
         id = faults.inject(fault, to=FAR, **params)
-        assert api.call(FAR, timeout=0.2)["error"] == "TimeoutError"
+        assert api.call(FAR, pooled=old, timeout=0.2)["error"] == "TimeoutError"
         assert faults.effect(id)["holds"]
         if fault == "hang":
             api.begin(FAR, pooled="kept")
@@ -317,7 +324,7 @@ def test_calls_pass_again_when_all_of_chaosboard_is_killed(
         until(lambda: not marked(id))
         assert fault != "hang" or api.outcome()["status"] == 200
         assert api.call(FAR)["status"] == 200
-        assert fault != "partition" or api.call(FAR, pooled="kept")["status"] == 200
+        assert fault not in ("partition", "half-open") or api.call(FAR, pooled="kept")["status"] == 200
         until(lambda: not any(map(nft.is_live, networks.inside(scene.place, lambda: nft.read(id)))))
         heal = entering(
             scene.place, sys.executable, "-m", "engine", "heal", "--all", "--state", str(far.state)

@@ -1,0 +1,22 @@
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import ClassVar
+
+from engine.faults._open_connections import _OpenConnectionsFault
+from engine.target.disturbances import LinkDisturbance
+
+
+@dataclass(frozen=True)
+class HalfOpen(_OpenConnectionsFault):
+    """Silence the open connections, as when a NAT gateway forgets them. New ones work.
+
+    No packet is acknowledged, so TCP keepalive and TCP_USER_TIMEOUT act as in a real network.
+    """
+
+    silences: ClassVar[bool] = True
+
+    def line(self, nodes: Sequence[str]) -> str:
+        return f"silence the open connections {self.whom(nodes)}"
+
+    def how(self) -> LinkDisturbance:
+        return {"half_open": True}

@@ -1,0 +1,15 @@
+from typing import ClassVar
+
+from engine.proxy.toxics import Stage
+from engine.proxy.toxics._reset import _Reset
+
+
+class Disconnect(_Reset):
+    """Resets the connections that are older than the toxic."""
+
+    protocols: ClassVar[tuple[str, ...]] = ("tcp",)
+
+    def start(self, before: Stage | None) -> None:
+        if self.flow.connection.began < self.toxic.hits.since:
+            self.count()
+            self.begin(0)

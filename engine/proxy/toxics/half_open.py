@@ -1,0 +1,87 @@
+import socket
+from contextlib import closing, suppress
+from typing import ClassVar
+
+from engine.host.segments import Ends, packed
+from engine.host.tcp_sockets import ESTABLISHED, Sockets
+from engine.proxy._handshakes import ignore_packets
+from engine.proxy._silenced import POLL_INTERVAL, Silenced
+from engine.proxy.connection import Connection
+from engine.proxy.flow import Flow, peek
+from engine.proxy.loop import Timer
+from engine.proxy.toxics import Stage, cut
+
+
+class HalfOpen(cut.Cut):
+    """On connections that are older than the toxic, ignores the client's packets and holds what the node sends."""
+
+    protocols: ClassVar[tuple[str, ...]] = ("tcp",)
+    streams: ClassVar[tuple[str, ...]] = ("downstream",)
+    holds = False
+    flow: Flow
+    _timer: Timer | None = None
+    _caller: Silenced | None = None
+
+    def start(self, before: Stage | None) -> None:
+        super().start(before)
+        connection = self.flow.connection
+        assert isinstance(connection, Connection)
+        self._client = connection.client
+        if connection.began >= self.toxic.hits.since:
+            return
+        self.holds = self.flow.held = True
+        self.count()
+        with suppress(OSError):  # the client has left, or has a Unix socket
+            ignore_packets(self._client)
+            conversations = connection.tap.conversations if connection.tap else {}
+            in_call = any(each.waiting_since for each in conversations.values())
+            self._caller = Silenced(_ends_of_peer(self._client), self.flow.loop.now, in_call=in_call)
+            for meter in conversations:
+                meter.silences.append(self._caller.silence)
+            self._watch(self._caller)
+
+    def _watch(self, caller: Silenced) -> None:
+        self._poll(caller)
+        if caller.silence["closed"]:
+            self.flow.loop.soon(self.flow.connection.abort)
+        else:
+            self._timer = self.flow.loop.after(POLL_INTERVAL, lambda: self._watch(caller))
+
+    def _poll(self, caller: Silenced) -> None:
+        node = self.flow.source
+        with suppress(OSError), closing(Sockets()) as sockets:
+            is_open = node.family == socket.AF_UNIX or _state(node) == ESTABLISHED
+            caller.poll(sockets, self.flow.loop.now, has_message=is_open and bool(peek(node, 1)))
+
+    def take(self, data: bytes) -> None:
+        return super().take(data) if self.holds else self.next.take(data)
+
+    def end(self) -> None:
+        return super().end() if self.holds else self.next.end()
+
+    def release(self) -> None:
+        """Resets a connection with lost data: its next retransmission may be as far away as the fault was long."""
+        if caller := self._caller:
+            self._poll(caller)
+            if caller.silence["writes"] or caller.silence["closed"]:
+                return self.flow.connection.abort()
+        super().release()
+        return self.stop()
+
+    def stop(self) -> None:
+        super().stop()
+        if self._timer:
+            self._timer.cancel()
+            self._timer = None
+        if self.holds:
+            with suppress(OSError):
+                ignore_packets(self._client, on=False)
+
+
+def _state(end: socket.socket) -> int:
+    return end.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 1)[0]
+
+
+def _ends_of_peer(end: socket.socket) -> Ends:
+    peer, own = end.getpeername(), end.getsockname()
+    return Ends(packed(peer[0]) or b"", peer[1], packed(own[0]) or b"", own[1])
