@@ -41,6 +41,8 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     observation = next(o for o in history if (o.run, o.fault.id) == (finding.run, finding.fault))
     if not finding.dependency:  # it happened without the fault, so the fault's evidence would mislead
         return finding
+    if _is_of_dead_connection(finding, observation) and not finding.journey:
+        return replace(finding, missing="A listener on a dead connection gets no error.")
     exits = [row for row in observation.crashes(finding.service) if not _is_recycled(row)]
     if observation.has(Trait.DEPLOYS):
         exits = observation.exits(finding.service)
@@ -76,6 +78,10 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     if not finding.location:
         finding = replace(finding, missing=_missing(finding, observation, source))
     return _advised(finding, finding.kind, observation, history)
+
+
+def _is_of_dead_connection(finding: Finding, observation: Observation) -> bool:
+    return finding.kind == "stale-connection" and observation.has(Trait.SILENCES_OPEN)
 
 
 def _is_recycled(exit: Json) -> bool:
@@ -194,6 +200,10 @@ def _advised(
     if service == finding.dependency:  # a worker names its library when it starts again
         is_worker = paths.in_background(observation.plan, service)
         texts = [row["text"] for row in _rows(observation, "logs", service) if is_worker and row.get("text")]
+    if _is_of_dead_connection(finding, observation):
+        return (
+            finding  # the libraries' fixes check a connection before its use, and that check would hang too
+        )
     if kind == kinds.HARD_DEPENDENCY and observation.has(Trait.WAITS):
         kind = kinds.NO_TIMEOUT
     dependency = paths.service(observation.plan, finding.dependency)

@@ -12,6 +12,7 @@ from engine.assessment import _pace, paths, questions
 from engine.assessment.plan_parts import CHECK, Plan, Step, Try
 from engine.assessment.question_answers import answers, left_exited
 from engine.assessment.questions import Trait
+from engine.faults._open_connections import NOTHING_TO_HIT
 from engine.json_object import Json
 from engine.judge.call_result import CallsUnderFault
 from engine.judge.journey_result import FAILED, UNAFFECTED, UNTESTED, JourneyResult, JourneyUnderFault
@@ -63,7 +64,13 @@ class Observation:
 
     @property
     def traits(self) -> Trait:
-        return questions.named(self.question).traits
+        traits = questions.named(self.question).traits
+        return traits & ~Trait.UNAVAILABLE if self.hit_nothing else traits
+
+    @property
+    def hit_nothing(self) -> bool:
+        """Whether the caller had no open connection, or made no lookup, for a fault that allows that."""
+        return self.fault.effect == NOTHING_TO_HIT
 
     def has(self, trait: Trait) -> bool:
         """Whether its question has the trait."""
@@ -139,6 +146,7 @@ class Observation:
         calls = self.calls
         return bool(
             calls
+            and not self.hit_nothing
             and calls.calls < min(questions.MIN_CALLS, SELDOM * calls.passes)
             and calls.usual_calls_per_pass is not None
             and calls.usual_calls_per_pass < SELDOM
@@ -188,6 +196,8 @@ class Observation:
 
     def is_lasting(self, journey: Seen) -> bool:
         """Whether the journey failed until the rollback, and not only until a breaker opened or a failover ended."""
+        if self.hit_nothing or self.has(Trait.BREAKS_CONNECTIONS):  # the dependency itself was of use
+            return False
         late = self.end - LAST_PART * self._hit_for
         return (
             journey.under.impact == FAILED

@@ -287,7 +287,11 @@ class _Planner:
     def _refusal(self, target: Target, step: ExperimentStep) -> EngineError | None:
         """Looking at nodes takes time, and all faults on the calls to one service take the same way."""
         to = step.fault.destination
-        key = target.name, to.name if to else "", "" if to else repr(step.fault)
+        key = (
+            target.name,
+            to.name if to else "",
+            "" if to and not step.fault.needs_kernel else repr(step.fault),
+        )
         if key not in self._refusals:
             self._refusals[key] = None
             try:

@@ -92,8 +92,9 @@ def _causes(
 
 
 def _fault(observation: Observation) -> tuple[str, str]:
-    """A hang counts as one fault, whether it begins before or after the handshake."""
-    return observation.step.whole, "" if observation.has(Trait.SILENT) else observation.question
+    """A hang counts as one fault, whether it begins before the handshake, after it, or on open connections only."""
+    is_hang = observation.has(Trait.SILENT) or observation.has(Trait.SILENCES_OPEN)
+    return observation.step.whole, "" if is_hang else observation.question
 
 
 def _most_direct(own: Sequence[Sign]) -> Sign:

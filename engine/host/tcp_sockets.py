@@ -13,7 +13,8 @@ ESTABLISHED, SYN_SENT, TIME_WAIT, CLOSE_WAIT, LISTEN = 1, 2, 6, 8, 10
 OPEN = (ESTABLISHED, SYN_SENT, CLOSE_WAIT)  # the states of a socket that its program has not closed
 _QUERY = struct.Struct("=BBxxI")  # family, protocol, states
 _ID = struct.Struct("!HH16s16sI8s")  # ports, addresses, device, cookie
-_WRITE_QUEUE = 4 + _ID.size + 8  # its offset in an answer; the user and the inode follow
+_INODE = 4 + _ID.size + 16  # its offset in an answer
+_WRITE_QUEUE = _INODE - 8
 _KEEPALIVE_TIMER = 2
 _ANY_COOKIE = b"\xff" * 8
 
@@ -21,8 +22,13 @@ _ANY_COOKIE = b"\xff" * 8
 class Socket(NamedTuple):
     state: int
     inode: int  # 0 once no process has it open
-    unacknowledged: int = 0  # bytes that its program has written
-    keepalive: bool = False  # whether that timer runs; a retransmission hides it
+
+
+class Details(NamedTuple):
+    state: int
+    inode: int
+    unacknowledged: int  # bytes that its program has written
+    keepalive: bool  # whether that timer runs; a retransmission hides it
 
 
 class Sockets:
@@ -33,13 +39,19 @@ class Sockets:
 
     def find(self, ends: Ends) -> Socket | None:
         """The socket whose own address is the source."""
+        found = self.details(ends)
+        return Socket(found.state, found.inode) if found else None
+
+    def details(self, ends: Ends) -> Details | None:
         own, other = ends.source.ljust(16, b"\0"), ends.destination.ljust(16, b"\0")
         id = _ID.pack(ends.source_port, ends.destination_port, own, other, 0, _ANY_COOKIE)
         query = _QUERY.pack(ends.family, socket.IPPROTO_TCP, 0) + id
         self._kernel.send(netlink.message(SOCK_DIAG_BY_FAMILY, 0, query))
         kind, answer = next(netlink.messages(self._kernel.recv(4096)))
-        found = _socket(answer) if kind == SOCK_DIAG_BY_FAMILY else None
-        return found if found and found.state != LISTEN else None
+        if kind != SOCK_DIAG_BY_FAMILY or answer[1] == LISTEN:
+            return None
+        (unacknowledged,) = struct.unpack_from("=I", answer, _WRITE_QUEUE)
+        return Details(*_socket(answer), unacknowledged, answer[2] == _KEEPALIVE_TIMER)
 
     def open_to(
         self, ports: Collection[int], states: Collection[int] = OPEN
@@ -60,5 +72,4 @@ class Sockets:
 
 
 def _socket(answer: bytes) -> Socket:
-    unacknowledged, _, inode = struct.unpack_from("=III", answer, _WRITE_QUEUE)
-    return Socket(answer[1], inode, unacknowledged, answer[2] == _KEEPALIVE_TIMER)
+    return Socket(answer[1], struct.unpack_from("=I", answer, _INODE)[0])

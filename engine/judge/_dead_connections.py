@@ -5,9 +5,7 @@ from collections.abc import Iterable
 from engine.clock import NS
 from engine.judge.call_log import Metered
 from engine.judge.call_result import DeadConnections
-from engine.proxy._silenced import Silence
-
-MIN_WRITES = 3  # a request and its cancellation are no further use
+from engine.proxy._silenced import MIN_WRITES, Silence
 
 
 def between(meters: Iterable[Metered], start: int, end: int) -> DeadConnections | None:

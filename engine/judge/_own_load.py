@@ -13,14 +13,14 @@ from engine import samples, state
 from engine.clock import NS
 from engine.experiment import Experiment
 from engine.faults import Fault
-from engine.faults.grpc_abort import GrpcAbort
-from engine.faults.http_abort import HttpAbort
+from engine.faults._requests import _RequestFault
 from engine.journeys import _rate_limits, recorded
 from engine.judge.journey_result import CHECKS, LOGINS, PASSES, OwnLoad, Rejections
 from engine.judge.recording import Recording
 from engine.samples import Samples, Status
 
 COOL_DOWN = 5.0  # seconds after a rollback in which a caller may still honor the fault's rejections
+RESOURCE_EXHAUSTED = 8  # of gRPC
 MIN_TIMEOUTS = 3
 MIN_STREAKS = 3  # of rejections between good answers, which tell a limiter that refills from an outage
 
@@ -118,9 +118,10 @@ def _throttled(run: Recording) -> Iterator[tuple[int, int]]:
 
 
 def _throttles(fault: Fault) -> bool:
-    if isinstance(fault, GrpcAbort):
-        return fault.code == "RESOURCE_EXHAUSTED"
-    return isinstance(fault, HttpAbort) and fault.status == HTTPStatus.TOO_MANY_REQUESTS
+    if not isinstance(fault, _RequestFault):
+        return False
+    http, grpc = fault.how().get("http_abort", {}), fault.how().get("grpc_abort", {})
+    return http.get("status") == HTTPStatus.TOO_MANY_REQUESTS or grpc.get("code") == RESOURCE_EXHAUSTED
 
 
 def measured(run: Recording) -> OwnLoad | None:

@@ -5,6 +5,7 @@ from typing import TypedDict
 from engine.host.segments import Ends
 from engine.host.tcp_sockets import OPEN, Sockets
 
+MIN_WRITES = 3  # that show further use: two may be a request and its cancellation
 POLL_INTERVAL = 0.1  # seconds
 
 
@@ -32,7 +33,7 @@ class Silenced:
 
     def poll(self, sockets: Sockets, now: int, *, has_message: bool) -> None:
         """Learns nothing of a caller in another network."""
-        silence, found = self.silence, sockets.find(self._ends)
+        silence, found = self.silence, sockets.details(self._ends)
         if not found or found.state not in OPEN or self._inode not in (0, found.inode):
             silence["closed"] = bool(found or self._inode)
             return

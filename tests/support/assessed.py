@@ -9,7 +9,7 @@ from engine.assessment.plan_parts import Journey, NotTested, Plan, Service, Step
 from engine.assessment.questions import named
 from engine.assessment.reporting import report
 from engine.assessment.result import Report
-from engine.judge.call_result import CallsOfJourney, CallsUnderFault
+from engine.judge.call_result import CallsOfJourney, CallsUnderFault, DeadConnections
 from engine.judge.journey_result import (
     ChangedAnswers,
     EffectResult,
@@ -84,6 +84,8 @@ class Taken:
     backs_off: bool | None = None
     lost: Mapping[str, int] = field(default_factory=dict)
     duplicated: Mapping[str, int] = field(default_factory=dict)
+    effect: str = "hit 30 calls"
+    dead: DeadConnections | None = None
     untested: str = ""
     exits: Sequence[Mapping[str, object]] = ()  # of the API; `at` and `back_at` count from the injection
     partial: int = 0  # failed orders that were charged, but not stored
@@ -140,7 +142,7 @@ def sound(planned: Step, question: str) -> Taken:
         return Taken(10.0, () if name in OPTIONAL else users)
     if question == asks.SLOW or (name in OPTIONAL and question == asks.HANGING):
         return Taken(slower=users, timeout=timeout)
-    if name in OPTIONAL:
+    if name in OPTIONAL or question == "idle-reset":
         return Taken()
     return Taken(failing=users, timeout=timeout, calls=2 if name == "payments" else 1)
 
@@ -150,7 +152,7 @@ def result(planned: Step, taken: Sequence[Taken]) -> Result:
     faults, at = [], BASELINE
     for i, each in enumerate(taken):
         end = at + each.duration
-        effect = "" if each.untested else "hit 30 calls"
+        effect = "" if each.untested else each.effect
         faults.append(
             Fault(
                 f"f{i}",
@@ -281,6 +283,7 @@ def _calls(planned: Step, fault: Fault, taken: Taken) -> CallsUnderFault:
         calls_per_pass=usual * taken.calls,
         usual_calls_per_pass=usual,
         backs_off=taken.backs_off,
+        dead=taken.dead,
         gave_up=10 if taken.timeout else 0,
         gave_up_after=taken.timeout,
         waiting=10 if taken.waiting else 0,

@@ -22,6 +22,7 @@ LEAST = 2.0  # seconds that each fault lasts
 MIN_PASSES = 3
 MIN_CALLS = 3
 FIRST_CALL = 35.0  # seconds for which a fault waits for a call, as behind a cache or an open circuit breaker
+RETRY_AFTER = 1.0  # seconds that a throttled HTTP call is told to wait
 SPEAKS_HTTP = ("http", "grpc")
 NO_EFFECTS = "Add an effect to a journey that changes data."
 
@@ -35,6 +36,10 @@ class Trait(Flag):
     SILENT = auto()  # calls get no answer at all
     BLOCKS_CONNECTS = auto()  # nor do attempts to connect
     REFUSES = auto()  # connections fail at once
+    THROTTLES = auto()  # calls are rejected as by a rate limit
+    BRIEF = auto()  # the fault does not wait for health checks to notice it
+    BREAKS_CONNECTIONS = auto()  # those that are open, while new ones work
+    SILENCES_OPEN = auto()  # they go silent
     LOSES_RESPONSES = auto()  # requests arrive, and chance picks the responses that don't
     ENDS_NODE = auto()  # a node of the dependency ends, gracefully or not
     KILLS = auto()
@@ -75,7 +80,7 @@ class Asking(NamedTuple):
     def entry(self, limit: float = math.inf) -> Json:
         """As in the `faults` of an experiment, for at most `limit` seconds. A fault with `to` waits for a call."""
         until, longest = self.until, self.longest
-        if until and "to" in self.parameters and limit > longest:
+        if until and "to" in self.parameters and not self.parameters.get("may_miss") and limit > longest:
             until = replace(until, calls=1 if until.timeouts else MIN_CALLS, at_most=longest)
             longest += FIRST_CALL
         timing = {
@@ -131,6 +136,16 @@ class Subject(NamedTuple):
     failover: float = 0.0  # seconds that one may take by the service's settings
     caller: Target | None = None  # whose nodes get the faults, with `at_caller`
     services: Sequence[Target] = ()  # all of the assessment, the entry service first
+
+    @property
+    def is_optional(self) -> bool:
+        """Whether it is an optional dependency, or behind one. A fallback may then need time to set in."""
+        names = {name for service in self.services for name in service.optional}
+        for _ in self.services:
+            names |= {
+                name for service in self.services if service.name in names for name in service.depends_on
+            }
+        return self.service.name in names
 
     @property
     def calls(self) -> Json:

@@ -8,7 +8,7 @@ class Errors(Question):
     circumstance = "while {dependency} answered with errors"
     order = 20
     quick = 6
-    traits = Trait.UNAVAILABLE
+    traits = Trait.UNAVAILABLE | Trait.BRIEF
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
         service = subject.service
@@ -19,4 +19,6 @@ class Errors(Question):
             raise Refused(
                 f"TLS hides the requests to {service.name}.", "Test against an address without TLS."
             )
-        return [[subject.timing.sampled(f"{service.kind}-abort", subject.calls, 10, detected=True)]]
+        return [
+            [subject.timing.sampled(f"{service.kind}-abort", subject.calls, 10, detected=subject.is_optional)]
+        ]

@@ -32,6 +32,9 @@ class BlindHealthCheck(Rule):
     provoked_by = Trait.UNAVAILABLE | Trait.ENDS_NODE
     needs = "a health page, and a dependency that is down"
 
+    def is_tested_by(self, observation: Observation) -> bool:
+        return not observation.has(Trait.BRIEF) and super().is_tested_by(observation)
+
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         for name in dict.fromkeys(journey.service for journey in observation.plan.journeys):
             if not paths.service(observation.plan, name).health_page.strip("/"):
@@ -42,7 +45,8 @@ class BlindHealthCheck(Rule):
             for j in failing_for_health(observation)
             if j.under.probes_stayed_up and not _is_liveness(observation, j.service)
         ]:
-            yield _found(observation, journeys)
+            if not observation.has(Trait.BRIEF):
+                yield _found(observation, journeys)
         elif checked := [j for j in observation.journeys if health_pages(observation, j.service)]:
             yield Clear(checked)
 

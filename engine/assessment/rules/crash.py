@@ -107,7 +107,9 @@ def _found(observation: Observation, service: str, exits: list[Json]) -> Found:
     sentence += f" ({text.count(len(exits), 'exit')} in all)" if len(exits) > 1 else ""
     sentence += ", and nothing started it again" if is_down and exits[-1]["back_at"] is None else ""
     # A supervisor, such as gunicorn's master, kills a process that waits for too long.
-    was_stuck = observation.has(Trait.SILENT) and first["at"] < observation.end
+    was_stuck = (
+        any(map(observation.has, Trait.SILENT | Trait.SILENCES_OPEN)) and first["at"] < observation.end
+    )
     return Found(
         service,
         sentence,

@@ -103,7 +103,11 @@ def _exhausted(observation: Observation, service: str) -> Found | None:
         return None
     taken = growth.sentence(service) if growth else f"{service} took all connections of a pool"
     quote = f", with “{error}”" if error else ""
-    causes = (kinds.NO_TIMEOUT, "stale-connection") if observation.has(Trait.SILENT) else ()
+    causes = (
+        (kinds.NO_TIMEOUT, "stale-connection")
+        if observation.traits & (Trait.SILENT | Trait.SILENCES_OPEN)
+        else ()
+    )
     return Found(
         service,
         f"{taken} {observation.circumstance}, and never gave them back. {still_failed(observation)}{quote}",

@@ -4,7 +4,7 @@ from engine.assessment import kinds, paths
 from engine.assessment.call_signs import calls_of, spread
 from engine.assessment.observations import Observation, Seen, latest_of
 from engine.assessment.plan_parts import DOWN
-from engine.assessment.questions import Trait
+from engine.assessment.questions import RETRY_AFTER, Trait
 from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.judge.call_result import CallsUnderFault
 
@@ -35,6 +35,13 @@ class RetryStorm(Rule):
         elif not (made := _loop(observation, calls)):
             return Clear()
         haste = ", without backoff" if calls.backs_off is False else ""
+        if (
+            observation.has(Trait.THROTTLES)
+            and paths.service(observation.plan, observation.dependency).kind == "http"
+        ):
+            if not _is_hasty(observation, calls, storms):
+                return Clear()
+            haste = ", ignoring Retry-After"
         return Found(
             observation.step.service,
             f"{observation.step.service} made {made} {observation.circumstance}{haste}",
@@ -60,6 +67,16 @@ def _storms(observation: Observation) -> list[_Storm]:
         if (own := calls_of(observation, journey)) and own.calls and own.calls > most * max(own.usual or 0, 1)
     ]
     return sorted(storms, key=lambda storm: -storm.calls)
+
+
+def _is_hasty(observation: Observation, calls: CallsUnderFault, storms: list[_Storm]) -> bool:
+    """Whether no pass lasted long enough to have waited as told before each of its retries."""
+    made, usual = (
+        (storms[0].calls, storms[0].usual) if storms else (calls.calls_per_pass, calls.usual_calls_per_pass)
+    )
+    longest = max(journey.under.longest or 0.0 for journey in observation.journeys)
+    retries = (made or 0.0) / max(usual or 0.0, 1.0) - 1
+    return 2 * longest < retries * RETRY_AFTER
 
 
 def _count(observation: Observation, storm: _Storm, history: History) -> str:

@@ -29,6 +29,8 @@ class SlowRecovery(Rule):
     def check(self, observation: Observation, history: History) -> Outcome | None:
         if not (observation.step.callers and observation.has_recovered and is_back(observation)):
             return None
+        if observation.has(Trait.SILENCES_OPEN):  # TCP's own backoff may outlast the rollback
+            return None
         delays = {journey.name: _delay(observation, journey) for journey in observation.journeys}
         late = sorted(
             (j for j in observation.journeys if delays[j.name] > SLOW), key=lambda j: -delays[j.name]

@@ -1,19 +1,18 @@
 """The packets that the fault `half-open` keeps in the kernel's queue, in both directions.
 
 The rollback delivers them, so no side waits for a retransmission. A connection that its caller has closed is reset
-instead: its request must never arrive, and the server must not keep its locks.
+instead: its request must never arrive, and the server must not keep its locks. So is one that the caller has kept
+using, since TCP would resume it only after a backoff that is nearly as long as the fault.
 """
 
 from dataclasses import dataclass, field
 
 from engine.host.packet_queue import MAX_PACKETS, Packet, Queue
 from engine.host.segments import FIN, RST, Segment
-from engine.proxy._silenced import POLL_INTERVAL, Silence, Silenced
+from engine.proxy._silenced import MIN_WRITES, POLL_INTERVAL, Silence, Silenced
 from engine.proxy.loop import Loop, Timer
 from engine.proxy.outgoing.calls import Call, Calls
 from engine.proxy.outgoing.packets import Disturbance, Packets
-
-MAX_KEPT = 64  # packets of one connection; TCP repeats the others
 
 
 @dataclass
@@ -46,7 +45,7 @@ class HalfOpen:
         if not leaves:
             dead.has_message |= bool(segment.size)
             dead.has_ended |= bool(segment.flags & (FIN | RST))
-        if len(dead.kept) < min(MAX_KEPT, MAX_PACKETS // 2 // len(self._dead)):
+        if len(dead.kept) < MAX_PACKETS // 2 // len(self._dead):
             dead.kept.append((packet, segment))
         else:
             self._queue.drop(packet)
@@ -60,7 +59,8 @@ class HalfOpen:
         for call, dead in list(self._dead.items()):
             has_message = dead.has_message and not dead.has_ended
             dead.caller.poll(self._calls.sockets, self._loop.now, has_message=has_message)
-            if dead.caller.silence["closed"]:
+            silence, is_over = dead.caller.silence, dead.mark not in self._active
+            if silence["closed"] or (is_over and silence["writes"] >= MIN_WRITES):
                 self._packets.doomed.add(call)
                 for packet, segment in self._dead.pop(call).kept:
                     self._queue.drop(packet)

@@ -35,7 +35,7 @@ class HttpAbort(_Requests):
         if self.toxic.attributes["reset"]:
             self.flow.connection.abort()
         else:
-            self.flow.connection.answer_instead(self._answer())
+            self.flow.connection.answer_instead(self._answer(head))
 
     def hit_stream(self, session: Http2Session, block: Block) -> None:
         if self.toxic.attributes["reset"]:
@@ -48,14 +48,16 @@ class HttpAbort(_Requests):
         if not self._over:
             super().pass_on(piece)
 
-    def _answer(self) -> bytes:
+    def _answer(self, head: bytes) -> bytes:
         status = self.toxic.attributes["status"]
         try:
             phrase = HTTPStatus(status).phrase
         except ValueError:
             phrase = "Unknown"
+        # Without a body, some clients free a response that the application has leaked.
+        body = f"{phrase}\n" if status >= HTTPStatus.BAD_REQUEST and not head.startswith(b"HEAD ") else ""
         more = b"".join(b"%s: %s\r\n" % (name.title(), value) for name, value in self._more_fields()).decode()
-        return f"HTTP/1.1 {status} {phrase}\r\n{more}Content-Length: 0\r\nConnection: close\r\n\r\n".encode()
+        return f"HTTP/1.1 {status} {phrase}\r\n{more}Content-Length: {len(body)}\r\nConnection: close\r\n\r\n{body}".encode()
 
     def _more_fields(self) -> list[tuple[bytes, bytes]]:
         seconds = self.toxic.attributes.get("retry_after", 0)

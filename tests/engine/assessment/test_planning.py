@@ -29,17 +29,23 @@ def reasons(plan: Plan) -> dict[str, str]:
 
 def test_each_arrow_and_each_service_is_asked_and_stores_come_late() -> None:
     assert list(asked(usual()).items()) == [
-        ("api -> pay", "slow unreachable hanging down lost-response"),
-        ("api -> ads", "slow errors unreachable hanging down lost-response"),
-        ("ads -> model", "slow errors unreachable hanging down lost-response"),
+        ("api -> pay", "slow half-open unreachable hanging down idle-reset dns lost-response"),
+        (
+            "api -> ads",
+            "slow half-open errors throttled unreachable hanging down idle-reset dns lost-response",
+        ),
+        (
+            "ads -> model",
+            "slow half-open errors throttled unreachable hanging down idle-reset dns lost-response",
+        ),
         ("api", "node-killed deploy"),
         ("ads", "restart node-killed"),
         ("mailer", "node-killed deploy"),
         ("model", "restart node-killed"),
         ("queue", "restart node-killed leader-killed"),
-        ("api -> db", "slow unreachable hanging down"),
-        ("api -> queue", "slow unreachable hanging down"),
-        ("mailer -> queue", "slow unreachable hanging down"),
+        ("api -> db", "slow half-open unreachable hanging down idle-reset dns"),
+        ("api -> queue", "slow half-open unreachable hanging down idle-reset dns"),
+        ("mailer -> queue", "slow half-open unreachable hanging down idle-reset dns"),
         ("api -> db (responses)", "lost-response"),
         ("api -> queue (responses)", "lost-response"),
         ("mailer -> queue (responses)", "lost-response"),
@@ -93,7 +99,7 @@ def test_calls_of_processes_that_are_not_seen_count_as_out_of_reach(monkeypatch:
 def test_without_journeys_the_health_check_judges_and_the_plan_says_so() -> None:
     plan = planned(api={"journeys": (), "depends_on": ("db", "ghost")})
     assert asked(plan) == {
-        "api -> db": "slow unreachable hanging down",
+        "api -> db": "slow half-open unreachable hanging down idle-reset dns",
         "api": "node-killed",
         "db": "restart node-killed",
         STARTS[0]: "cold-start",
@@ -106,7 +112,10 @@ def test_without_journeys_the_health_check_judges_and_the_plan_says_so() -> None
 
 def test_a_host_and_port_is_a_dependency_too() -> None:
     plan = planned(api={"depends_on": ("mail.test:443",)})
-    assert asked(plan)["api -> mail.test:443"] == "slow unreachable hanging down lost-response"
+    assert (
+        asked(plan)["api -> mail.test:443"]
+        == "slow half-open unreachable hanging down idle-reset dns lost-response"
+    )
     assert reasons(plan)["api mail.test:443 errors"].startswith("TLS hides")
 
 

@@ -91,6 +91,7 @@ CASES = {
     "slow-recovery": ("api -> db#down", Taken(6, BOTH, until=34), seldom_called),
     "start-order": ("shop -> api", Taken(restart=ABANDONED), taking(Taken(restart={"outcome": "waiting"}))),
     "unclean-shutdown": ("shop", Taken(restart=DRAINED | {"cut_off": [0]}), no_open_request),
+    "stale-connection": ("api -> db", Taken(6, BOTH, until=0.4), seldom_called),
     "wrong-answer": ("api -> db#down", Taken(emptied=["browse"]), seldom_called),
 }
 
@@ -106,6 +107,8 @@ def test_a_rule_finds_clears_and_says_what_it_could_not_measure(kind):
     (key, weak, spoil), plan = CASES[kind], shop_plan()
     restarts = step("shop", "api", ["cold-start"]), step("shop", "shop", ["deploy"])
     plan = replace(plan, steps=(*plan.steps, *restarts))
+    if kind == "stale-connection":
+        plan = replace(plan, steps=(step("api", "db", ["idle-reset"]),))
     sound = tried(plan, key, {}, "1")
     assert outcomes(kind, plan, tried(plan, key, {key: weak}, "1"))[0] == "signs"
     assert outcomes(kind, plan, sound) == ["cleared"]

@@ -87,6 +87,29 @@ def test_a_fault_without_a_measured_effect_goes_on_for_a_while(scene: Scene) -> 
     assert [scene.holds(9), scene.holds(10)] == [False, True]
 
 
+@pytest.mark.parametrize(
+    ("silence", "status", "holds"),
+    [
+        ({"writes": 1, "closed": True}, Status.TIMEOUT, True),
+        ({"writes": 1}, Status.TIMEOUT, False),
+        ({"writes": 9}, Status.BAD, False),
+        ({"writes": 9}, Status.OK, True),
+        ({"missed": True}, Status.OK, False),
+        ({"missed": True, "keepalive": True}, Status.OK, True),
+    ],
+)
+def test_a_dead_connection_is_awaited_while_it_does_harm(
+    scene: Scene, silence: dict[str, Any], status: Status, holds: bool
+) -> None:
+    scene.begin("discarded")
+    scene.add(scene.passes, [1, 4], 5, status)
+    unused = {"closed": False, "writes": 0, "keepalive": False, "missed": False}
+    silences = [{"began": BEGIN, "first_write": BEGIN, "until": BEGIN + 5 * NS, **unused, **silence}]
+    line = {"node": "api1", "to": "db", "meter": "m", "at": 0, "now": 0, "opened": 0, "missed": 0}
+    scene.write("calls.jsonl", line | {"ended": "", "waiting": "", "silences": silences})
+    assert scene.holds(5) is holds
+
+
 def test_neither_earlier_passes_nor_those_behind_an_open_one_count(scene: Scene) -> None:
     scene.begin("2 passes")
     scene.add(scene.passes, [-2, -1, 0.1, 2, 3], complete=1)

@@ -1,0 +1,22 @@
+from engine.assessment.questions import LEAST, MIN_PASSES, Question, Scenario, Subject, Trait
+from engine.errors import Refused
+from engine.experiment.until import Until
+
+HAS_HEARTBEATS = ("nats", "rabbitmq", "zookeeper")  # their clients notice by themselves, but may take minutes
+
+
+class HalfOpen(Question):
+    """Open connections go silent, as when a NAT gateway or a failover drops them. New ones work."""
+
+    circumstance = "after connections to {dependency} went silent"
+    order = 15  # while pools are small
+    traits = Trait.WAITS | Trait.BREAKS_CONNECTIONS | Trait.SILENCES_OPEN
+
+    def scenarios(self, subject: Subject) -> list[Scenario]:
+        if subject.service.kind in HAS_HEARTBEATS:
+            return []
+        if not subject.at_caller:
+            raise Refused("Only the caller's side shows whether it discards a dead connection.")
+        # The pause keeps calls from being under way, so that chance does not decide what is tested.
+        way = subject.timing.until_timeout("half-open", {**subject.calls, "idle": "100ms", "may_miss": True})
+        return [[way._replace(usual=way.usual - 1, until=Until(LEAST, MIN_PASSES, discarded=True))]]

@@ -1,0 +1,30 @@
+from engine.assessment.questions import RETRY_AFTER, SPEAKS_HTTP, Question, Scenario, Subject, Trait
+from engine.errors import Refused
+from engine.experiment.reader import shown
+from engine.json_object import Json
+
+REJECTIONS: dict[str, Json] = {
+    "http": {"status": 429, "retry_after": shown(RETRY_AFTER)},
+    "grpc": {"code": "RESOURCE_EXHAUSTED"},
+}
+
+
+class Throttled(Question):
+    """HTTP calls get 429 with `Retry-After: 1`, and gRPC calls get RESOURCE_EXHAUSTED."""
+
+    circumstance = "while {dependency} throttled its callers"
+    order = 22
+    traits = Trait.UNAVAILABLE | Trait.THROTTLES | Trait.BRIEF
+
+    def scenarios(self, subject: Subject) -> list[Scenario]:
+        service = subject.service
+        if service.kind not in SPEAKS_HTTP:
+            return []
+        if service.connection.tls:
+            raise Refused(
+                f"TLS hides the requests to {service.name}.", "Test against an address without TLS."
+            )
+        parameters = subject.calls | REJECTIONS[service.kind]
+        return [
+            [subject.timing.sampled(f"{service.kind}-abort", parameters, 5, detected=subject.is_optional)]
+        ]

@@ -1,0 +1,99 @@
+import re
+
+from engine import text
+from engine.assessment import kinds
+from engine.assessment.call_signs import NO_TIMEOUT
+from engine.assessment.observations import Observation
+from engine.assessment.questions import Trait
+from engine.assessment.rules import OUTAGE, Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.sign import failures, key, worst_first
+from engine.judge.call_result import DeadConnections
+
+FAILURES_EACH = 2  # of one stale connection: some clients notice only at their second error
+DISCARD = "Make {} close a connection to {} when a call on it times out, or set TCP_USER_TIMEOUT on it."
+LISTEN = (
+    "Enable TCP keepalive on the connections from {} to {}, or send pings and reconnect without an answer."
+)
+_HITS = re.compile(r"hit ([\d,]+) connection")
+
+
+class StaleConnection(Rule):
+    """Requests fail on connections that were reset while idle, or a caller keeps a silent connection for 30 s.
+
+    One timeout on each silent connection is sound. So is a subscriber with TCP keepalive or pings.
+    """
+
+    title = "Stale connection"
+    harm = 35
+    fix = (
+        "Make {service} check a pooled connection to {dependency} before its use, or retry once on a new one."
+    )
+    category = OUTAGE
+    provoked_by = Trait.BREAKS_CONNECTIONS
+    needs = "a fault that breaks the open connections of a caller"
+
+    def check(self, observation: Observation, history: History) -> Outcome | None:
+        if not observation.has(Trait.BREAKS_CONNECTIONS) or not observation.has_recovered:
+            return None
+        if observation.hit_nothing:
+            return Clear()
+        if not observation.has(Trait.SILENCES_OPEN):
+            return _after_reset(observation)
+        if not (dead := observation.calls and observation.calls.dead):
+            return NotMeasured("Stale connections: the caller's sockets were not seen")
+        return _after_silence(observation, dead)
+
+
+def _after_reset(observation: Observation) -> Outcome:
+    journeys = worst_first([journey for journey in observation.journeys if journey.failed])
+    passes = sum(journey.failed for journey in journeys) if observation.plan.journeys else 0
+    if not (failed := passes + _failed_checks(observation)):
+        return Clear()
+    hits = _HITS.search(observation.fault.effect)
+    if hits and failed > FAILURES_EACH * int(hits[1].replace(",", "")):
+        return NotMeasured(
+            "Stale connections: more requests failed than these explain, as with a delayed reconnect"
+        )
+    requests = text.count(failed, "request" if passes else "health check")
+    return Found(
+        observation.caller((journeys or observation.journeys)[0]),
+        f"{requests} failed after {observation.dependency} was back, on connections that broke while idle",
+        journeys,
+        directness=1,
+    )
+
+
+def _failed_checks(observation: Observation) -> int:
+    """Counts one for each outage of the probe with the most: a gateway's check may only repeat another."""
+    start, result = observation.fault.injected_at, observation.result
+    probes = (
+        p for p in result.probes if not p.journey and (p.service or result.target) != observation.dependency
+    )
+    return max((sum(start <= o.start < observation.end for o in p.outages) for p in probes), default=0)
+
+
+def _after_silence(observation: Observation, dead: DeadConnections) -> Outcome:
+    caller, name = call = observation.step.service, observation.dependency
+    failing = worst_first([j for j in observation.journeys if j.failed > FAILURES_EACH * dead.count])
+    waiting = worst_first([j for j in observation.journeys if j.under.timed_out])
+    has_effects = any(journey.effects for journey in observation.plan.journeys)
+    reused = (failing and dead.reused_for) or 0.0
+    waited = ((waiting or failing) and dead.kept_for) or 0.0
+    listened = (has_effects and dead.listened_for) or 0.0
+    if waited >= NO_TIMEOUT:
+        verb, journeys = "kept using" if reused >= NO_TIMEOUT else "waited on", failing or waiting
+        return Found(
+            caller,
+            f"{caller} {verb} a dead connection to {name} for {int(waited)} s, and {failures(journeys)} failed",
+            journeys,
+            fix=DISCARD.format(*call),
+            is_certain=True,
+            symptom_of=(key(kinds.NO_TIMEOUT, *call),),
+        )
+    if listened >= NO_TIMEOUT:
+        sentence = f"{caller} missed messages of {name} for {int(listened)} s on a dead connection, with no ping or keepalive"
+        return Found(caller, sentence, fix=LISTEN.format(*call), symptom_of=(key(kinds.NO_TIMEOUT, *call),))
+    if listened or waited > (dead.discarded_after or 0.0):
+        reason = f"Stale connections: the fault ended after a wait of {text.seconds(max(listened, waited))}"
+        return NotMeasured(reason, "Allow longer faults." if observation.is_cut_before(NO_TIMEOUT) else "")
+    return Clear()

@@ -1,0 +1,88 @@
+"""What the questions idle-reset, half-open, throttled and dns find, and what is sound under them."""
+
+from dataclasses import replace
+
+import pytest
+
+from engine.assessment import course
+from engine.assessment.reporting import report
+from engine.faults._open_connections import NOTHING_TO_HIT
+from engine.judge.call_result import DeadConnections
+from engine.target import Node
+from tests.support.applications import planned
+from tests.support.assessed import BOTH, Taken, assessed, shop_plan, step
+
+WAITING = Taken(33, BOTH, 0.01, waiting=32.8, dead=DeadConnections(2, kept_for=32.8))
+
+
+def ask(dependency, taken):
+    plan = replace(shop_plan(), steps=(step("api", dependency, list(taken)),))
+    return assessed({plan.steps[0].only([name]).key: each for name, each in taken.items()}, plan)
+
+
+def texts(plan, tries):
+    return [f"{finding.kind}: {finding.text}" for finding in report(plan, tries).findings]
+
+
+def test_one_failed_request_after_an_idle_reset_counts_if_a_second_run_agrees():
+    plan, tries = ask(
+        "db", {"idle-reset": Taken(6, ["order"], until=0.2, blind=True, effect="hit 1 connection")}
+    )
+    assert not texts(plan, tries[:1])
+    assert texts(plan, tries) == [
+        "stale-connection: 1 request failed after db was back, on connections that broke while idle."
+    ]
+
+
+@pytest.mark.parametrize(
+    ("question", "taken", "said"),
+    [
+        ("idle-reset", Taken(6, ["only the health page"], until=0.4), "1 health check failed"),
+        ("half-open", WAITING, "waited on a dead connection to payments for 32 s"),
+        ("half-open", Taken(33, BOTH, dead=DeadConnections(1, kept_for=32, reused_for=32)), "kept using"),
+        ("half-open", Taken(33, dead=DeadConnections(1, listened_for=33)), "missed messages"),
+        ("throttled", Taken(calls=8), "ignoring Retry-After"),
+    ],
+)
+def test_a_weak_caller_has_one_finding(question, taken, said):
+    (text,) = texts(*ask("payments", {question: taken}))
+    assert said in text
+
+
+@pytest.mark.parametrize(
+    ("dependency", "question", "taken"),
+    [
+        pytest.param(
+            "cache", "half-open", Taken(3, BOTH, dead=DeadConnections(30, 9, 2.0, 1.9)), id="one timeout each"
+        ),
+        pytest.param(
+            "cache", "half-open", Taken(33, dead=DeadConnections(1, 0, None, 32, 32)), id="fallback"
+        ),
+        pytest.param(
+            "db", "idle-reset", Taken(6, BOTH, until=3, effect="hit 1 connection"), id="late reconnect"
+        ),
+        pytest.param("db", "idle-reset", Taken(effect=NOTHING_TO_HIT), id="no pool to reset"),
+        pytest.param("db", "half-open", Taken(effect=NOTHING_TO_HIT), id="no pool to silence"),
+        pytest.param("cache", "dns", Taken(2, BOTH, effect=NOTHING_TO_HIT), id="no lookup"),
+        pytest.param("payments", "throttled", Taken(10, calls=8, timeout=7.1), id="waits as told"),
+        pytest.param("payments", "errors", Taken(3, BOTH, blind=True), id="cached health"),
+    ],
+)
+def test_a_sound_caller_is_done_after_one_run(dependency, question, taken):
+    plan, tries = ask(dependency, {question: taken})
+    assert not texts(plan, tries)
+    assert course.next_action(plan, tries[:1]).kind == course.DONE
+    assert report(plan, tries[:1]).complete
+
+
+def test_an_endless_wait_that_a_hang_shows_too_is_a_missing_timeout():
+    (text,) = texts(*ask("db", {"half-open": WAITING, "hanging": Taken(33, BOTH, waiting=32.8)}))
+    assert text.startswith("no-timeout")
+
+
+def test_a_name_that_two_dependencies_share_is_left_alone():
+    plan = planned(
+        api={"depends_on": ("db", "store.test:80")}, db={"nodes": (Node("db1", "store.test:5432"),)}
+    )
+    assert not any("dns" in each.asked for each in plan.steps)
+    assert any("shares its host name" in gap.reason for gap in plan.not_tested)
