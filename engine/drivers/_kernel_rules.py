@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from engine.host import nft
+from engine.host.packet_queue import CHAIN
 from engine.target.disturbances import PacketDisturbance
 
 PARTS = 1_000_000  # of which a share is counted out
@@ -50,6 +51,27 @@ def rules(
     leaves: PacketDisturbance = {**how, "direction": "from-node"}
     tables = {"inet": _filter(place, leaves, seconds, "goto hit;", f"meta priority set {shaper.number};")}
     return tables | {"netdev": _forward(place, how, seconds, shaper)}
+
+
+def connection_rules(place: Place, how: PacketDisturbance, seconds: float) -> dict[str, str]:
+    """As `rules`, for the TCP connections that `_peer_connections` lists. New ones to `place.ports` go to its queue."""
+    lines, picked = [nft.lease(seconds)], _spared(place)
+    for version, word in ((4, "ip"), (6, "ip6")):
+        end = f"ipv{version}_addr . inet_service"
+        lines.append(f" set blocked{version} {{ type {end} . {end}; }}")
+        ends = f"{word} saddr . tcp sport . {word} daddr . tcp dport"
+        picked.append(f"{nft.LEASED} {ends} @blocked{version} goto hurt;")
+    opens = f"{nft.LEASED} tcp dport {_listed(place.ports)} tcp flags & (syn | ack) == syn goto {CHAIN};"
+    lines += [
+        f" chain {CHAIN} {{ }}",
+        f" chain hit {{ {_COUNT} {_ANSWERS[how.get('answer', 'silence')]} }}",
+        f" chain hurt {{ {_choice(how)} }}",
+        f" chain listed {{ {' '.join(picked)} }}",
+        f" chain opens {{ type filter hook output priority -301; {opens} }}",
+        ' chain leaves { type filter hook output priority -300; oifname != "lo" goto listed; }',
+        " chain arrives { type filter hook input priority -300; goto listed; }",
+    ]
+    return {"inet": "\n".join(lines)}
 
 
 def _forward(place: Place, how: PacketDisturbance, seconds: float, shaper: Shaper) -> str:

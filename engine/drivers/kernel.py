@@ -4,15 +4,15 @@ import contextlib
 import ipaddress
 import socket
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
-from engine.drivers import Driver, control
-from engine.drivers._kernel_rules import SHAPED, Place, Shaper, rules
+from engine.drivers import Driver, _peer_connections, control
+from engine.drivers._kernel_rules import SHAPED, Place, Shaper, connection_rules, rules
 from engine.drivers._pids import pids_of
 from engine.errors import EngineError, Refused, Unreachable
-from engine.host import networks, nft, processes, shaping
+from engine.host import actor, networks, nft, packet_queue, processes, shaping
 from engine.host.managers import patroni
 from engine.target import Node, split_address
 from engine.target.capabilities import Captured, Effect, ReadBack, Shaping
@@ -55,7 +55,7 @@ class Kernel(Driver):
         networks.inside(place, nft.refuse_unreadable)
         here = networks.addresses(place)
         seen = {peer.name: _pids_or_none(peer) for peer in peers}
-        theirs = {peer.name: _addresses(peer, seen[peer.name]) for peer in peers}
+        theirs = {peer.name: _addresses(peer, seen[peer.name], namespace) for peer in peers}
         shared = networks.is_hosts(namespace) or any(_within(family, namespace) for family in seen.values())
         own = _resolved(node) if shared else here
         alike = _alike(own, theirs) if shared else []
@@ -79,6 +79,15 @@ class Kernel(Driver):
             "names": networks.name_servers() if shared else [],
         }
         _refuse_lifelines(captured)
+        if (
+            alike
+            and all(_is_local(peer, seen[peer.name], namespace) for peer in peers)
+            and packet_queue.available()
+        ):
+            captured["members"] = [
+                _peer_connections.member(node, pids, own),
+                *(_peer_connections.member(peer, seen[peer.name], theirs[peer.name]) for peer in peers),
+            ]
         return captured
 
     def with_coordinators(self, node: Node, captured: Captured) -> Captured:
@@ -105,6 +114,10 @@ class Kernel(Driver):
         _refuse_shape(captured["name"], how, shaped)
         if not (entry := networks.path(captured["namespace"])):
             raise Unreachable(f"The network of {captured['name']} is gone.", "It may have ended.")
+        if _by_connection(captured, how):
+            networks.inside(entry, lambda: nft.make(mark, connection_rules(place, how, until - time.time())))
+            actor.start(mark)
+            return
 
         def work() -> None:
             shaper = None
@@ -116,16 +129,33 @@ class Kernel(Driver):
 
         networks.inside(entry, work)
 
+    def block_connections(
+        self, captured: Captured, mark: str, how: PacketDisturbance, alive: Callable[[], bool]
+    ) -> None:
+        """The work of the actor of a partition between nodes that share an address."""
+        if entry := networks.path(captured["namespace"]):
+            _peer_connections.block(entry, captured, mark, how, alive)
+
     def packet_effect(self, captured: Captured, mark: str, how: PacketDisturbance) -> Effect:
         entry = networks.path(captured["namespace"])
+        if entry and _by_connection(captured, how):
+            return networks.inside(entry, lambda: _peer_connections.effect(mark))
         return networks.inside(entry, lambda: _effect(mark, how)) if entry else Effect(False)
 
     def undisturb_packets(self, captured: Captured, mark: str) -> None:
         if entry := networks.path(captured["namespace"]):
+            if "members" in captured:
+                networks.inside(entry, lambda: _peer_connections.detach(mark))
             networks.inside(entry, lambda: _drop(mark))
+        if "members" in captured:
+            actor.end(mark)
 
     def undisturbed(self, captured: Captured, mark: str) -> ReadBack:
         name = captured["name"]
+        if "members" in captured and (pids := actor.left(mark)):
+            return ReadBack(
+                False, f"the process that blocks the connections of {name} still runs: {join(pids)}"
+            )
         if not (entry := networks.path(captured["namespace"])):
             return ReadBack(True, f"the network of {name} is gone, and its rules with it")
         tables, left = networks.inside(entry, lambda: (nft.read(mark), shaping.left(mark)))
@@ -226,10 +256,19 @@ def _within(pids: list[int], namespace: int) -> bool:
         return False
 
 
-def _addresses(peer: Node, pids: list[int]) -> list[str]:
-    """The addresses from which the peer sends: all of its network namespace, else that of its address."""
+def _is_local(peer: Node, pids: list[int], namespace: int) -> bool:
+    """Whether the peer's processes can be seen in that network, now or when it is back."""
+    return _within(pids, namespace) if pids else peer.control in ("process", "systemd")
+
+
+def _by_connection(captured: Captured, how: PacketDisturbance) -> bool:
+    return "members" in captured and bool(how.get("cut")) and how.get("between", "peers") == "peers"
+
+
+def _addresses(peer: Node, pids: list[int], shared: int) -> list[str]:
+    """The addresses from which the peer sends: all of its own network namespace, else that of its address."""
     with contextlib.suppress(EngineError):  # the peer has just ended: use its address
-        if pids and networks.number(pids[0]) != networks.number():
+        if pids and networks.number(pids[0]) not in (networks.number(), shared):
             return networks.addresses(f"/proc/{pids[0]}/ns/net") or _resolved(peer)
     return _resolved(peer)
 
@@ -272,6 +311,8 @@ def _place(captured: Captured, how: PacketDisturbance) -> Place:
             theirs=asked,
             coordinators=coordinators,
         )
+    if _by_connection(captured, how) and (watched := _peer_connections.watched_ports(captured, how)):
+        return Place(peers=(), own=(), ports=tuple(watched), spared=spared, shared=True, endpoints=endpoints)
     between, own = how.get("between", "peers"), captured["mine"]
     alike = _alike(own, captured["peers"])
     if alike and between == "peers":

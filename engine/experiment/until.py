@@ -12,6 +12,8 @@ WORDS = {"detected": "detected", "steady": "steady", "new leader": "new_leader",
 NOUNS = {
     "pass": "passes",
     "passes": "passes",
+    "good pass": "good_passes",
+    "good passes": "good_passes",
     "timeout": "timeouts",
     "timeouts": "timeouts",
     "call": "calls",
@@ -35,6 +37,7 @@ class Until:
     calls: int = 0  # that the fault has hit; `passes` and `detected` then count from the first of them
     at_most: float = 0.0  # seconds after its first hit at which the fault ends, whatever the others say
     discarded: bool = False  # the caller has closed the silent connections that it used, or does without them
+    good_passes: int = 0  # the latest passes of each journey, which all succeeded
 
     @classmethod
     def read(cls, text: str) -> "Until":
@@ -59,6 +62,7 @@ class Until:
             self.seconds and units.show(self.seconds, "duration"),
             self.calls and count(self.calls, "call").replace(",", ""),
             self.passes and f"{self.passes} {'pass' if self.passes == 1 else 'passes'}",
+            self.good_passes and f"{self.good_passes} good {'pass' if self.good_passes == 1 else 'passes'}",
             self.timeouts and count(self.timeouts, "timeout").replace(",", ""),
             *(word for word, name in WORDS.items() if getattr(self, name)),
             self.at_most and f"at most {units.show(self.at_most, 'duration')}",

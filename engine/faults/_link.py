@@ -7,6 +7,7 @@ in a packet queue: `captured["redirect"]` is there in that case.
 With `to`, the fault is on the calls that the node makes, and `captured["calls"]` is there.
 """
 
+import os
 from abc import abstractmethod
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -17,6 +18,7 @@ from engine.errors import Refused
 from engine.faults import Fault, Part, others
 from engine.host import actor
 from engine.parameters import param, parameters
+from engine.state import MARK
 from engine.target import Node, Target
 from engine.target.capabilities import (
     Calls,
@@ -207,7 +209,8 @@ class _PacketFault(_LinkFault):
         if why := driver.why_not_disturb(node, self.how()):
             raise Refused(why)
         captured = dict(driver.capture_packets(node, peers))
-        if self.between == "peers" and (why := captured.get("alike")):
+        is_by_connection = "members" in captured and self.packets().get("cut")
+        if self.between == "peers" and not is_by_connection and (why := captured.get("alike")):
             raise Refused(why)
         return {"packets": captured}
 
@@ -225,9 +228,16 @@ class _PacketFault(_LinkFault):
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> str | None:
         if "packets" not in captured:
             return super().inject(driver, node, captured, mark, until)
-        how: PacketDisturbance = {"direction": "both", **self.packets(), "between": self.between}
-        driver.disturb_packets(captured["packets"], mark, how, until)
+        driver.disturb_packets(captured["packets"], mark, self._disturbance(), until)
         return None
+
+    def _disturbance(self) -> PacketDisturbance:
+        return {"direction": "both", **self.packets(), "between": self.between}
+
+    def act(self, driver: Any, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
+        if "packets" not in captured:
+            return super().act(driver, node, captured, alive)
+        driver.block_connections(captured["packets"], os.environ[MARK], self._disturbance(), alive)
 
     def measures_effect(self, driver: Driver, node: Node) -> bool:
         return driver.offers(CountsPackets) or super().measures_effect(driver, node)
@@ -235,7 +245,7 @@ class _PacketFault(_LinkFault):
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
         if "packets" not in captured:
             return super().effect(driver, node, captured, mark)
-        effect: Effect = driver.packet_effect(captured["packets"], mark, self.packets())
+        effect: Effect = driver.packet_effect(captured["packets"], mark, self._disturbance())
         return effect
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:

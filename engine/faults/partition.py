@@ -49,6 +49,7 @@ class Partition(_PacketFault):
 
     Select links between nodes by topology, such as `topology: halves`, or by name. If nodes share the network
     of their host, traffic from a node's address counts as that node's, including probes of chaosboard.
+    If they share an address too, the TCP connections between their processes are blocked.
     """
 
     direction: str = param("both", help="Blocked direction.", choices=tuple(_LINES))

@@ -21,7 +21,7 @@ from engine.run.sampler import Sampler
 from engine.run.window import FaultWindow as FaultWindow
 from engine.target import Target, blast_radius
 from engine.target.capabilities import Delayed
-from engine.target.topology import by_link
+from engine.target.topology import CLIENTS, by_link
 from engine.text import group_by_text, join, seconds
 from engine.undo import Healed, UndoRecord, warden
 
@@ -147,6 +147,8 @@ class Injector:
             if inner[0].held and not outer.step.until:
                 self.reach_until(outer)
             is_over = all(window.state not in ("planned", *UNFINISHED) for window in inner)
+            # A node that is cut off from its peers could not rejoin them, for which its rollback may wait.
+            is_over |= inner[-1].state == "healing" and _cuts_off(outer, inner[-1])
             if is_over and outer.seconds == outer.planned:  # else a person has extended it
                 outer.end_now()
 
@@ -314,7 +316,11 @@ class Injector:
         earlier = [other for other in others if window.follows(other)]
         if any(o.state != "healing" or o.step is window.step or fault.needs_leader() for o in earlier):
             return None
-        service, leader = inspection.locate(self._service(window), ask_leader=fault.needs_leader())
+        known = _leader_before(window)
+        service, leader = inspection.locate(
+            self._service(window), ask_leader=fault.needs_leader() and not known
+        )
+        leader = known or leader
         self.follow(service)
         if fault.needs_leader() and leader is None and time.monotonic() < self._election_ends():
             return None
@@ -506,6 +512,20 @@ class Injector:
         window.text = text
         self._changed_at, self._retry_at = time.monotonic(), 0.0
         self._report(window)
+
+
+def _leader_before(window: FaultWindow) -> str | None:
+    """During a fault on the leader, `leader` still means that node, even if the others have elected a new one."""
+    outer = window.outer
+    if outer is None or outer.step.service != window.step.service:
+        return None
+    return outer.nodes[0] if outer.step.fault.nodes == window.step.fault.nodes == ["leader"] else None
+
+
+def _cuts_off(outer: FaultWindow, inner: FaultWindow) -> bool:
+    """Whether `outer` blocks a link between a node of `inner` and one of its peers."""
+    ends = {end for link in outer.selection.links if CLIENTS not in link for end in link}
+    return outer.step.service == inner.step.service and not ends.isdisjoint(inner.nodes)
 
 
 def _shares_node(selection: Selection, window: FaultWindow) -> bool:

@@ -69,6 +69,7 @@ class UntilWatch:
         passes = self._ended_passes()
         return (
             (not until.passes or self._fewest(passes) >= until.passes)
+            and (not until.good_passes or self._ends_well(passes, until.good_passes))
             and (
                 not until.timeouts
                 or self._has_given_up(until.timeouts, lasted=(now - (self._first_hit or self._began)) / NS)
@@ -133,6 +134,16 @@ class UntilWatch:
             return int(np.bincount(passes["probe"], minlength=journeys).min())
         checks, probes = self._ended_checks(), self._metrics.experiment.steady_state
         return min(len(readings(checks, i).scheduled) for i in range(len(probes)))
+
+    def _ends_well(self, passes: Samples, times: int) -> bool:
+        """Whether the latest passes of each journey succeeded, or without journeys the latest checks of each probe."""
+        if journeys := len(self._metrics.journeys.states):
+            ordered = np.sort(passes, order="scheduled")
+            series = [ordered["status"][ordered["probe"] == i] == Status.OK for i in range(journeys)]
+        else:
+            checks, probes = self._ended_checks(), self._metrics.experiment.steady_state
+            series = [readings(checks, i, state.joins).good for i, state in enumerate(probes)]
+        return all(len(good) >= times and good[-times:].all() for good in series)
 
     def _has_given_up(self, times: int, *, lasted: float) -> bool:
         """A call may have no timeout if it waits longer than all that were given up, or began before them.

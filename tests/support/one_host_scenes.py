@@ -17,7 +17,8 @@ from pathlib import Path
 from engine import undo
 from engine.drivers.kernel import Kernel
 from engine.errors import Refused
-from engine.faults import Fault
+from engine.faults import REGISTRY, Fault
+from engine.faults.loss import Loss
 from engine.faults.partition import Partition
 from engine.host import networks, nft
 from engine.target import Node, Target
@@ -74,7 +75,7 @@ def two(state: Path) -> None:
         print(f"cut from clients: one {reached(81)}, two {reached(82)}")
         [healed] = undo.heal_all(state)
         print(f"healed: one {reached(81)}, two {reached(82)}, {healed.state}, {tables()}")
-        fault = Partition(nodes=["n1"], between="peers")
+        fault = Loss(nodes=["n1"], between="peers")
         refused("rehearsed", lambda: fault.rehearse(target))
         refused("refused", lambda: inject(state, target, fault))
         inject(state, target, Partition(nodes=["n1"], ports=["81"], answer="reset"))
@@ -168,7 +169,16 @@ def swept(state: Path) -> None:
 
 def inject(state: Path, target: Target, fault: Fault, seconds: float = 30) -> list[undo.UndoRecord]:
     records = [
-        undo.prepare(state, "r", "f0", "partition", piece.fault, piece.node, seconds, peers=piece.peers)
+        undo.prepare(
+            state,
+            "r",
+            "f0",
+            REGISTRY.name_of(type(fault)),
+            piece.fault,
+            piece.node,
+            seconds,
+            peers=piece.peers,
+        )
         for piece in fault.aim(target, None, random.Random(0)).pieces
     ]
     return [undo.inject(state, record) for record in records]

@@ -218,3 +218,12 @@ def test_the_node_with_the_fault_is_no_new_leader(scene: Scene, nodes: tuple[str
     assert not scene.holds(1)
     scene.write("leaders.jsonl", {"node": "api2", "sees": "api2", "reachable": True})
     assert scene.holds(2)
+
+
+def test_a_failed_pass_begins_the_count_of_good_passes_anew(scene: Scene) -> None:
+    scene.begin("2 good passes")
+    scene.add(scene.passes, [0.1, 0.2, 0.4], complete=0.3)
+    scene.add(scene.passes, [0.3], complete=1, status=Status.TIMEOUT)
+    assert not scene.holds(1)
+    scene.add(scene.passes, [1.5], complete=2)
+    assert scene.holds(2)

@@ -1,0 +1,176 @@
+"""Partitions between nodes that share an address, whose packets look like those of their clients.
+
+The fault's actor asks the kernel which process has opened each TCP connection, and lists those between the nodes in the
+fault's table. A new connection waits in a packet queue for that answer. A listed one stays blocked after its process
+has died, so the data in its send buffer does not arrive.
+"""
+
+import ipaddress
+import select
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+
+from engine.drivers._pids import callers_of
+from engine.errors import EngineError
+from engine.host import actor, listening, nft, packet_queue, ports, segments
+from engine.host.namespaces import enter_network
+from engine.host.segments import Ends
+from engine.host.tcp_sockets import Sockets
+from engine.json_object import Json
+from engine.proxy.outgoing.caller import Caller
+from engine.target import Node, split_address
+from engine.target.capabilities import Captured, Effect
+from engine.target.disturbances import PacketDisturbance
+
+LOCAL, ANYWHERE = "local", "anywhere"  # in place of an address
+INTERVAL = 0.5  # seconds between two searches for restarted nodes and their connections
+MAX_BATCH = 64  # packets to read in a row
+
+Listener = tuple[str, int]
+
+
+def member(node: Node, pids: list[int], addresses: Sequence[str]) -> Json:
+    """Returns what the actor needs to know of a node. One that is down has no `pids`."""
+    own_ports = {node.port, split_address(node.own_address)[1]}
+    listeners = {(address, port) for address in addresses for port in own_ports}
+    for endpoint in ports.held_by(pids, ports.endpoints(pids[0], ports.TCP)) if pids else ():
+        host, port = split_address(listening.address_of(endpoint))
+        is_wildcard = not endpoint.split()[1].partition(":")[0].strip("0")
+        listeners.add((LOCAL if is_wildcard else host, port))
+    return {
+        "node": [node.name, node.own_address, node.control, node.control_params],
+        "listeners": sorted(listeners),
+    }
+
+
+class _Route:
+    """The connections that one node opens to some listeners. `requests` is the direction in which it sends."""
+
+    def __init__(
+        self, opener: Json, listeners: Sequence[Listener], requests: str, how: PacketDisturbance
+    ) -> None:
+        name, address, control, parameters = opener["node"]
+        self._node = Node(name, address, control=control, control_params=parameters)
+        self.listeners = {(host, port) for host, port in listeners if port in how.get("ports", [port])}
+        self._requests, self._direction = requests, how.get("direction", "both")
+        self.caller = Caller([], whole=False)
+
+    def find_processes(self) -> None:
+        try:
+            self.caller.pids = callers_of(self._node, [f"{host}:{port}" for host, port in self.listeners])
+        except EngineError:  # the node is down
+            self.caller.pids = []
+
+    def leads_to(self, ends: Ends) -> bool:
+        address = ipaddress.ip_address(ends.destination)
+        hosts = [str(address), ANYWHERE] + [LOCAL] * (address.is_loopback or ends.source == ends.destination)
+        return any((host, ends.destination_port) in self.listeners for host in hosts)
+
+    def blocked(self, ends: Ends) -> Iterator[Ends]:
+        if self._direction in ("both", self._requests):
+            yield ends
+        if self._direction != self._requests:
+            yield ends.reversed()
+
+
+def _routes(captured: Captured, how: PacketDisturbance) -> list[_Route]:
+    own, *peers = captured["members"]
+    coordinators = [(ANYWHERE, split_address(address)[1]) for address in captured.get("coordinators", ())]
+    routes = [
+        _Route(own, [listener for peer in peers for listener in peer["listeners"]], "from-node", how),
+        _Route(own, coordinators, "from-node", {"direction": how.get("direction", "both")}),
+        *(_Route(peer, own["listeners"], "to-node", how) for peer in peers),
+    ]
+    return [route for route in routes if route.listeners]
+
+
+def watched_ports(captured: Captured, how: PacketDisturbance) -> list[int]:
+    return sorted({port for route in _routes(captured, how) for _, port in route.listeners})
+
+
+class _Blocklist:
+    """The sets of blocked connections in the table of `mark`."""
+
+    def __init__(self, mark: str, routes: Sequence[_Route]) -> None:
+        self._table, self._routes = nft.table_of(mark), routes
+        self._sockets, self._session = Sockets(), nft.Session()
+        self._listed: set[Ends] = set()
+
+    def add_open(self, watched: Sequence[int]) -> None:
+        inodes = {socket.inode: ends for ends, socket in self._sockets.open_to(watched)}
+        self._change("add", self._between_nodes(inodes) - self._listed)
+
+    def add_new(self, ends: Ends) -> None:
+        """A client may get the port of a blocked connection that has ended, which then leaves the list."""
+        socket = self._sockets.find(ends)
+        blocked = self._between_nodes({socket.inode: ends} if socket else {})
+        self._change("add", blocked - self._listed)
+        self._change("delete", ({ends, ends.reversed()} & self._listed) - blocked)
+
+    def _between_nodes(self, inodes: dict[int, Ends]) -> set[Ends]:
+        blocked: set[Ends] = set()
+        for route in self._routes:
+            if candidates := [inode for inode, ends in inodes.items() if route.leads_to(ends)]:
+                blocked.update(*(route.blocked(inodes[inode]) for inode in route.caller.owned(candidates)))
+        return blocked
+
+    def _change(self, verb: str, changed: set[Ends]) -> None:
+        if changed:
+            lines = (f"{verb} element inet {self._table} {_element(ends)}" for ends in changed)
+            self._session.order("\n".join(lines))
+            self._listed ^= changed
+
+
+def _element(ends: Ends) -> str:
+    source, destination = ipaddress.ip_address(ends.source), ipaddress.ip_address(ends.destination)
+    return f"blocked{source.version} {{ {source} . {ends.source_port} . {destination} . {ends.destination_port} }}"
+
+
+def block(
+    place: str, captured: Captured, mark: str, how: PacketDisturbance, alive: Callable[[], bool]
+) -> None:
+    """Keeps the table of `mark` in the network namespace at `place` up to date while `alive()`."""
+    routes, watched = _routes(captured, how), watched_ports(captured, how)
+    for route in routes:
+        route.find_processes()
+    threading.Thread(target=_follow_restarts, args=[routes], daemon=True).start()
+    enter_network(place)
+    queue, blocklist = packet_queue.Queue(), _Blocklist(mark, routes)
+    queue.attach(mark)
+    blocklist.add_open(watched)
+    actor.acting()
+    while alive():
+        end = time.monotonic() + INTERVAL
+        while (left := end - time.monotonic()) > 0 and select.select([queue.socket], [], [], left)[0]:
+            for packet in queue.receive(MAX_BATCH):
+                if segment := segments.read(packet.data):
+                    blocklist.add_new(segment.ends)
+                queue.accept(packet)
+        blocklist.add_open(watched)
+
+
+def effect(mark: str) -> Effect:
+    """Reads only parts of the table, since libxtables may print a warning when it lists the rule of a queue."""
+    if not nft.marks().get(mark):
+        return Effect(False)
+    table = nft.table_of(mark)
+    holds = nft.is_live(nft.order(f"list set inet {table} live")) and bool(actor.left(mark))
+    return Effect.counted(holds, nft.counted(nft.order(f"list chain inet {table} hit")), "packet")
+
+
+def detach(mark: str) -> None:
+    """Lets new connections pass the queue by, so that none is lost with the actor."""
+    if nft.marks().get(mark):
+        with suppress(EngineError):  # the table has no queue, or is gone
+            nft.order(f"flush chain inet {nft.table_of(mark)} {packet_queue.CHAIN}")
+
+
+def _follow_restarts(routes: Sequence[_Route]) -> None:
+    """Runs in a thread, since a driver may take its time and clients wait in the queue."""
+    while True:
+        time.sleep(INTERVAL)  # no event tells of a restart
+        for route in routes:
+            with suppress(OSError):
+                route.find_processes()
