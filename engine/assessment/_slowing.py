@@ -55,7 +55,15 @@ def _step(step: Step, probes: list[Json], before: float, now: float, check: floa
 
 
 def _fault(fault: Json, before: float, now: float, check: float, limit: float) -> Json:
-    if "until" not in fault or not ((until := Until.read(fault["until"])).passes or until.steady):
+    until = Until.read(fault["until"]) if "until" in fault else Until()
+    if now < before and (until.good_passes or fault.get("partition", {}).get("between") == "peers"):
+        # A cut-off leader must still get some writes, and a frozen node some requests.
+        seconds, good = max(until.seconds, math.ceil(MIN_PASSES / now)), min(until.good_passes, SAMPLE)
+        longest = min(math.ceil(_seconds(fault, "for") + max(seconds, good / now)), limit)
+        return _at_least(fault, **{"for": longest}) | {
+            "until": replace(until, seconds=seconds, good_passes=good).text()
+        }
+    if not (until.passes or until.steady):
         return fault
     affordable = (
         int(now * (SAMPLE_TIME if until.passes <= SAMPLE else LONGEST)) if now < before else until.passes

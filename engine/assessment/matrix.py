@@ -168,6 +168,8 @@ def _cell(name: str, call: paths.Call, trials: list[_Trial]) -> Cell:
 
 def _failover(trial: _Trial) -> float | None:
     observation, outage = trial.observation, trial.journey.under.time_to_recover_from_injected
+    if observation.has(Trait.STOPS_REPLICATION):  # that failover began before the kill
+        return None
     has_others = paths.service(observation.plan, observation.dependency).nodes > 1
     return (
         outage

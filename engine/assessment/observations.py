@@ -96,6 +96,13 @@ class Observation:
         return self.step.service == self.step.dependency
 
     @property
+    def first_fault(self) -> Fault:
+        """The partition that has prepared the kill of a leader, or else the fault itself."""
+        if not self.has(Trait.STOPS_REPLICATION):
+            return self.fault
+        return next(fault for fault in self.result.faults if self.step.question(fault.id) == self.question)
+
+    @property
     def end(self) -> float:
         """When the rollback began."""
         return self.fault.healing_at or self.fault.healed_at or self.fault.injected_at
@@ -169,7 +176,11 @@ class Observation:
         start = self.fault.injected_at
         end = min((f.injected_at for f in self.result.faults if f.injected_at > start), default=math.inf)
         rows = [row for row in self.result.measurements.get("exits", ()) if workers or not row.get("worker")]
-        return [row for row in rows if row["service"] == service and start <= row["at"] < end]
+        return [
+            row
+            for row in rows
+            if row["service"] == service and self.first_fault.injected_at <= row["at"] < end
+        ]
 
     @property
     def restarts(self) -> list[Json]:
@@ -237,6 +248,8 @@ def _of_run(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
             continue  # the last restart stands for the faults that prepare it
         journeys = _journeys(step, result, fault) if plan.journeys else _checks(plan.entry, result, fault)
         seen = Observation(plan, step, tried.run, result, fault, tuple(journeys))
+        if seen.has(Trait.STOPS_REPLICATION) and fault == seen.first_fault:
+            continue
         if spoiled.get(seen.question) == "" and _proves_something(seen):
             yield seen
         if not all(journey.under.recovered for journey in seen.journeys):

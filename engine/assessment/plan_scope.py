@@ -79,6 +79,12 @@ class Scope:
         """The seconds that it usually takes to see the steady state."""
         return max(STABLE, 2 / self.rate) + SETTLING
 
+    def is_called_directly(self, service: Target) -> bool:
+        """Whether a journey sends requests to the service's nodes, with no balancer between."""
+        every = self.experiment(self.document("Journeys", self.entry, [])).journeys
+        called = {step.service or journey.service for journey in every for step in journey.steps}
+        return service.name in called and not service.entry
+
     def callers_of(self, service: Target) -> list[Target]:
         return [caller for caller in self.services if service.name in caller.depends_on and caller != service]
 

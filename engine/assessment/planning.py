@@ -202,6 +202,7 @@ class _Planner:
             self.failovers[service.name].seconds,
             caller=caller,
             services=scope.services,
+            is_called_directly=scope.is_called_directly(service),
         )
         scenarios = questions.named(question).scenarios(subject)
         return self._first_possible(caller or service, scenarios) if scenarios else ()

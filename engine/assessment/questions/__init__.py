@@ -45,6 +45,8 @@ class Trait(Flag):
     KILLS = auto()
     HITS_LEADER = auto()
     RAISES_LOAD = auto()
+    STOPS_REPLICATION = auto()  # a first fault cuts the leader off, so sound writes wait or fail
+    FREEZES_NODE = auto()  # one of several nodes gives no answer
     DEPLOYS = auto()  # the service restarts gracefully, with work open
     STARTS_CALLER = auto()  # the caller starts while the dependency is away
 
@@ -136,6 +138,7 @@ class Subject(NamedTuple):
     failover: float = 0.0  # seconds that one may take by the service's settings
     caller: Target | None = None  # whose nodes get the faults, with `at_caller`
     services: Sequence[Target] = ()  # all of the assessment, the entry service first
+    is_called_directly: bool = False  # chaosboard itself spreads a journey over its nodes
 
     @property
     def is_optional(self) -> bool:

@@ -59,7 +59,7 @@ def without_fault(observation: Observation, kind: str) -> list[Wrong]:
     stands_for_it = (
         observation.has(Trait.DEPLOYS) and observation.step.question(first.id) == observation.question
     )
-    is_first = observation.fault == first or stands_for_it
+    is_first = observation.first_fault == first or stands_for_it
     return _select(observation, kind, lambda mark: not mark.fault) if is_first else []
 
 

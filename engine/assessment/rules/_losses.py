@@ -55,6 +55,7 @@ def cleared(observation: Observation, losses: dict[Cause, Loss]) -> Iterator[Out
 def _blame(observation: Observation, wrong: Wrong) -> tuple[Cause, str]:
     failed = paths.service(observation.plan, observation.dependency)
     is_store = not failed.depends_on and not failed.optional and failed.kind != WORKER
+    is_store |= observation.has(Trait.HITS_LEADER)  # it may depend on a coordinator, such as etcd
     caller = observation.caller(wrong.journey) if is_store else observation.step.service
     workers = [name for name in observation.step.callers if paths.in_background(observation.plan, name)]
     is_worker = observation.on_nodes and paths.in_background(observation.plan, failed.name) and not is_store

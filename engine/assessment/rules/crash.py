@@ -110,12 +110,13 @@ def _found(observation: Observation, service: str, exits: list[Json]) -> Found:
     was_stuck = (
         any(map(observation.has, Trait.SILENT | Trait.SILENCES_OPEN)) and first["at"] < observation.end
     )
+    causes = [kinds.NO_TIMEOUT] * was_stuck + [kinds.SINGLE_POINT] * observation.has(Trait.FREEZES_NODE)
     return Found(
         service,
         sentence,
         worst_first([journey for journey in observation.journeys if journey.under.impact == FAILED]),
         # Recycling may use any status, and a baseline is too short to show it. So a second run must agree.
         is_certain=is_down,
-        symptom_of=(key(kinds.NO_TIMEOUT, service, observation.dependency),) if was_stuck else (),
+        symptom_of=tuple(key(kind, service, observation.dependency) for kind in causes),
         directness=2 * is_down + (not observation.has(Trait.WAITS)),
     )

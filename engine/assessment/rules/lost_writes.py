@@ -4,8 +4,9 @@ from dataclasses import replace
 from engine.assessment import kinds, paths
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.rules import DATA, History, Outcome, Rule, _effects, _losses
+from engine.assessment.rules import DATA, History, NotMeasured, Outcome, Rule, _effects, _losses
 from engine.assessment.rules._losses import Cause
+from engine.kinds import of as facts_of
 from engine.target import WORKER
 
 
@@ -29,8 +30,42 @@ class LostWrites(Rule):
             return None
         losses = _losses.of(observation, history)
         if not (loss := losses.get(Cause.FORGOTTEN)):
-            return _losses.cleared(observation, losses)
+            return _why_unproven(observation) or _losses.cleared(observation, losses)
         found = _effects.found(
             loss.service, f"{loss.text} {observation.circumstance}, although acknowledged", loss.wrong
         )
-        return replace(found, directness=observation.has(Trait.KILLS) + observation.has(Trait.HITS_LEADER))
+        directness = sum(map(observation.has, Trait.KILLS | Trait.HITS_LEADER | Trait.STOPS_REPLICATION))
+        return replace(found, fix=_setting(observation, loss), directness=directness)
+
+
+def _why_unproven(observation: Observation) -> NotMeasured | None:
+    """A leader that comes back as the leader still has the writes that its replicas lack."""
+    if not observation.has(Trait.STOPS_REPLICATION):
+        return None
+    cut, name = observation.first_fault, observation.dependency
+    if cut.untested.startswith(("hit ", "no effect")):
+        return NotMeasured(f"Lost writes: the partition blocked no traffic between the nodes of {name}")
+    elections = (c.elected_at for c in observation.result.leader_changes if c.to not in cut.nodes)
+    if observation.cut_after and not any(at and cut.injected_at < at < observation.end for at in elections):
+        return NotMeasured(f"Lost writes: no other node of {name} became the leader")
+    return None
+
+
+def _setting(observation: Observation, loss: _losses.Loss) -> str:
+    """Returns the store's own remedy. It is of no use if all writes were lost after the kill: a caller hid their errors."""
+    marks = (mark for wrong in loss.wrong for mark in wrong.marks)
+    if not observation.has(Trait.HITS_LEADER) or all(
+        mark.at >= observation.fault.injected_at for mark in marks
+    ):
+        return ""
+    facts, versions = (
+        facts_of(paths.service(observation.plan, loss.service).kind),
+        observation.result.versions,
+    )
+    version = " ".join(versions.target.values() if versions else ())
+    special = [advice for word, advice in facts.advice_with.items() if word in version]
+    remedy = next((advice["failover"] for advice in (*special, facts.advice) if "failover" in advice), None)
+    if remedy is None:
+        return ""
+    setting = f" Use `{remedy.setting}`." if remedy.setting else ""
+    return f"{remedy.words}{setting} Report an unconfirmed write as failed."

@@ -3,6 +3,7 @@ from engine.assessment import paths
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.outage_signs import is_back
 from engine.assessment.questions import Trait
+from engine.assessment.questions.frozen_node import EVICTION
 from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.rules._outages import optional_call, time_after_rollback
 from engine.assessment.sign import failures, named, worst_first
@@ -16,6 +17,7 @@ class SinglePoint(Rule):
     """Journeys fail without the only node of a required service, which is a risk.
 
     With several nodes it is a defect: journeys keep failing without one, for longer than a failover may take and at least 15 s.
+    A frozen node is harder to notice than a dead one, so the limit for it is 40 s.
     """
 
     title = "Single point of failure"
@@ -25,13 +27,16 @@ class SinglePoint(Rule):
     needs = "a node that can be killed"
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
-        if not observation.has(Trait.ENDS_NODE):
+        is_frozen = observation.has(Trait.FREEZES_NODE)
+        if not (is_frozen or observation.has(Trait.ENDS_NODE)) or observation.has(Trait.STOPS_REPLICATION):
             return None
         hit = [
             j
             for j in worst_first(observation.journeys)
             if j.under.impact == FAILED and not optional_call(observation, j)
         ]
+        if is_frozen:
+            return _frozen_node(observation, hit)
         if paths.service(observation.plan, observation.dependency).nodes == 1:
             return _only_node(observation, hit) if hit else Clear()
         if why := why_no_failover_is_known(observation):
@@ -64,6 +69,30 @@ def _no_failover(observation: Observation, journeys: list[Seen]) -> Found:
         fix = f"Make the callers of {name} follow a failover: give them all nodes, or an address that moves with the leader."
     sentence = f"Killing {node} of {name} {_stayed_down(observation, journeys) or what}"
     return Found(name, sentence, journeys, fix=fix, directness=1)
+
+
+def _frozen_node(observation: Observation, hit: list[Seen]) -> Outcome:
+    """The fault ends before its limit once the journeys do without the node."""
+    name, lasted = observation.dependency, text.seconds(observation.duration)
+    is_waiting = any(2 * (j.under.longest or 0.0) > observation.duration for j in observation.journeys)
+    if observation.cut_after is None or not (hit or is_waiting):
+        return Clear()
+    if observation.is_cut_before(EVICTION):
+        return NotMeasured(
+            f"The frozen node was back after {lasted}, too soon for a failover", "Allow longer faults."
+        )
+    if not (journeys := list(filter(observation.is_lasting, hit))):
+        reason = f"Few passes failed, but the journeys were not steady after {lasted} with a frozen node"
+        return NotMeasured(reason, "If passes were still waiting, lower the `timeout` of the journeys.")
+    caller = observation.caller(journeys[0])
+    fix = (
+        f"Make {'the balancer' if caller == name else caller} stop waiting for a node of {name} that gives no answer: "
+        "set a read timeout, try another node, and check health with a request. A frozen node still accepts connections."
+    )
+    if paths.in_background(observation.plan, name):
+        fix = f"Let the nodes of {name} take jobs from one queue, and let their locks and claims expire."
+    sentence = f"Freezing one node of {name} failed {failures(journeys)}, with no failover in {lasted}"
+    return Found(name, sentence, journeys, fix=fix)
 
 
 def _who(observation: Observation, journeys: list[Seen]) -> str:

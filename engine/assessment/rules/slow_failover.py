@@ -22,6 +22,8 @@ class SlowFailover(Rule):
         service = paths.service(observation.plan, observation.dependency)
         if not observation.has(Trait.KILLS) or service.nodes <= 1 or not observation.has_recovered:
             return None
+        if observation.has(Trait.STOPS_REPLICATION):
+            return None
         outages = {j.name: j.under.time_to_recover_from_injected or 0.0 for j in observation.journeys}
         longest = max(outages.values())
         if longest >= observation.duration:  # the rollback ended the outage, and not a failover

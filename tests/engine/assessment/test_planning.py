@@ -42,7 +42,7 @@ def test_each_arrow_and_each_service_is_asked_and_stores_come_late() -> None:
         ("ads", "restart node-killed"),
         ("mailer", "node-killed deploy"),
         ("model", "restart node-killed"),
-        ("queue", "restart node-killed leader-killed"),
+        ("queue", "frozen-node restart node-killed leader-killed leader-cut-off"),
         ("api -> db", "slow half-open unreachable hanging down idle-reset dns"),
         ("api -> queue", "slow half-open unreachable hanging down idle-reset dns"),
         ("mailer -> queue", "slow half-open unreachable hanging down idle-reset dns"),

@@ -1,0 +1,30 @@
+import math
+
+from engine.assessment.questions import LEAST, Asking, Question, Scenario, Subject, Trait
+from engine.experiment.templates.promises import CLUSTER, SINGLE, shape_of
+from engine.experiment.until import Until
+
+EVICTION = 40.0  # seconds to take a silent node out. A readiness probe of Kubernetes needs 30 by default
+USUAL = 4.0  # seconds
+MIN_GOOD, MAX_GOOD = 6, 20  # passes in a row. With few, a balancer may avoid the node by chance
+
+
+class FrozenNode(Question):
+    """One of several nodes is paused, so it accepts connections and never answers. In a cluster it is a follower."""
+
+    circumstance = "while a node of {dependency} was frozen"
+    order = 55  # before any restart, after which a balancer may avoid the node anyway
+    of_nodes = True
+    traits = Trait.WAITS | Trait.FREEZES_NODE
+
+    def scenarios(self, subject: Subject) -> list[Scenario]:
+        service, shape, rate = subject.service, shape_of(subject.service), subject.timing.rate
+        if shape == SINGLE or not service.nodes or subject.is_called_directly or rate == math.inf:
+            return []
+        passes = min(MAX_GOOD, max(MIN_GOOD, math.ceil(USUAL * rate)))
+        usual, until = max(LEAST, passes / rate), Until(LEAST, good_passes=passes)
+        longest = math.ceil(max(EVICTION, subject.failover) + usual)
+        # A client with a list of addresses may use only the first. The nodes of a selector change their names.
+        first = [] if service.selector else [[service.nodes[0].name]]
+        choices = ["one-follower"] if shape == CLUSTER else [*first, "one"]
+        return [[Asking("pause", {"nodes": nodes}, usual, longest, until)] for nodes in choices]

@@ -1,0 +1,40 @@
+import math
+
+from engine.assessment.questions import (
+    LEAST,
+    MIN_PASSES,
+    NO_EFFECTS,
+    Asking,
+    Question,
+    Scenario,
+    Subject,
+    Trait,
+)
+from engine.assessment.questions.leader_killed import LeaderKilled
+from engine.errors import Refused
+from engine.experiment.until import Until
+
+MARGIN = 15  # seconds for the first blocked packet, and for the injection of the kill
+
+
+class LeaderCutOff(Question):
+    """The leader is cut off from its replicas while clients still reach it, and then gets SIGKILL."""
+
+    circumstance = "when the leader of {dependency} was cut off from its replicas and killed"
+    order = 85
+    quick = 7
+    of_nodes = True
+    traits = LeaderKilled.traits | Trait.STOPS_REPLICATION
+
+    def scenarios(self, subject: Subject) -> list[Scenario]:
+        kills = [kill._replace(during=True) for (kill,) in LeaderKilled().scenarios(subject)]
+        if kills and not subject.has_effects:
+            raise Refused(f"Only an effect shows the writes that {subject.service.name} loses.", NO_EFFECTS)
+        # The kill waits for a time and not for passes, since a sound store answers no write meanwhile.
+        alone = max(LEAST, math.ceil(MIN_PASSES / subject.timing.rate))
+        cut = {"nodes": "leader", "between": "peers", "coordinator": "keep"}
+        # The partition outlasts the election, or else the kernel would deliver the dead leader's send buffers.
+        return [
+            [Asking("partition", cut, alone, alone + MARGIN + kill.longest, Until(alone)), kill]
+            for kill in kills
+        ]
