@@ -1,6 +1,6 @@
 """Troubles chaosboard's own parts while faults are active, then reads the machine: `python -m tests.torture`.
 
-Each round starts a random fault on a random real system and, at a random instant, kills (SIGKILL) or freezes (SIGSTOP)
+Each round starts one or two random faults on real systems and, at a random instant, kills (SIGKILL) or freezes (SIGSTOP)
 one or two of the board's parts, kills the target itself (of a lab its switch) or everything at once, fills the disk of
 the state directory, tries to hold its locks as another user, stops PostgreSQL, or flushes Redis. In one half of the
 rounds the board's database is SQLite on that disk, in the other PostgreSQL. After lease + 5 s it
@@ -12,6 +12,7 @@ the truth, and whether an event of it is missing.
 import argparse
 import os
 import random
+import re
 import signal
 import subprocess
 import sys
@@ -38,6 +39,7 @@ from tests.support.deadline import until
 from tests.support.isolation import go_apart
 from tests.support.machine import traces
 from tests.support.stock_victims import Postgres
+from tests.support.torture_scenes import scenes
 from tests.support.unprivileged_user import another_user
 from tests.support.victims import Victim
 
@@ -83,7 +85,10 @@ class Count:
 
 
 class Torture:
-    """`only` names the victims; faults that this machine cannot inject are skipped with a message."""
+    """`only` names the victims, and `matching` is a pattern for the names of the experiments.
+
+    Faults that this machine cannot inject are skipped with a message.
+    """
 
     def __init__(
         self,
@@ -93,10 +98,12 @@ class Torture:
         *,
         count: Count | None = None,
         postgres: bool = False,
+        matching: str = "",
     ) -> None:
         self.dice = random.Random(seed)
         self.count = count or Count()
         self.folder = folder
+        self.matching = matching
         self.state = folder / "state"
         self.disk = ExitStack()
         if os.geteuid() == 0:
@@ -112,17 +119,21 @@ class Torture:
         for victim in self.victims:
             self.board.api("POST", "services", victim.service())
             for name, params in victim.faults.items():
-                self.add(victim, name, params)
+                self.add(victim, name, [{name.split()[0]: {"nodes": ["one"], **params}}])
+        for scene in scenes(self.victims):
+            self.add(*scene)
 
-    def add(self, victim: Victim, name: str, params: dict[str, Any]) -> None:
+    def add(self, victim: Victim, name: str, faults: list[dict[str, Any]]) -> None:
+        if not re.search(self.matching, name):
+            return
         try:
-            made = self.board.api("POST", "experiments", self.document(victim, name, params))
+            made = self.board.api("POST", "experiments", self.document(victim, name, faults))
         except AssertionError as error:
             print(f"      left out: {name} on {victim.name}: {error}", flush=True)
             return
         self.experiments[victim, name] = made["id"]
 
-    def document(self, victim: Victim, name: str, params: dict[str, Any]) -> dict[str, Any]:
+    def document(self, victim: Victim, name: str, faults: list[dict[str, Any]]) -> dict[str, Any]:
         return {
             "name": f"{name} on {victim.name}",
             "target": victim.name,
@@ -135,10 +146,8 @@ class Torture:
                 }
             ],
             "baseline": "500ms",
-            "faults": [
-                {"at": "0s", "for": f"{FAULT_DURATION}s", name.split()[0]: {"nodes": ["one"], **params}}
-            ],
-            "recovery": {"timeout": "8s", "stable": "500ms"},
+            "faults": [{"for": f"{FAULT_DURATION}s", **fault} for fault in faults],
+            "recovery": {"timeout": "8s", "stable": "500ms", "after_each": "during" in faults[-1]},
         }
 
     def round(self) -> str:
@@ -359,6 +368,7 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, default=int(os.environ.get("ROUNDS") or 200))
     parser.add_argument("--seed", type=int, default=int(os.environ.get("SEED") or time.time()))
     parser.add_argument("--only", nargs="*", default=(), help="names of victims, such as web")
+    parser.add_argument("--faults", default="", help="a pattern for the faults, such as 'beside|during'")
     parser.add_argument(
         "--without-root", action="store_true", help="in a user namespace, also where we are root"
     )
@@ -381,7 +391,14 @@ def main() -> int:
 def _torture(arguments: argparse.Namespace, count: Count, last: int, *, postgres: bool) -> None:
     """Rounds up to number `last` with a new board, for half of the time."""
     folder = Path(tempfile.mkdtemp(prefix="torture-"))
-    torture = Torture(folder, arguments.seed + postgres, arguments.only, count=count, postgres=postgres)
+    torture = Torture(
+        folder,
+        arguments.seed + postgres,
+        arguments.only,
+        count=count,
+        postgres=postgres,
+        matching=arguments.faults,
+    )
     end = time.monotonic() + arguments.minutes * 60 / 2
     try:
         while count.rounds < last and time.monotonic() < end:

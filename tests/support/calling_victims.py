@@ -43,6 +43,9 @@ FAULTS: Faults = {
     "loss": {"share": "100%"},
     "http-abort": {},
     "lose-response": {},
+    "disconnect": {},
+    "half-open": {},
+    "http-abort throttled": {"status": 429, "retry_after": "1s"},
 }
 TRIES = 3  # requests of which one must succeed: a busy machine may miss the API's timeout
 

@@ -30,6 +30,8 @@ ON_PROCESSES: Faults = {
     "pause": {},
     "restart": {},
     "stop": {},
+    "deploy": {"wait": "200ms", "backlog": "300ms"},
+    "cold-start": {},
     "crash-loop": {"lives": "300ms", "down": "200ms"},
     "descriptors": {},
     "throttle": {"cpu": 0.2},
@@ -166,6 +168,7 @@ class Cluster(Victim):
         "rolling-restart": {"pause": "200ms"},
         "transfer-leader": {"nodes": ["leader"]},
         "add-member": {},
+        "partition peers": {"nodes": ["leader"], "between": "peers"},
         "crash-loop": {"nodes": ["one"]},
         "throttle": {"cpu": 0.2},
     }
