@@ -150,6 +150,7 @@ class WatchedSummary(TypedDict):
 
     name: str
     depends_on: list[str]
+    called: Annotated[NotRequired[bool], "true if the target depends on it"]
 
 
 class Run(TypedDict):

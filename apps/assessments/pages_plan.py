@@ -16,6 +16,7 @@ class Choice(NamedTuple):
     faults: list[str]
     warning: str
     duration: float
+    killed: str
     selected: bool
 
 
@@ -39,6 +40,7 @@ def _choice(steps: list[Step], unselected: Collection[str]) -> Choice:
         list(last.asked),
         last.warning,
         sum(step.duration for step in steps),
+        last.service if last.warning and not is_tipping(last) else "",
         last.key not in unselected,
     )
 

@@ -142,7 +142,8 @@ class Editor:
         target = self.target()
         if self.mode != "form" or target is None:
             return {}
-        return summaries(self.draft, watched_kinds(target, self.draft.watch))
+        hit = filter(None, (self.draft.values.get(f"step-{step}-service") for step in self.draft.steps))
+        return summaries(self.draft, watched_kinds(target, [*self.draft.watch, *hit]))
 
     def preview(self) -> dict[str, object]:
         """The template context of the plan, or of its problems, and of the map where links are blocked."""

@@ -191,8 +191,9 @@ class EditorForm(forms.Form):
         is_in_turn = (self.draft.base.get("recovery") or {}).get("after_each")
         if is_in_turn or self.draft.values.get(f"step-{step}-during"):
             self.fields[f"step-{step}-during"] = forms.ChoiceField(
-                label="begins",
-                choices=[("", "After the previous fault"), ("yes", "During the previous fault")],
+                label="during",
+                choices=[("", "No"), ("yes", "Yes")],
+                help_text="Begin while the previous fault is active.",
                 required=False,
             )
         kind = self.draft.values.get(f"step-{step}-fault", "")

@@ -14,7 +14,7 @@ from apps.notifications.models import Severity
 from apps.notifications.services import notify
 from apps.runs import _fault_places
 from apps.runs.models import Injection, Run
-from apps.targets.hidden import as_team_of
+from apps.targets.hidden import as_team_of, is_hidden
 from apps.targets.models import Target
 from engine import undo
 from engine.json_object import Json
@@ -99,6 +99,7 @@ class ActiveRow(TypedDict):
     state: str
     text: str
     expires_at: str | None
+    is_foreign: bool  # its run belongs to a team that the reader can't see
 
 
 def active_faults() -> list[ActiveRow]:
@@ -114,6 +115,7 @@ def active_faults() -> list[ActiveRow]:
             "state": row.state,
             "text": row.text,
             "expires_at": row.expires_at.isoformat() if row.expires_at else None,
+            "is_foreign": bool(row.service) and is_hidden(row.run.target_id, row.run.target.team_id),
         }
         for row in rows.order_by("pk")
     ]

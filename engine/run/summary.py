@@ -38,6 +38,9 @@ def summary(
     }
     if watched:
         result["watched"] = [{"name": s.name, "depends_on": list(s.depends_on)} for s in watched]
+        for service in result["watched"]:
+            if service["name"] in target.depends_on:
+                service["called"] = True
     return result
 
 

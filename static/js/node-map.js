@@ -78,7 +78,8 @@ export function above({ nodes, target, watched = [] }) {
     const services = service.needs.filter((name) => names.has(name)).map(serviceId)
     return [
       node(id, label(service), `service ${state(service)}`),
-      ...(needed.has(service.name) ? [] : [arrow(CLIENTS, id)]),
+      ...(service.called ? nodes.map(({ name }) => arrow(name, id)) : []),
+      ...(needed.has(service.name) || service.called ? [] : [arrow(CLIENTS, id)]),
       ...[...services, ...(service.needs.includes(target) ? nodes.map(({ name }) => name) : [])].map((other) => arrow(id, other)),
     ]
   })
@@ -92,8 +93,9 @@ function layers(nodes, watched, servers, width, height) {
     return needs.length ? 1 + Math.max(...needs.map((other) => level(other, [...seen, name]))) : 0
   }
   const rows = [nodes.map(({ name }) => name)]
-  for (const { name } of watched) (rows[level(name) + 1] ??= []).push(serviceId(name))
-  const order = [[CLIENTS], ...rows.reverse(), servers].filter((names) => names.length)
+  const behind = []
+  for (const { name, called } of watched) (called ? behind : rows[level(name) + 1] ??= []).push(serviceId(name))
+  const order = [[CLIENTS], ...rows.reverse(), servers, behind].filter((names) => names?.length)
   const wide = width > height * 1.5
   const positions = new Map()
   order.forEach((names, i) => names.forEach((name, j) => {
@@ -236,7 +238,7 @@ export class ServiceMap {
     this.cy.batch(() => {
       this.cy.elements().remove()
       this.cy.add([...callers(data), ...nodes, ...edges(data), ...above(data)])
-      if (data.watched?.length) this.cy.edges('.whole.client').not('.shared').remove() // clients reach the target through others
+      if (data.watched?.some(({ called }) => !called)) this.cy.edges('.whole.client').not('.shared').remove() // clients reach the target through others
       this.cy.add(behind(data))
     })
     this._place()

@@ -47,11 +47,11 @@ export class RunMap {
   }
 
   /** A watched service: up while all checks of the newest interval were good, down while none was. */
-  service({ name, depends_on: needs }) {
+  service({ name, depends_on: needs, called }) {
     const { intervals, services } = this.ledger
     const checks = services.filter(({ service }) => service === name).map(({ probe }) => intervals.at(-1)?.probes?.[probe])
     const [good, total] = ['good', 'total'].map((key) => checks.reduce((sum, check) => sum + (check?.[key] ?? 0), 0))
-    return { name, needs, up: total ? good === total : null, failing: good > 0 && good < total }
+    return { name, needs, called, up: total ? good === total : null, failing: good > 0 && good < total }
   }
 
   say(cuts, { asked, answered }, watched) {

@@ -158,6 +158,7 @@ def test_each_team_sees_the_fault_without_the_names_of_the_other(both: Experimen
     (fault,) = bob.get("/api/v1/hurt").json()["hurt"]
     assert (fault["service"], fault["node"]) == ("ledger", "vault")
     assert "orders" not in json.dumps(fault) + bob.get("/").text
+    assert f"/runs/{run.pk}/" not in bob.get("/").text
     assert bob.post(f"/api/v1/hurt/{record.id}/heal").json()["state"] == "clean"
 
 
