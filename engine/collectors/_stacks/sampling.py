@@ -141,7 +141,7 @@ def _threads(pid: int, node: Node) -> list[Thread]:
     if state in (psutil.STATUS_STOPPED, psutil.STATUS_TRACING_STOP) or processes.is_frozen(pid):
         raise Unreachable("its process was paused.", "Inject the fault into its dependency only.")
     program = os.path.basename(os.readlink(f"/proc/{pid}/exe")).removesuffix(" (deleted)")
-    if _is_store(program, Path(f"/proc/{pid}/cmdline").read_text(errors="replace").split("\0")):
+    if _is_store(program, Path(f"/proc/{pid}/cmdline").read_text("utf-8", "replace").split("\0")):
         raise Refused("it is a data store.", "Look at the stacks of its callers.")
     if program == "java":  # a program that only embeds a JVM may end at SIGQUIT
         return jvm.threads(pid)

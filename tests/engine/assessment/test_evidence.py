@@ -119,6 +119,7 @@ def test_log_lines_stay_text_in_each_format():
     assert r"\[b\](c)" in json.loads(formats.sarif(found))["runs"][0]["results"][0]["message"]["text"]
 
 
+@pytest.mark.systems  # it needs git
 @pytest.mark.parametrize(
     ("location", "uri", "line"),
     [
