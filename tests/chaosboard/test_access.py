@@ -82,7 +82,8 @@ STRANGERS = (
     "token of user switched off",
 )
 TASKS = {  # each names rows, faults or uploads; only agents take what names a program
-    "board.telemetry", "board.tick", "histories.judge", "notifications.send", "runs.execute", "runs.far", "runs.logs", "runs.heal_remote",
+    "board.telemetry", "board.tick", "histories.judge", "notifications.send", "runs.execute", "runs.far",
+    "runs.logs", "runs.heal_remote",
     "monitors.tick",
     "runs.annotate", "runs.judge_again", "runs.look_after", "runs.remove_files", "runs.sweep",
     "schedules.read_calendars", "weekly.tick", "sites.answer", "reports.latencies", "uploads.read", "uploads.remove",

@@ -20,6 +20,7 @@ def fault(**parts: Any) -> dict[str, Any]:
         "traffic": [],
         "effect": "",
         "own_wait": 0.0,
+        "service": "",
         **parts,
     }
 

@@ -44,7 +44,7 @@ class Wait(NamedTuple):
 
 def status(path: str) -> dict[str, list[str]]:
     """The fields in the file `status` of a process or thread."""
-    lines = Path(path, "status").read_text(errors="replace").splitlines()
+    lines = Path(path, "status").read_text("utf-8", "replace").splitlines()
     return {name: value.split() for name, _, value in (line.partition(":") for line in lines)}
 
 
