@@ -75,7 +75,7 @@ def _sockets(pid: int) -> dict[str, Wait]:
     files = {link(f"/proc/{pid}/fd/{name}") for name in os.listdir(f"/proc/{pid}/fd")}
     served, held = set(), {}
     for table in ("tcp", "tcp6"):
-        with suppress(OSError), open(f"/proc/{pid}/net/{table}") as lines:
+        with suppress(OSError), open(f"/proc/{pid}/net/{table}", encoding="ascii") as lines:
             for fields in map(str.split, lines):
                 port, name = fields[1].rpartition(":")[2], f"socket:[{fields[9]}]"
                 if fields[3] == _LISTEN:
