@@ -59,7 +59,7 @@ class Deploy(_ManagedRestart):
             observed["requests"] = [[r.received, r.last_seen] for r in accepted[-MAX_REQUESTS:]]
         else:
             stop()
-        return Delayed.by((observed["signaled"] - began) / NS)
+        return Delayed.by(self.after if self.backlog else (observed["signaled"] - began) / NS)
 
     def _wait_for_request(self, requests: OpenRequests) -> None:
         """Prefers a request that has just arrived."""
