@@ -87,7 +87,7 @@ def _frozen_node(observation: Observation, hit: list[Seen]) -> Outcome:
     caller = observation.caller(journeys[0])
     fix = (
         f"Make {'the balancer' if caller == name else caller} stop waiting for a node of {name} that gives no answer: "
-        "set a read timeout, try another node, and check health with a request. A frozen node still accepts connections."
+        "set connect and read timeouts, try another node, and check health with a request instead of a connection."
     )
     if paths.in_background(observation.plan, name):
         fix = f"Let the nodes of {name} take jobs from one queue, and let their locks and claims expire."
