@@ -45,7 +45,7 @@ IDS = [f"{registry.noun} {name}" for registry, name, _ in MEMBERS]
 # of required parameters that are no plain text or number
 SAMPLES = {"local": {"memory": {}}, "action": "a.hurt", "rollback": "a.heal"}
 NODE = Node("n1", "127.0.0.1:1", control="memory")
-ON_MEMORY = [(name, cls) for name, cls in faults.REGISTRY if not drivers.why_not_supported(NODE, cls.needs)]
+ON_MEMORY = [(name, cls) for name, cls in faults.REGISTRY if not cls.why_not_available(NODE)]
 
 
 @pytest.fixture(autouse=True)
