@@ -43,8 +43,8 @@ FAULTS: Faults = {
     "loss": {"share": "100%"},
     "http-abort": {},
     "lose-response": {},
-    "disconnect": {},
-    "half-open": {},
+    "disconnect": {"idle": "300ms", "may_miss": True},
+    "half-open": {"may_miss": True},
     "http-abort throttled": {"status": 429, "retry_after": "1s"},
 }
 TRIES = 3  # requests of which one must succeed: a busy machine may miss the API's timeout
@@ -61,6 +61,8 @@ class Direct(Single):
         until(lambda: listeners(behind))
         self.to = self.way_to(f"127.0.0.1:{behind}", folder / "state")
         self.faults = {name: {**params, "to": self.to} for name, params in FAULTS.items()}
+        if self.to.endswith(f":{behind}"):  # a link can't make lookups fail
+            self.faults["disconnect lookups"] = {"to": self.to, "fail_lookups": True, "may_miss": True}
         super().__init__(folder)
 
     def way_to(self, address: str, state: Path) -> str:
