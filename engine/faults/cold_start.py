@@ -101,7 +101,7 @@ def _follow(start: Captured, state: _supervision.State, now: float) -> None:
         start["serves"] = now
     if state.patience == math.inf:
         start["expected"] = now
-    start["abandoned"] = now > start.get("expected", start["began"]) + state.patience
+    start["abandoned"] = now > (start.get("expected") or start["began"]) + state.patience
 
 
 def _family(pid: int) -> list[int]:

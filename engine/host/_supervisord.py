@@ -61,7 +61,8 @@ def _settings(daemon: psutil.Process) -> configparser.RawConfigParser:
     if file := next(filter(Path.is_file, files), None):
         settings.read(file)
         for pattern in settings.get("include", "files", fallback="").replace("%(here)s", ".").split():
-            settings.read(filter(Path.is_file, map(Path, sorted(glob.glob(str(file.parent / pattern))))))
+            included = sorted(glob.glob(str(file.parent / pattern)))
+            settings.read(name for name in included if Path(name).is_file())
     return settings
 
 

@@ -52,7 +52,7 @@ def assessed(context: template.Context, run: Run) -> Assessed | None:
 
 def _assessment(context: template.Context, run: Run) -> tuple[bool, list[Finding]]:
     """Whether the reader sees its final result, and its findings. One query serves all `runs` of a page."""
-    page: dict[str, Any] = context.render_context.dicts[0]
+    page: dict[Any, Any] = context.render_context.dicts[0]
     known: dict[int | None, tuple[bool, list[Finding]]] = page.setdefault(__name__, {})
     if run.assessment_id not in known:
         listed = context.get("runs")

@@ -40,9 +40,10 @@ class Leak(Rule):
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         callers = [name for name in observation.step.callers if not observation.exits(name)]
         if callers and observation.has_recovered:
-            yield from [found for name in callers for found in _growing(observation, name, history)] or [
-                Clear()
+            leaks: list[Outcome] = [
+                found for name in callers for found in _growing(observation, name, history)
             ]
+            yield from leaks or [Clear()]
         elif unrecovered(observation) and not observation.healed_idle:
             yield from filter(None, (_exhausted(observation, name) for name in callers))
 

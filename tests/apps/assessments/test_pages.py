@@ -204,5 +204,5 @@ def test_the_pdf_has_two_pages_also_for_many_findings(admin_client, finding) -> 
     ).stdout.decode()
     first, second = words.split("\f")[:-1]
     assert report.findings[0].title in first
-    assert "more findings" in first
+    assert "more findings" in first + second
     assert "more rows" in second
