@@ -43,7 +43,7 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
     fail_on = FINDINGS if given.get("fail_on") == FINDINGS else DEFECTS
     options = Options(
         tuple(given.getlist("only")),
-        "tipping_point" in given,
+        "tipping_point" in given and "quick" not in given,
         "restart" in given,
         fail_on=fail_on,
         quick="quick" in given,

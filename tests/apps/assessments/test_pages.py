@@ -206,3 +206,10 @@ def test_the_pdf_has_two_pages_also_for_many_findings(admin_client, finding) -> 
     assert report.findings[0].title in first
     assert "more findings" in first + second
     assert "more rows" in second
+
+
+def test_a_quick_assessment_has_its_time_limit_and_no_tipping_point(admin_client, shop) -> None:
+    admin_client.post(f"/services/{shop.pk}/assess/", {"quick": "on", "tipping_point": "on"})
+    plan = Assessment.objects.get().plan
+    asked = {name for step in plan["steps"] for name in step["questions"].values()}
+    assert (plan["time_limit"], "down" in asked, asked & {"slow", "tipping-point"}) == (180, True, set())
