@@ -11,7 +11,7 @@ import re
 import sys
 from collections.abc import Collection
 from pathlib import Path
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 import psutil
 
@@ -46,6 +46,8 @@ class Place(TypedDict):
     group: int  # process group
     endpoints: list[str]  # where it listens, as `ports.endpoints` has them
     since: int  # start time, as in Identity, of the first process that may be its successor
+    port_variables: NotRequired[dict[str, str]]  # of its environment, such as PORT
+    script: NotRequired[str]  # the full path of the first file that its command line names by a relative one
 
 
 def capture(family: list[Identity]) -> Place:
@@ -54,12 +56,20 @@ def capture(family: list[Identity]) -> Place:
     pids = [process["pid"] for process in family]
     serving = {} if networks.elsewhere(pid) else ports.endpoints("self", ports.TCP)
     try:
+        endpoints = ports.held_by(pids, serving)
+        numbers = (
+            {str(port) for port in ports.held_by(pids, ports.sockets("self", ports.TCP))}
+            if endpoints
+            else set()
+        )
         return {
             "ancestors": [identity(ancestor) for ancestor in ancestors(pid) if _started_by(ancestor, pid)],
             "line": _digest(psutil.Process(pid).cmdline()),
             "group": os.getpgid(pid),
-            "endpoints": ports.held_by(pids, serving),
+            "endpoints": endpoints,
             "since": ticks(),
+            "port_variables": {name: value for name, value in _environment(pid).items() if value in numbers},
+            "script": _script(pid),
         }
     except (ProcessLookupError, psutil.NoSuchProcess):
         raise Unreachable(
@@ -108,8 +118,32 @@ def newest_child(place: Place, stand_in: int = 0) -> int:
 
 
 def is_alike(place: Place, pid: int) -> bool:
-    """Whether a process has the command line of the one of the place."""
-    return _line(pid) == place["line"]
+    """Whether a process has the command line of the one of the place.
+
+    One supervisor may run `node app.js` for several services. Another port or another app.js tells them apart.
+    """
+    if _line(pid) != place["line"]:
+        return False
+    environment, files = _environment(pid), {place.get("script", ""), _script(pid)} - {""}
+    variables = place.get("port_variables", {})
+    return len(files) <= 1 and all(environment.get(name, port) == port for name, port in variables.items())
+
+
+def _environment(pid: int) -> dict[str, str]:
+    try:
+        return psutil.Process(pid).environ()
+    except psutil.Error:
+        return {}
+
+
+def _script(pid: int) -> str:
+    with contextlib.suppress(psutil.Error):
+        process = psutil.Process(pid)
+        paths = (
+            os.path.join(process.cwd(), word) for word in process.cmdline()[1:] if not os.path.isabs(word)
+        )
+        return next(filter(os.path.isfile, paths), "")
+    return ""
 
 
 def listens(place: Place, pid: int) -> bool:
