@@ -43,29 +43,14 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
         return finding
     if _is_of_dead_connection(finding, observation) and not finding.journey:
         return replace(finding, missing="A listener on a dead connection gets no error.")
-    exits = [row for row in observation.crashes(finding.service) if not _is_recycled(row)]
-    if observation.has(Trait.DEPLOYS):
-        exits = observation.exits(finding.service)
-    if any(row.get("outcome") == "abandoned" for row in observation.restarts):  # the rollback started it
-        exits = [
-            row | {"back_at": None} if (row["back_at"] or 0) > observation.end - 1 else row for row in exits
-        ]
+    exits = _exits(observation, finding.service)
     responses = list(_responses(finding, observation))
     if finding.is_risk:
         return replace(finding, evidence=tuple(responses))
     logs, stacks = _logs(observation, finding.service), _stacks(observation, finding.service)
-    is_recovery = rules.named(finding.kind).category == rules.RECOVERY
-    has_crashed = is_recovery and bool(exits)
-    if has_crashed:
-        telling = _last_words(logs, exits[0])
-    elif observation.has(Trait.STARTS_CALLER):
-        telling = sorted(logs, key=lambda log: (not log.trace, log.row["count"], log.row["at"]))
-    elif observation.has(Trait.DEPLOYS):
-        telling = [log for log in logs if log.trace]
-    elif is_recovery:
-        telling = [log for log in logs if log.row["last_at"] > observation.end + STILL_FAILING]
-    else:
-        telling = [*stacks, *logs] if finding.service != finding.dependency else []
+    if finding.service == finding.dependency:  # the banner of its restart explains nothing
+        logs = [log for log in logs if log.trace or log.row["level"] != "info"]
+    telling = _telling(finding, observation, exits, stacks, logs)
     source = next((each for each in telling if each.location), telling[0] if telling else None)
     sources = sorted([*stacks, *logs], key=lambda each: (each is not source, each not in telling))
     evidence = _limited([*map(_exit, exits), *(each.excerpt for each in sources), *responses])
@@ -78,6 +63,33 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     if not finding.location:
         finding = replace(finding, missing=_missing(finding, observation, source))
     return _advised(finding, finding.kind, observation, history)
+
+
+def _exits(observation: Observation, service: str) -> list[Json]:
+    if observation.has(Trait.DEPLOYS):
+        return observation.exits(service)
+    exits = [row for row in observation.crashes(service) if not _is_recycled(row)]
+    if any(row.get("outcome") == "abandoned" for row in observation.restarts):  # the rollback started it
+        return [
+            row | {"back_at": None} if (row["back_at"] or 0) > observation.end - 1 else row for row in exits
+        ]
+    return exits
+
+
+def _telling(
+    finding: Finding, observation: Observation, exits: list[Json], stacks: list[_Source], logs: list[_Source]
+) -> list[_Source]:
+    """Returns the stacks and log patterns that may give the cause and the location, the best first."""
+    is_recovery = rules.named(finding.kind).category == rules.RECOVERY
+    if is_recovery and exits:
+        return _last_words(logs, exits[0])
+    if observation.has(Trait.STARTS_CALLER):
+        return sorted(logs, key=lambda log: (not log.trace, log.row["count"], log.row["at"]))
+    if observation.has(Trait.DEPLOYS):
+        return [log for log in logs if log.trace]
+    if is_recovery:
+        return [log for log in logs if log.row["last_at"] > observation.end + STILL_FAILING]
+    return [*stacks, *logs] if finding.service != finding.dependency else []
 
 
 def _is_of_dead_connection(finding: Finding, observation: Observation) -> bool:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from urllib.parse import quote
 from xml.etree import ElementTree as xml
 
-from engine import _tracing
+from engine import _frames, _tracing
 from engine import text as words
 from engine.assessment._sarif import sarif as sarif
 from engine.assessment.plan_parts import NotTested
@@ -108,13 +108,15 @@ def _trace(excerpt: Excerpt) -> str:
 
 
 def _abridged(excerpt: str, location: str | None) -> list[str]:
-    """Keeps both ends of a long excerpt, and the frame of the location with the line after it."""
+    """Keeps both ends of a long excerpt, its error, and the frame of the location with the line after it."""
     lines = excerpt.expandtabs(4).splitlines()
     if len(lines) <= MAX_LINES:
         return lines
     file, _, number = (location or "").rpartition("/")[2].rpartition(":")
     frame = re.compile(rf"\b{re.escape(file)}\D{{1,8}}{re.escape(number)}\b")
     own = next(([i, i + 1] for i, line in enumerate(lines) if file and frame.search(line)), [])
+    error = trace.error[:40] if (trace := _frames.read(excerpt)) else ""
+    own += [i for i, line in enumerate(lines) if error and error in line][:1]
     kept = {0, 1, 2, *own, len(lines) - 2, len(lines) - 1}
     return [line if i in kept else "…" for i, line in enumerate(lines) if not kept.isdisjoint((i, i - 1))]
 

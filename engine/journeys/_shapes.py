@@ -52,6 +52,7 @@ class _Content:
     is_blank: bool = False
     lists: Counter[Place] = field(default_factory=Counter)  # of a page, by their least length
     tags: int | None = None  # of a page; None for JSON
+    words: set[str] = field(default_factory=set)  # of a page's text
 
 
 class Shapes:
@@ -100,7 +101,7 @@ class Shapes:
         if not now.mentions_error or first.mentions_error:
             return False
         if first.tags and now.tags is not None:
-            return 2 * now.tags <= first.tags
+            return 2 * now.tags <= first.tags or 2 * len(first.words & now.words) < len(first.words)
         parts = first.filled.keys() - {()}
         return 2 * len(parts & now.filled.keys()) <= len(parts) and "list" not in now.filled.values()
 
@@ -197,7 +198,7 @@ def _read_page(page: str, content: _Content) -> None:
     )
     content.filled = dict.fromkeys(content.lists, "list")
     content.filled |= {place: "list" for place, times in repeated.most_common() if times > 1}
-    content.tags = len(tags)
+    content.tags, content.words = len(tags), set(filter(str.isalpha, text.split()))
     content.notices |= {found.lastgroup for found in _NOTICE.finditer(text)}
     content.mentions_error = bool(_ERROR_TEXT.search(text))
     content.is_error = bool(_CRASH_TEXT.search(text) or _ERROR_TEXT.search(" ".join(_HEADING.findall(page))))

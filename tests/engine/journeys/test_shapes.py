@@ -46,6 +46,7 @@ def loss(first, later, method="GET", status=200):
         (PAGE("<table><tr><th>a<tr><td>tea</table>"), PAGE("<table><tr><th>a</table>"), "list"),
         (PAGE('<div class="card">tea</div>' * 3), PAGE(""), "list"),
         (PAGE(LIST), "<h1>Something went wrong</h1>", "error"),
+        ("<h1>Anna</h1><p>Writes about tea</p>", "<h1>Sorry</h1><p>We could not connect</p>", "error"),
         (PAGE(LIST), PAGE(f"<p>The database is unavailable</p>{LIST}"), None),
         (TEA, {"stale": True, "items": TEA}, None),
         (TEA, [{"name": "rice", "price": 0}, *TEA], None),
