@@ -88,7 +88,8 @@ def _telling(
     if observation.has(Trait.DEPLOYS):
         return [log for log in logs if log.trace]
     if is_recovery:
-        return [log for log in logs if log.row["last_at"] > observation.end + STILL_FAILING]
+        lasting = [log for log in logs if log.row["last_at"] > observation.end + STILL_FAILING]
+        return lasting or (logs if observation.has_recovered else [])  # as of a thread that the error ended
     return [*stacks, *logs] if finding.service != finding.dependency else []
 
 

@@ -63,6 +63,10 @@ class _Growth(NamedTuple):
         """Those that the fault added and that outlasted the run. One that replaces another does not count."""
         return min(self.net, self.total(*STATES))
 
+    @property
+    def pids(self) -> set[int]:
+        return {row["pid"] for row in self.rows}
+
     def sentence(self, service: str) -> str:
         to = f" to {self.peer}" if self.peer else ""
         return f"{service} took {text.count(self.kept, 'more connection')}{to}"
@@ -125,6 +129,9 @@ def _growing(observation: Observation, service: str, history: History) -> Iterat
     """The finding needs a second run, in which a pool that has reached its size grows no further."""
     for growth in _with_each_error(observation, service):
         alike = [(o, g) for o in history for g in _with_each_error(o, service) if g.peer == growth.peer]
+        # After a restart, a pool grows to its size again. So both runs must be of the same processes.
+        if growth.pids.isdisjoint(alike[-1][1].pids) or _is_collected(growth, service, history):
+            continue
         is_per_thread = len({other.run for other, _ in alike}) > 1 and all(
             each.peer != other.dependency
             and each.total(OPEN)
@@ -135,6 +142,17 @@ def _growing(observation: Observation, service: str, history: History) -> Iterat
             sentence = f"{growth.sentence(service)} {observation.circumstance}, and never gave them back"
             journeys = worst_first(observation.journeys)[:1]
             yield Found(service, sentence, journeys, dependency=_dependency(observation, growth))
+
+
+def _is_collected(growth: _Growth, service: str, history: History) -> bool:
+    """Whether the sockets are dead, and the service was seen to close such ones later, as a garbage collector does."""
+    dead = (
+        row for other in history if not other.exits(service, workers=True) for row in _rows(other, service)
+    )
+    return not growth.total(OPEN) and any(
+        row["to"] == UNKNOWN and max(row["earlier"], row["before"]) - row["after"] >= MIN_GROWTH
+        for row in dead
+    )
 
 
 def _with_each_error(observation: Observation, service: str) -> Iterator[_Growth]:
@@ -152,7 +170,6 @@ def _with_each_error(observation: Observation, service: str) -> Iterator[_Growth
 
 def _is_given_back(observation: Observation, growth: _Growth, service: str, history: History) -> bool:
     """Whether the same processes had closed most of them by the end of a later run about the same dependency."""
-    pids = {row["pid"] for row in growth.rows}
 
     def lasting(other: Observation) -> int:
         return sum(row["throughout"] for row in _rows(other, service) if row["to"] in (growth.peer, UNKNOWN))
@@ -163,5 +180,5 @@ def _is_given_back(observation: Observation, growth: _Growth, service: str, hist
         for other in history[runs.index(observation.run) :]
         if other.run != observation.run
         and other.step.whole == observation.step.whole
-        and pids <= {row["pid"] for row in _rows(other, service)}
+        and growth.pids <= {row["pid"] for row in _rows(other, service)}
     )

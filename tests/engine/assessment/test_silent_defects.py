@@ -121,6 +121,14 @@ def test_connections_that_grow_with_each_error_leak(state):
         pytest.param([grown(2, 3), grown(5, 3)], id="idle connections"),
         pytest.param([grown(30, 0, open=30)], id="replaced connections"),
         pytest.param([grown(2, 30), grown(32, 30, throughout=2)], id="a garbage collector closes them"),
+        pytest.param(
+            [grown(2, 30), *(grown(*sizes, pid=99) for sizes in ((2, 30), (32, 0)))],
+            id="it does so after a restart too",
+        ),
+        pytest.param(
+            [grown(39, 0, to="", after=25), grown(0, 30, "reset", to=""), grown(30, 30, "reset", to="")],
+            id="dead sockets were collected before",
+        ),
         pytest.param([grown(12, 30, earlier=5)], id="each new thread connects"),
         pytest.param(
             [grown(n, 30, threads=64) for n in (0, 30)], id="each thread connects at its first error"
