@@ -27,7 +27,8 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
     findings, unconfirmed = read = reading.read(every)
     cells = tuple(matrix.cells(plan, every))
     answered = {seen.step.whole for seen in every if not seen.is_hardly_hit}
-    breaking = {found.dependency for found in findings if rules.named(found.kind).category == rules.RECOVERY}
+    lasting = [found for found in findings if rules.named(found.kind).category == rules.RECOVERY]
+    breaking = {seen.dependency for seen in every if any(seen.run in found.runs for found in lasting)}
     pacing = _pace.Pacing(plan, tries)
     left_out = course.left_out(plan, tries)
     not_tested = [
