@@ -137,7 +137,7 @@ def text(report: Report) -> str:
                 f"    {cell.journey:<{width}}  {_impact(cell):<10}  {', '.join(figures(cell))}".rstrip()
             )
     for title, listed in (
-        (report.coverage, [f"  {state}: {names}" for state, names in _kinds(report)]),
+        (report.coverage, [f"  {state}: {names}" for state, names in _kinds(report, reasons=False)]),
         ("Not tested", [f"  {place}: {why}" for place, why in _gaps(report.not_tested)]),
         ("Seen once, not confirmed", [f"  {f.kind}: {f.text}" for f in report.unconfirmed]),
         (
@@ -152,11 +152,13 @@ def text(report: Report) -> str:
     return "\n".join(map(_line, [*lines, words.verdict_line(report.verdict, report.headline)])) + "\n"
 
 
-def _kinds(report: Report) -> list[tuple[str, str]]:
-    """Each state with its kinds. Those that were not tested have a row for each reason."""
+def _kinds(report: Report, *, reasons: bool) -> list[tuple[str, str]]:
+    """Each state with its kinds. With `reasons`, those that were not tested have a row for each."""
     names: dict[tuple[str, str], list[str]] = {}
     for each in report.kinds:
-        names.setdefault((words.capitalize(each.state.replace("-", " ")), each.reason), []).append(each.kind)
+        names.setdefault((words.capitalize(each.state.replace("-", " ")), each.reason * reasons), []).append(
+            each.kind
+        )
     return [(state, ", ".join(own) + (why and f". {why}.")) for (state, why), own in names.items()]
 
 
@@ -271,7 +273,8 @@ def markdown(report: Report) -> str:
             *_section("Seen once, not confirmed", _table(["Kind", "Measurement"], doubts)),
             *_section("Matrix", _table(["Dependency", *map(_plain, report.journeys)], matrix)),
             *_section(
-                report.coverage, _table(["Result", "Kinds"], [[*map(_plain, row)] for row in _kinds(report)])
+                report.coverage,
+                _table(["Result", "Kinds"], [[*map(_plain, row)] for row in _kinds(report, reasons=True)]),
             ),
             *_section("Not tested", _table(["Fault", "Reason"], gaps)),
         ]

@@ -1,6 +1,7 @@
 """The shop of the tutorial. Its page shows a product with the ratings of another service."""
 
 import json
+import logging
 import signal
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
@@ -25,6 +26,7 @@ class Shop(BaseHTTPRequestHandler):
         try:
             body = json.dumps(product()).encode()
         except OSError:
+            logging.exception("Can't show the product")
             self.send_error(500)
             return
         self.send_response(200)

@@ -29,7 +29,8 @@ question_answers.MIN_STALL = 60.0
 raise SystemExit(main())' "$@"; }
 """
 # A run has a random name. On a busy machine, a journey is slower, and its calls may not be counted.
-VARIES = re.compile(r"cli-\w+|(?<=Failed).*|(Unaffected|Slower).*")
+# A reset may hit the request or the response, which gives another error.
+VARIES = re.compile(r"cli-\w+|“.*”|(?<=question)s|(?<=Failed).*|(Unaffected|Slower).*")
 
 
 @pytest.fixture

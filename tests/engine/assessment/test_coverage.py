@@ -40,8 +40,8 @@ def test_no_defects_stands_beside_the_number_of_tested_kinds():
     assert found.headline.startswith(
         f"No defects, 1 risk · {tested} of {len(rules.REGISTRY.names())} kinds tested"
     )
-    for written in (formats.text, formats.markdown):
-        assert "metastable. Needs the search for the tipping point." in written(found)
+    assert "metastable" in formats.text(found).partition("  Not tested: ")[2].splitlines()[0]
+    assert "metastable. Needs the search for the tipping point." in formats.markdown(found)
 
 
 def test_a_quick_plan_fits_into_three_minutes_and_says_what_it_leaves_out():
