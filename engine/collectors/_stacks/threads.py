@@ -60,7 +60,7 @@ def waits(pid: int) -> dict[int, Wait]:
 
 
 def _wait(pid: int, task: str, sockets: dict[str, Wait]) -> Wait:
-    words = Path(f"/proc/{pid}/task/{task}/syscall").read_text().split()
+    words = Path(f"/proc/{pid}/task/{task}/syscall").read_text("ascii").split()
     number, first, second = (int(word, 0) for word in words[:3])
     if number in _CALLS.poll and second == 1:  # a socket with a timeout is polled
         with open(f"/proc/{pid}/mem", "rb", buffering=0) as memory:
