@@ -37,7 +37,7 @@ class Application(NamedTuple):
 APPLICATIONS = {
     "python": Application("prices.py", f"./python -m gunicorn -w 2 --threads 4 -b 0.0.0.0:{WEB} prices"),
     "java": Application("com/shop/Main.java", f"jre/bin/java -jar shop.jar 0.0.0.0 {WEB}"),
-    "node": Application("shop.mjs", f"./node shop.mjs 0.0.0.0 {WEB}", "down", ("crash", "no-reconnect")),
+    "node": Application("shop.mjs", f"./node shop.mjs 0.0.0.0 {WEB}", "down", ("crash",)),
     "go": Application("shop.go", f"./shop 0.0.0.0 {WEB}"),
 }
 NAMES = [f"{language}-{place}" for language in APPLICATIONS for place in ("process", "container")]

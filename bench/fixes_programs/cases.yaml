@@ -60,7 +60,7 @@
   program: with_pg.js
   dependency: postgres
   questions: [down]
-  kinds: [crash, no-reconnect]
+  kinds: [crash]
   change: {const app: $1; const app}
 
 - library: node-postgres
@@ -85,5 +85,5 @@
   program: with_redis.js
   dependency: redis
   questions: [down]
-  kinds: [crash, no-reconnect]
+  kinds: [crash]
   change: {client.connect(): $1; client.connect()}

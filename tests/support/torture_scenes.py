@@ -27,7 +27,7 @@ def scenes(victims: Sequence[Victim]) -> Iterator[Scene]:
         for inner, outer in (("restart", "stop"), ("pause", "partition"), ("cold-start", "stop")):
             faults: list[Json] = [{"service": "store", "until": "500ms", outer: {}}, {**DURING, inner: {}}]
             yield Scene(web, f"{inner} during {outer} of store", faults)
-    for caller in (victim for victim in victims if isinstance(victim, Direct)):
+    for caller in (victim for victim in victims if type(victim) is Direct):  # a link has no `answer`
         refused = {"partition": {"to": caller.to, "answer": "reset"}}
         yield Scene(caller, "cold-start during partition", [refused, {**DURING, "cold-start": {}}])
     for cluster in (victim for victim in victims if victim.kind == "etcd"):

@@ -212,6 +212,7 @@ VIEWS = {  # what Docker, the container and the kernel show, each with the fault
 }
 PARAMETERS: dict[str, dict[str, Any]] = {
     "cpu": {"workers": 1, "load": "5%"},
+    "deploy": {"wait": "100ms"},
     "memory": {"size": "16 MB"},
     "disk-fill": {"directory": "/data"},
     "kill": {"keep_down": True},  # else the restart policy ends it before it is seen
@@ -242,13 +243,14 @@ def test_each_fault_shows_in_the_system_and_leaves_it_as_it_was(web: Inside, fau
         return
     before, started = everything(web), web.container.attrs["State"]["StartedAt"]
     web.order(fault, **PARAMETERS.get(fault, {}))
-    if not fault.endswith("restart"):
+    is_restart = fault in ("restart", "rolling-restart", "deploy", "cold-start")
+    if not is_restart:
         view = next((faults for faults in VIEWS if fault in faults.split()), "all others")
         until(lambda: VIEWS[view](web) != before[view])
         assert web.far.ask("look", id=ID)["gone"] is False
     web.heal()
     assert everything(web) == before
-    restarts = fault in ("kill", "kill-process", "stop", "restart", "rolling-restart")
+    restarts = is_restart or fault in ("kill", "kill-process", "stop")
     assert (web.container.attrs["State"]["StartedAt"] != started) is restarts
 
 

@@ -10,3 +10,6 @@ start:
 libraries: [flask==3.1.0, gunicorn==23.0.0, sqlalchemy==2.0.36, psycopg2-binary==2.9.10, redis==5.2.1, requests==2.32.3]
 known:
   lost-effect web: Pub/sub drops the messages that are published while the subscriber is away.
+  unclean-shutdown web: >-
+    The process exits without waiting for its subscriber. Behind a proxy that delays Redis by 150 ms and its messages by
+    50 ms more, SIGTERM loses 2 of 9 accepted messages.
