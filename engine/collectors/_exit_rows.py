@@ -49,7 +49,7 @@ def rows(recording: NodeRecording) -> list[Json]:
     return [
         {
             "at": end["at"],
-            "back_at": None if end["back_at"] is None else round(max(end["at"], end["back_at"]), 6),
+            "back_at": None if end["back_at"] is None else max(end["at"], round(end["back_at"], 6)),
             **{key: end[key] for key in UNKNOWN},
             "how": how(end),
             "caused": "caused" in end,

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 from collections.abc import Collection, Iterator
 from pathlib import Path
 
@@ -53,7 +54,8 @@ class Caller:
 
         They are the kernel's share of the selection. Control groups of v1 give it nothing to select by.
         """
-        if self._origin:  # a successor may call from a new control group before it is found
+        # A unit or a container gets a new control group at each start, and may call before it is found.
+        if self._origin and re.search(r"(?m)\.service$|docker|libpod", self._origin["groups"]):
             return []
         matches = set()
         for pid in self._family():
