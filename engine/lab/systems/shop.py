@@ -173,7 +173,7 @@ class Shop(System):
         code = ROOT / "engine" / "lab" / "serving" / "shopping"
         return (
             sys.executable, "-m", "gunicorn", "--bind", address, "--workers", "1",
-            "--threads", "8" if self.small else "32", "--graceful-timeout", "1",
+            "--threads", "8" if self.small else "32", "--graceful-timeout", "1" if self.small else "4",
             *(() if self.small else ("--chdir", str(code))),
             "engine.lab.serving.shop:application",
         )  # fmt: skip

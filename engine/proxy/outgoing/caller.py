@@ -55,7 +55,7 @@ class Caller:
         They are the kernel's share of the selection. Control groups of v1 give it nothing to select by.
         """
         # A unit or a container gets a new control group at each start, and may call before it is found.
-        if self._origin and re.search(r"(?m)\.service$|docker|libpod", self._origin["groups"]):
+        if self._origin and re.search(r"(?m)^0::.*(\.service$|docker|libpod)", self._origin["groups"]):
             return []
         matches = set()
         for pid in self._family():
