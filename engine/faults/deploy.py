@@ -56,6 +56,9 @@ class Deploy(_ManagedRestart):
                 since = requests.listened_at  # the last poll before the signal
                 _watch(requests, stop, lambda: driver.signal(captured, "KILL"))
             accepted = [r for r in requests.seen.values() if r.is_accepted and r.last_seen >= since]
+            # gunicorn stops accepting, but listens until it exits. Its backlog is then reset, and the judge could
+            # take those requests for the ones that came on kept connections at the same time.
+            accepted = [r for r in accepted if not (r.has_overtaken and r.first_seen > observed["signaled"])]
             observed["requests"] = [[r.received, r.last_seen] for r in accepted[-MAX_REQUESTS:]]
         else:
             stop()

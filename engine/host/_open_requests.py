@@ -26,6 +26,7 @@ class Request:
     first_seen: int
     last_seen: int
     is_late: bool  # it came on a kept connection after the server had stopped listening
+    has_overtaken: bool = False  # connections waited in the listen backlog when it came
 
     @property
     def is_accepted(self) -> bool:
@@ -49,14 +50,14 @@ class OpenRequests:
 
     def poll(self) -> list[Request]:
         """Returns the requests that are open now. One in the listen backlog has no inode, and is unread."""
-        now, found = now_ns(), []
+        now, found, backlog = now_ns(), [], 0
         for answer in self._dump(LISTEN, ESTABLISHED):
             state, port, unread, inode = _SOCKET.unpack_from(answer)
             if int.from_bytes(port) not in self._ports:
                 continue
             info = netlink.attributes(answer[_SOCKET.size :]).get(INET_DIAG_INFO, b"")
             if state == LISTEN:
-                self.listened_at = now
+                self.listened_at, backlog = now, backlog + unread
             elif inode and not unread and len(info) >= _INFO.size:
                 since_sent, since_received, size, has_sent = _INFO.unpack_from(info)
                 # Equal times are too coarse to tell a request from an answer. The judge matches it with a client's.
@@ -70,7 +71,9 @@ class OpenRequests:
                     )
         requests = []
         for key, received, is_sure in found:
-            request = self.seen.setdefault(key, Request(received, now, now, self.listened_at < now))
+            request = self.seen.setdefault(
+                key, Request(received, now, now, self.listened_at < now, backlog > 0)
+            )
             request.last_seen = now
             requests += [request] * is_sure
         return requests
