@@ -82,6 +82,7 @@ class Kernel(Driver):
         if (
             alike
             and all(_is_local(peer, seen[peer.name], namespace) for peer in peers)
+            and all(pids[:1] != family[:1] for family in seen.values())  # one process has no sides
             and packet_queue.available()
         ):
             captured["members"] = [

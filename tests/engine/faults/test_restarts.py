@@ -89,6 +89,15 @@ def test_a_request_after_the_listener_has_closed_is_not_accepted():
         assert [request.is_late for request in requests.poll()] == [True]
 
 
+def test_a_request_on_a_kept_connection_overtakes_the_backlog():
+    with socket.create_server(("127.0.0.1", 0)) as server, ExitStack() as stack:
+        requests = stack.enter_context(closing(OpenRequests(os.getpid(), server.getsockname()[1])))
+        kept, _ = (stack.enter_context(socket.create_connection(server.getsockname())) for _ in range(2))
+        kept.sendall(b"GET")
+        stack.enter_context(server.accept()[0]).recv(3)
+        assert [request.has_overtaken for request in requests.poll()] == [True]
+
+
 @pytest.mark.systems
 def test_the_node_runs_again_after_kill_9_of_the_run(serve, tmp_path):
     def prove(fault, parameters, port):
