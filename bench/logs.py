@@ -46,7 +46,7 @@ for tick in range(60_000):
     text = (f"{now} INFO order {os.urandom(8).hex()} of user {tick} took {i}.5 ms\\n" for i in range(80))
     json = (f'{{"level":30,"time":{tick},"msg":"request completed","id":{i}}}\\n' for i in range(20))
     os.write(1, "".join([*text, *json]).encode())
-    time.sleep(max(0, began + tick / 100 - time.monotonic()))
+    time.sleep(max(0, began + tick / 100 - time.monotonic()))  # keeps the rate
 """
 
 

@@ -1,26 +1,20 @@
 """A report as JSON, as JUnit XML, as Markdown for a pull request, and as text for a terminal."""
 
-import html
 import json
-import re
 import shlex
 from collections.abc import Callable, Iterator, Sequence
-from urllib.parse import quote
 from xml.etree import ElementTree as xml
 
-from engine import _frames, _tracing
 from engine import text as words
+from engine.assessment._excerpts import abridged, fenced, heading, trace_link
+from engine.assessment._markup import autolink, one_line, plain, section, table, with_code
 from engine.assessment._sarif import sarif as sarif
 from engine.assessment.plan_parts import NotTested
-from engine.assessment.result import Cell, Excerpt, Finding, Report
+from engine.assessment.result import Cell, Finding, Report
 from engine.judge.journey_result import FAILED, UNTESTED
 from engine.verdict import Verdict
 
 MAX_MARKDOWN = 60_000  # characters; a comment on GitHub takes 65,536
-MAX_LINES = 10  # of an excerpt that a terminal shows whole
-_MARKUP = re.compile(r"[\\`*_\[\]|~$!]")
-_LINKED = re.compile(r"(?<=[@#])(?=\w)|(?<=:)(?=\S)|(?<=\bwww)(?=\.)")  # mentions, issues, emoji and URLs
-_CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069]")
 
 
 def as_json(report: Report) -> str:
@@ -83,10 +77,10 @@ def _details(finding: Finding) -> list[str]:
     lines = [*_explanation(finding), f"{finding.fix_label}: {finding.fix}", *marks]
     for excerpt in finding.evidence:
         lines += [
-            f"{_heading(excerpt)}:",
-            *(f"  | {line}" for line in _abridged(excerpt.text, finding.location)),
+            f"{heading(excerpt)}:",
+            *(f"  | {line}" for line in abridged(excerpt.text, finding.location)),
         ]
-        lines += [f"  Trace: {_trace(excerpt)}"] if excerpt.trace_id else []
+        lines += [f"  Trace: {trace_link(excerpt)}"] if excerpt.trace_id else []
     return [*lines, f"Run: {finding.run}"]
 
 
@@ -94,35 +88,6 @@ def _explanation(finding: Finding) -> list[str]:
     return list(
         filter(None, [finding.text, finding.cause, finding.missing and f"No location: {finding.missing}"])
     )
-
-
-def _heading(excerpt: Excerpt) -> str:
-    """`Log of web1 at 4.20 s, 12 times`."""
-    count = f", {excerpt.count:,} {'threads' if excerpt.type == 'stack' else 'times'}" * (excerpt.count > 1)
-    node = " ".join(dict.fromkeys(filter(None, [excerpt.service, excerpt.node])))
-    return f"{words.capitalize(excerpt.type)} of {node} at {words.seconds(excerpt.at)}{count}"
-
-
-def _trace(excerpt: Excerpt) -> str:
-    return _tracing.link(excerpt.trace_id) or excerpt.trace_id
-
-
-def _abridged(excerpt: str, location: str | None) -> list[str]:
-    """Keeps both ends of a long excerpt, its error, and the frame of the location with the line after it."""
-    lines = excerpt.expandtabs(4).splitlines()
-    if len(lines) <= MAX_LINES:
-        return lines
-    file, _, number = (location or "").rpartition("/")[2].rpartition(":")
-    frame = re.compile(rf"\b{re.escape(file)}\D{{1,8}}{re.escape(number)}\b")
-    own = next(([i, i + 1] for i, line in enumerate(lines) if file and frame.search(line)), [])
-    error = trace.error[:40] if (trace := _frames.read(excerpt)) else ""
-    own += [i for i, line in enumerate(lines) if error and error in line][:1]
-    kept = {0, 1, 2, *own, len(lines) - 2, len(lines) - 1}
-    return [line if i in kept else "…" for i, line in enumerate(lines) if not kept.isdisjoint((i, i - 1))]
-
-
-def _line(value: str) -> str:
-    return _CONTROL.sub(" ", words.printable(value))
 
 
 def text(report: Report) -> str:
@@ -149,7 +114,7 @@ def text(report: Report) -> str:
         lines += [title, *listed] if listed else []
     lines += [f"Risks: {_risks(report)}"] if report.risks else []
     lines += _numbered(list(filter(report.fails_on, report.risks)))  # what fails a build is explained in full
-    return "\n".join(map(_line, [*lines, words.verdict_line(report.verdict, report.headline)])) + "\n"
+    return "\n".join(map(one_line, [*lines, words.verdict_line(report.verdict, report.headline)])) + "\n"
 
 
 def _kinds(report: Report, *, reasons: bool) -> list[tuple[str, str]]:
@@ -176,64 +141,29 @@ def _numbered(findings: Sequence[Finding]) -> Iterator[str]:
         yield from (f"     {line}" for line in _details(finding))
 
 
-def _plain(value: str) -> str:
-    """Text that Markdown shows as it is, on one line. A word joiner keeps it from becoming a link or a mention."""
-    escaped = html.escape(_MARKUP.sub(r"\\\g<0>", _line(value)), quote=False)
-    return _LINKED.sub("&#8288;", escaped)
-
-
-def _with_code(value: str) -> str:
-    """Like `_plain`, but keeps code in backticks, so that it can be copied."""
-    parts = re.split(r"(?<!`)(`[^`|]+`)(?!`)", _line(value))
-    return "".join(part if i % 2 else _plain(part) for i, part in enumerate(parts))
-
-
-def _evidence(finding: Finding) -> Iterator[str]:
-    for excerpt in finding.evidence:
-        fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", excerpt.text))])
-        lines = map(_line, excerpt.text.expandtabs(4).splitlines())
-        yield from ("", f"{_plain(_heading(excerpt))}:", "", f"{fence}text", *lines, fence)
-        if excerpt.trace_id:
-            link = _tracing.link(excerpt.trace_id)
-            yield from ("", f"Trace: {_link(link) if link else _plain(excerpt.trace_id)}")
-
-
-def _link(url: str) -> str:
-    return f"<{quote(url, safe='%/:=&?~#+!$,;@()*[]')}>"
-
-
 def issue(finding: Finding, url: str = "") -> str:
     """One finding as Markdown for an issue tracker. `url` is its page on a board."""
     facts = {
         "Severity": f"{finding.severity} {finding.class_}",
-        "Location": finding.location and _with_code(f"`{finding.location}`"),
-        "Journeys": _plain(", ".join(finding.journeys)),
-        "Marks": _plain(", ".join(finding.marks)),
-        "Run": _plain(finding.run),
-        "Details": url and _link(url),
+        "Location": finding.location and with_code(f"`{finding.location}`"),
+        "Journeys": plain(", ".join(finding.journeys)),
+        "Marks": plain(", ".join(finding.marks)),
+        "Run": plain(finding.run),
+        "Details": url and autolink(url),
         "Run again": finding.step
-        and _with_code(f"`chaosboard assess FILE_OR_SERVICE --only {shlex.quote(finding.step)}`"),
+        and with_code(f"`chaosboard assess FILE_OR_SERVICE --only {shlex.quote(finding.step)}`"),
     }
     lines = [
-        f"## {_plain(finding.title)}: {_plain(_place(finding.service, finding.dependency))}",
+        f"## {plain(finding.title)}: {plain(_place(finding.service, finding.dependency))}",
         "",
-        " ".join(map(_plain, _explanation(finding))),
+        " ".join(map(plain, _explanation(finding))),
         "",
-        f"**{_plain(finding.fix_label)}:** {_with_code(finding.fix)}",
+        f"**{plain(finding.fix_label)}:** {with_code(finding.fix)}",
         "",
         *(f"- {name}: {value}" for name, value in facts.items() if value),
-        *_section("Evidence", list(_evidence(finding))),
+        *section("Evidence", list(fenced(finding))),
     ]
     return "\n".join(lines) + "\n"
-
-
-def _table(head: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
-    """Of cells that are Markdown already; nothing without rows."""
-    return ["", *(f"| {' | '.join(row)} |" for row in (head, ["---"] * len(head), *rows))] if rows else []
-
-
-def _section(title: str, lines: list[str]) -> list[str]:
-    return ["", f"### {title}", *lines] if lines else []
 
 
 def _findings(findings: Sequence[Finding]) -> list[str]:
@@ -241,13 +171,13 @@ def _findings(findings: Sequence[Finding]) -> list[str]:
         [
             words.capitalize(_state(f)),
             f"`{f.kind}`",
-            _plain(_place(f.service, f.dependency)),
-            "<br>".join(map(_plain, filter(None, [f.text, f.cause]))),
-            _with_code(f"{f.library}: {f.fix}") if f.library else _plain(f.fix),
+            plain(_place(f.service, f.dependency)),
+            "<br>".join(map(plain, filter(None, [f.text, f.cause]))),
+            with_code(f"{f.library}: {f.fix}") if f.library else plain(f.fix),
         ]
         for f in findings
     ]
-    return _table(["Severity", "Kind", "Service", "Measurement", "Usual fix"], rows)
+    return table(["Severity", "Kind", "Service", "Measurement", "Usual fix"], rows)
 
 
 def markdown(report: Report) -> str:
@@ -255,36 +185,36 @@ def markdown(report: Report) -> str:
     summary = f"<details><summary>{words.count(len(report.risks), 'risk')}</summary>"
     risks = ["", summary, *_findings(report.risks), "", "</details>"] if report.risks else []
     matrix = [
-        [_plain(_place(*column)), *(_markdown_cell(report.cell(j, *column)) for j in report.journeys)]
+        [plain(_place(*column)), *(_markdown_cell(report.cell(j, *column)) for j in report.journeys)]
         for column in report.columns
     ]
-    fixed = [[f"`{f.kind}`", _plain(_place(f.service, f.dependency))] for f in report.fixed]
-    doubts = [[f"`{f.kind}`", _plain(f.text)] for f in report.unconfirmed]
-    gaps = [[_plain(place), _plain(why)] for place, why in _gaps(report.not_tested)]
+    fixed = [[f"`{f.kind}`", plain(_place(f.service, f.dependency))] for f in report.fixed]
+    doubts = [[f"`{f.kind}`", plain(f.text)] for f in report.unconfirmed]
+    gaps = [[plain(place), plain(why)] for place, why in _gaps(report.not_tested)]
     whole = "\n".join(
         [
-            f"## Assessment of {_plain(report.entry)}: {words.shown(report.verdict)}",
+            f"## Assessment of {plain(report.entry)}: {words.shown(report.verdict)}",
             "",
             report.headline,
-            *(["", _plain(report.pace)] if report.pace else []),
-            *_section("Defects", _findings(report.defects)),
+            *(["", plain(report.pace)] if report.pace else []),
+            *section("Defects", _findings(report.defects)),
             *risks,
-            *_section("Fixed since the baseline", _table(["Kind", "Service"], fixed)),
-            *_section("Seen once, not confirmed", _table(["Kind", "Measurement"], doubts)),
-            *_section("Matrix", _table(["Dependency", *map(_plain, report.journeys)], matrix)),
-            *_section(
+            *section("Fixed since the baseline", table(["Kind", "Service"], fixed)),
+            *section("Seen once, not confirmed", table(["Kind", "Measurement"], doubts)),
+            *section("Matrix", table(["Dependency", *map(plain, report.journeys)], matrix)),
+            *section(
                 report.coverage,
-                _table(["Result", "Kinds"], [[*map(_plain, row)] for row in _kinds(report, reasons=True)]),
+                table(["Result", "Kinds"], [[*map(plain, row)] for row in _kinds(report, reasons=True)]),
             ),
-            *_section("Not tested", _table(["Fault", "Reason"], gaps)),
+            *section("Not tested", table(["Fault", "Reason"], gaps)),
         ]
     )
     if len(whole) > MAX_MARKDOWN:
         whole = whole[:MAX_MARKDOWN].rpartition("\n")[0] + "\n\nThe rest is in the JSON report."
     for finding in report.defects:
-        title = f"Evidence: {_plain(finding.title)}, {_plain(_place(finding.service, finding.dependency))}"
+        title = f"Evidence: {plain(finding.title)}, {plain(_place(finding.service, finding.dependency))}"
         folded = "\n".join(
-            ["", "", f"<details><summary>{title}</summary>", *_evidence(finding), "", "</details>"]
+            ["", "", f"<details><summary>{title}</summary>", *fenced(finding), "", "</details>"]
         )
         whole += folded if finding.evidence and len(whole + folded) <= MAX_MARKDOWN else ""
     return whole + "\n"
@@ -294,7 +224,7 @@ def _markdown_cell(cell: Cell | None) -> str:
     if cell is None:
         return "–"
     impact = f"**{_impact(cell)}**" if cell.impact == FAILED else _impact(cell)
-    return "<br>".join([impact, *map(_plain, figures(cell))])
+    return "<br>".join([impact, *map(plain, figures(cell))])
 
 
 def junit(report: Report) -> str:
@@ -302,13 +232,13 @@ def junit(report: Report) -> str:
 
     Each tested call without a finding passes. An incomplete assessment is an error, because it is no pass.
     """
-    suite = xml.Element("testsuite", name=_line(f"Assessment of {report.entry}"))
+    suite = xml.Element("testsuite", name=one_line(f"Assessment of {report.entry}"))
 
     def case(place: str, name: str, outcome: str, details: Sequence[str], kind: str = "") -> None:
-        element = xml.SubElement(suite, "testcase", classname=_line(place), name=_line(name), time="0")
-        attributes = {} if outcome == "system-out" else {"message": _line(details[0])}
+        element = xml.SubElement(suite, "testcase", classname=one_line(place), name=one_line(name), time="0")
+        attributes = {} if outcome == "system-out" else {"message": one_line(details[0])}
         inner = xml.SubElement(element, outcome, attributes | ({"type": kind} if kind else {}))
-        inner.text = "\n".join(map(_line, details))
+        inner.text = "\n".join(map(one_line, details))
 
     for finding in report.findings:
         outcome, kind = ("failure", finding.kind) if report.fails_on(finding) else ("skipped", "")

@@ -38,12 +38,12 @@ class Deploy(_ManagedRestart):
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> str:
         began, supervision, observed = now_ns(), _supervision.of(driver, node, captured), captured["observed"]
-        time.sleep(self.after)
+        time.sleep(self.after)  # slowed calls need this time to keep requests open
         if self.backlog:
             driver.pause(captured)
-            time.sleep(self.backlog)
+            time.sleep(self.backlog)  # jobs pile up
             driver.unpause(captured)
-            time.sleep(RESUME_TIME)
+            time.sleep(RESUME_TIME)  # until the worker has taken one
 
         def stop() -> None:
             observed["signaled"] = now_ns()
@@ -71,7 +71,7 @@ class Deploy(_ManagedRestart):
             ages = [r.last_seen - r.received for r in requests.poll() if r.is_accepted]
             if ages and (min(ages) < FRESH or waited > self.wait / 3):
                 return
-            time.sleep(POLL_INTERVAL)
+            time.sleep(POLL_INTERVAL)  # the kernel announces no request of another process
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
         effect = _ending.restarted(driver, node, captured)

@@ -14,7 +14,7 @@ records, mode = {}, {}
 
 class Handler(BaseHTTPRequestHandler):
     def answer(self, value):
-        time.sleep(mode.get("delay", 0))
+        time.sleep(mode.get("delay", 0))  # a slow provider
         body = json.dumps(value).encode()
         self.send_response(mode.get("status", 200))
         if mode.get("status") == 429:

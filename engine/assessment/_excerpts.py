@@ -1,0 +1,46 @@
+"""The evidence of a finding, for terminals and Markdown."""
+
+import re
+from collections.abc import Iterator
+
+from engine import _frames, _tracing
+from engine import text as words
+from engine.assessment._markup import autolink, one_line, plain
+from engine.assessment.result import Excerpt, Finding
+
+MAX_LINES = 10  # of an excerpt that a terminal shows whole
+
+
+def heading(excerpt: Excerpt) -> str:
+    """`Log of web1 at 4.20 s, 12 times`."""
+    count = f", {excerpt.count:,} {'threads' if excerpt.type == 'stack' else 'times'}" * (excerpt.count > 1)
+    node = " ".join(dict.fromkeys(filter(None, [excerpt.service, excerpt.node])))
+    return f"{words.capitalize(excerpt.type)} of {node} at {words.seconds(excerpt.at)}{count}"
+
+
+def trace_link(excerpt: Excerpt) -> str:
+    return _tracing.link(excerpt.trace_id) or excerpt.trace_id
+
+
+def abridged(excerpt: str, location: str | None) -> list[str]:
+    """Keeps both ends of a long excerpt, its error, and the frame of the location with the line after it."""
+    lines = excerpt.expandtabs(4).splitlines()
+    if len(lines) <= MAX_LINES:
+        return lines
+    file, _, number = (location or "").rpartition("/")[2].rpartition(":")
+    frame = re.compile(rf"\b{re.escape(file)}\D{{1,8}}{re.escape(number)}\b")
+    own = next(([i, i + 1] for i, line in enumerate(lines) if file and frame.search(line)), [])
+    error = trace.error[:40] if (trace := _frames.read(excerpt)) else ""
+    own += [i for i, line in enumerate(lines) if error and error in line][:1]
+    kept = {0, 1, 2, *own, len(lines) - 2, len(lines) - 1}
+    return [line if i in kept else "…" for i, line in enumerate(lines) if not kept.isdisjoint((i, i - 1))]
+
+
+def fenced(finding: Finding) -> Iterator[str]:
+    for excerpt in finding.evidence:
+        fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", excerpt.text))])
+        lines = map(one_line, excerpt.text.expandtabs(4).splitlines())
+        yield from ("", f"{plain(heading(excerpt))}:", "", f"{fence}text", *lines, fence)
+        if excerpt.trace_id:
+            link = _tracing.link(excerpt.trace_id)
+            yield from ("", f"Trace: {autolink(link) if link else plain(excerpt.trace_id)}")
