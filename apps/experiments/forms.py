@@ -357,9 +357,10 @@ class EditorForm(forms.Form):
             : max(MAX_OPTIONS - len(shown), 0)
         ]
         folded = [field for field in options if field not in shown]
+        has_choice = len(self._services) > 1 and len(self.draft.steps) > 1
         return {
             "fault": self[main[0]],
-            "service": service if service.value() or len(self._services) > 1 else None,
+            "service": service if service.value() or has_choice else None,
             "times": [self[name] for name in main[1:]],
             "parameters": [field for field in options if field in shown],
             "folded": folded,
