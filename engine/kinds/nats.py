@@ -20,6 +20,7 @@ class Nats(Kind):
     admin_page = rb"href=\S*varz\b"
     auxiliary_ports = {"nats": (6222, 7422, 7777, 8222)}
 
+    has_heartbeats = True
     failover = Failover(20.0, "")  # two elections, each after up to 9 s
 
     async def start_tls(self, reader: "asyncio.StreamReader", writer: "asyncio.StreamWriter") -> None:

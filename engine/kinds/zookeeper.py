@@ -11,4 +11,5 @@ class Zookeeper(Kind):
     images = ("zookeeper",)
     auxiliary_ports = {"zookeeper": (2888, 3888, 7000, 8080)}
 
+    has_heartbeats = True
     failover = Failover(15.0, "ZooKeeper's tickTime and syncLimit")  # 5 ticks of 2 s, and the election

@@ -2,8 +2,10 @@
 
 from dataclasses import replace
 from typing import Any
+from unittest.mock import patch
 
 from engine.assessment import Options, Plan, planning
+from engine.drivers.kernel import Kernel
 from engine.target import Target
 
 ORDER = {
@@ -37,4 +39,5 @@ def shop() -> dict[str, Target]:
 def planned(options: Options | None = None, allow: planning.Allow = len, **changes: dict[str, Any]) -> Plan:
     """`changes` are other fields for services, by their names."""
     services = [replace(one, **changes.get(name, {})) for name, one in shop().items()]
-    return planning.plan(services[0], services, (), options or Options(), allow=allow, rehearse=False)
+    with patch.object(Kernel, "why_not_offered", return_value=""):  # the same plan with and without root
+        return planning.plan(services[0], services, (), options or Options(), allow=allow, rehearse=False)

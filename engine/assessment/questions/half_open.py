@@ -1,8 +1,7 @@
+from engine import kinds
 from engine.assessment.questions import LEAST, MIN_PASSES, Question, Scenario, Subject, Trait
 from engine.errors import Refused
 from engine.experiment.until import Until
-
-HAS_HEARTBEATS = ("nats", "rabbitmq", "zookeeper")  # their clients notice by themselves, but may take minutes
 
 
 class HalfOpen(Question):
@@ -13,7 +12,7 @@ class HalfOpen(Question):
     traits = Trait.WAITS | Trait.BREAKS_CONNECTIONS | Trait.SILENCES_OPEN
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
-        if subject.service.kind in HAS_HEARTBEATS:
+        if kinds.of(subject.service.kind).has_heartbeats:
             return []
         if not subject.at_caller:
             raise Refused("Only the caller's side shows whether it discards a dead connection.")

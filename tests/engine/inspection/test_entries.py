@@ -78,7 +78,8 @@ def test_files_that_pgbouncer_includes_are_read_from_its_working_directory(tmp_p
     (tmp_path / "pgbouncer").symlink_to("/bin/cat")
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.DEVNULL}
     with subprocess.Popen(["./pgbouncer", "-", "main.ini"], cwd=tmp_path, **pipes) as pooler:
-        assert until(lambda: routes_of(pooler.pid)) == {6543: Route(frozenset({"db:5432", "other:5000"}))}
+        until(Path(f"/proc/{pooler.pid}/cmdline").read_bytes)  # empty for a moment after the start
+        assert routes_of(pooler.pid) == {6543: Route(frozenset({"db:5432", "other:5000"}))}
 
 
 def port(name: str, number: int, kind: str = "postgres", project: str = "ha", **more: object) -> Group:
