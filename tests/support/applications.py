@@ -7,6 +7,7 @@ from unittest.mock import patch
 from engine.assessment import Options, Plan, planning
 from engine.drivers.kernel import Kernel
 from engine.target import Target
+from engine.target.capabilities import Shaping
 
 ORDER = {
     "name": "order",
@@ -39,5 +40,6 @@ def shop() -> dict[str, Target]:
 def planned(options: Options | None = None, allow: planning.Allow = len, **changes: dict[str, Any]) -> Plan:
     """`changes` are other fields for services, by their names."""
     services = [replace(one, **changes.get(name, {})) for name, one in shop().items()]
-    with patch.object(Kernel, "why_not_offered", return_value=""):  # the same plan with and without root
+    # The same plan with and without root or netem.
+    with patch.object(Kernel, "why_not_offered", lambda _, needed: "No netem." * (needed is Shaping)):
         return planning.plan(services[0], services, (), options or Options(), allow=allow, rehearse=False)

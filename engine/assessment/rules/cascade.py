@@ -6,6 +6,8 @@ from engine.assessment.rules import OUTAGE, Clear, Found, History, Outcome, Rule
 from engine.assessment.sign import failures, worst_first
 from engine.judge.journey_result import FAILED
 
+SATURATED = 0.5  # calls for each pass of the journeys that usually make one or more
+
 
 class Cascade(Rule):
     """A journey fails while a dependency hangs that it never calls: waiting calls have taken all threads or connections."""
@@ -28,6 +30,8 @@ class Cascade(Rule):
         failed = worst_first([j for j in bystanders if j.under.impact == FAILED and j.failed >= MIN_FAILED])
         if not failed:
             return Clear(bystanders)
+        if not _is_saturated(observation, bystanders, failed[0]):
+            return None
         never = "it never calls" if len(failed) == 1 else "they never call"
         return Found(
             observation.caller(failed[0]),
@@ -36,6 +40,14 @@ class Cascade(Rule):
             is_certain=observation.is_lasting(failed[0]) and failed[0].failed >= 10 * MIN_FAILED,
             directness=not observation.has(Trait.BLOCKS_CONNECTS),
         )
+
+
+def _is_saturated(observation: Observation, bystanders: list[Seen], failed: Seen) -> bool:
+    """Whether passes queued up without making their call. If not, the journey may call the dependency at a cache miss."""
+    if not observation.calls:
+        return 2 * failed.under.timed_out > failed.failed
+    passes = sum(journey.under.passes for journey in observation.journeys if journey not in bystanders)
+    return observation.calls.calls < SATURATED * passes
 
 
 def _never_calls(observation: Observation, journey: Seen, history: History) -> bool:

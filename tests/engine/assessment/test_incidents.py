@@ -72,7 +72,7 @@ def test_a_caller_is_not_blamed_for_a_dependency_that_starts_slowly():
 
 
 def test_clogged_threads_are_a_cascade_and_no_hard_dependency():
-    found = defects({HANG: Taken(33, BOTH, waiting=32.8)})
+    found = defects({HANG: Taken(33, BOTH, waiting=32.8, calls=0.1)})
     assert list(found) == ["cascade", "no-timeout"]
     assert (
         found["cascade"]
@@ -82,7 +82,12 @@ def test_clogged_threads_are_a_cascade_and_no_hard_dependency():
 
 def test_a_journey_that_also_fails_without_waiting_needs_the_dependency():
     assert (
-        defects({f"api -> payments#{name}": Taken(failing=BOTH, timeout=2.0) for name in ("hanging", "down")})
+        defects(
+            {
+                f"api -> payments#{name}": Taken(failing=BOTH, timeout=2.0, calls=0.2)
+                for name in ("hanging", "down")
+            }
+        )
         == {}
     )
 
@@ -91,3 +96,7 @@ def test_a_journey_that_also_fails_without_waiting_needs_the_dependency():
 def test_a_container_that_only_the_rollback_started_again_needs_no_second_run(back_at, kinds):
     run = tried(PLAN, DOWN, {DOWN: Taken(failing=BOTH, exits=[{"back_at": back_at}])}, "1")
     assert [finding.kind for finding in report(PLAN, [run]).defects] == kinds
+
+
+def test_a_journey_that_calls_only_at_a_cache_miss_is_no_cascade():
+    assert defects({"api -> payments#hanging": Taken(failing=BOTH, timeout=2.0, calls=1.4)}) == {}

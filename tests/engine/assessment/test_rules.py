@@ -74,7 +74,7 @@ def no_open_request(plan, run):
 # For each rule: a step, how a weak shop takes it, and what keeps a run of the sound shop from measuring.
 CASES = {
     "blind-health-check": ("api -> db#down", Taken(failing=BOTH, blind=True), pageless),
-    "cascade": ("api -> payments#hanging", Taken(failing=BOTH, timeout=9.0), seldom_called),
+    "cascade": ("api -> payments#hanging", Taken(failing=BOTH, timeout=9.0, calls=0.2), seldom_called),
     "crash": ("api -> db#down", Taken(failing=BOTH, exits=[{"status": 1, "back_at": 2}]), driverless),
     "duplicate-effect": ("api -> payments#lost-response", Taken(duplicated={"charged": 3}), unread),
     "hard-dependency": ("api -> cache#down", Taken(failing=BOTH), seldom_called),
