@@ -22,7 +22,7 @@ EXPERIMENT = "Primary failure under load"
 
 def main() -> None:
     folder = Path(tempfile.mkdtemp(prefix="chaosboard-pictures-"))
-    found = [Server() for _ in range(3)]  # what *Add service* lists
+    found = [Server() for _ in range(2)]  # what *Add service* lists
     os.environ[PORTS] = ",".join(str(server.port) for server in found)
     try:
         for server in found:
@@ -60,7 +60,7 @@ def _take(board: Board, page: Page) -> None:
     page.screenshot(path=IMAGES / "experiment.png")
     page.goto(f"{board.url}/services/add/")
     expect(page.get_by_text("Looking for running services")).to_have_count(0)
-    page.screenshot(path=IMAGES / "add-service.png", clip={"x": 0, "y": 0, "width": 1440, "height": 470})
+    page.screenshot(path=IMAGES / "add-service.png", clip={"x": 0, "y": 0, "width": 1440, "height": 425})
     page.set_viewport_size({"width": 1440, "height": 920})  # down to the fix of the second finding
     page.goto(f"{board.url}/assessments/1/")
     expect(page.locator(".finding svg").first).to_be_visible()
