@@ -2,6 +2,7 @@ from collections.abc import Iterator
 
 from engine import kinds
 from engine.assessment.questions import Asking, Question, Scenario, Subject, Trait
+from engine.drivers._calls_in_kernel import is_loopback
 from engine.drivers._supervision import can_refuse_first_call
 from engine.errors import Refused
 from engine.experiment.templates.promises import CLUSTER, shape_of
@@ -44,9 +45,21 @@ def _outages(subject: Subject, caller: Target) -> Iterator[Asking]:
     own = Asking("stop", {"nodes": "all"}, 3, LONGEST_OUTAGE, service=service.name)
     if all(links):
         yield own._replace(kind="reset", usual=0)
+    if _may_swap_addresses(service, caller):
+        return
     # A cluster whose nodes were all stopped may not form again by itself.
     if shape_of(service) != CLUSTER and all(node.control for node in service.nodes):
         if all(node.control in PROCESSES for node in service.nodes):  # a supervisor would undo `stop`
             signal = kinds.of(service.kind).shutdown_signal.name
             yield own._replace(kind="kill", parameters={"nodes": "all", "signal": signal, "keep_down": True})
         yield own
+
+
+def _may_swap_addresses(*services: Target) -> bool:
+    """Docker gives a starting container the address of a stopped one. Only selectors and published ports follow that."""
+    containers = [[node for node in service.nodes if node.control == "docker"] for service in services]
+    return all(containers) and any(
+        not service.selector and not node.portless and not is_loopback(node.own_endpoint[0])
+        for service, nodes in zip(services, containers, strict=True)
+        for node in nodes
+    )

@@ -1,5 +1,6 @@
 """Deployments and starts without a dependency: their plan, and what the rules make of them."""
 
+from contextlib import nullcontext
 from dataclasses import replace
 
 import pytest
@@ -9,6 +10,7 @@ from engine.assessment.plan_parts import CHECK, Try
 from engine.assessment.questions import Questions, Subject, named
 from engine.assessment.reporting import report
 from engine.errors import Refused
+from engine.target import Target
 from engine.verdict import Judgement, Verdict
 from tests.support.applications import planned, service
 from tests.support.assessed import ABANDONED, BOTH, DRAINED, STARTED, Taken, result, shop_plan, step, tried
@@ -96,3 +98,15 @@ def test_only_a_cold_start_lets_the_assessment_restart_a_broken_caller(key, acti
     broken = replace(broken, evidence=(Judgement("recovery", Verdict.VIOLATED, ""),))
     check = replace(result(plan.step(CHECK), []), ending="failed")
     assert course.next_action(plan, [Try(key, "1", broken), Try(CHECK, "2", check)]).kind == action
+
+
+@pytest.mark.parametrize(("host", "is_asked"), [("127.0.0.", True), ("172.17.0.", False)])
+def test_containers_that_are_known_by_their_own_address_are_not_stopped_together(host, is_asked):
+    def container(name, number, **more):
+        node = {"name": name, "address": f"{host}{number}:80", "driver": {"docker": {"container": name}}}
+        return Target.from_dict({"name": name, "kind": "http", "nodes": [node], **more})
+
+    web = container("web", 3, depends_on=["rates"])
+    subject = Subject(container("rates", 2), Questions(5.0), at_caller=True, caller=web)
+    with nullcontext() if is_asked else pytest.raises(Refused, match="Can't keep rates away"):
+        assert named("cold-start").scenarios(subject)[-1][0].kind == "stop"
