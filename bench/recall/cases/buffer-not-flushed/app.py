@@ -18,7 +18,7 @@ def health():
 
 def flush():
     while True:
-        time.sleep(2)
+        time.sleep(2)  # the interval between flushes
         if batch := buffer.copy():
             try:
                 store.sadd("events", *batch)

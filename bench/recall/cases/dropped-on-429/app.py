@@ -24,12 +24,12 @@ def alert():
                 f"{API}/records", json={"ref": ref}, headers={"Idempotency-Key": ref}, timeout=1.5
             )
         except requests.RequestException:
-            time.sleep(pause)
+            time.sleep(pause)  # backoff
             continue
         if FIXED and answer.status_code == 429:
-            time.sleep(int(answer.headers.get("Retry-After", 1)))
+            time.sleep(int(answer.headers.get("Retry-After", 1)))  # as the receiver asks
         elif answer.status_code >= 500:
-            time.sleep(pause)
+            time.sleep(pause)  # backoff
         else:  # The weak form takes 429 for final, as any other 4xx.
             return {"ref": ref}, 202
     return "Not delivered.", 503

@@ -24,7 +24,7 @@ def health():
 @app.get("/rate")
 def rate():
     for attempt in range(ATTEMPTS):
-        time.sleep(0.05 * attempt)
+        time.sleep(0.05 * attempt)  # backoff
         try:
             answer = client.get(f"{API}/rate", timeout=1)
             answer.raise_for_status()

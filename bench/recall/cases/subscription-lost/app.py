@@ -39,7 +39,7 @@ def listen():
         except redis.RedisError:
             if not FIXED:
                 raise  # The thread ends, and the process goes on without a subscription.
-            time.sleep(0.5)
+            time.sleep(0.5)  # backoff
 
 
 @app.post("/news")
