@@ -106,7 +106,10 @@ class Booted:
     def _up(self) -> bool:
         assert self.process.poll() is None, f"systemd did not start: {self.log.read_text()}"
         inits = psutil.Process(self.process.pid).children()
-        if not inits or inits[0].name() != "systemd":
+        try:
+            if not inits or inits[0].name() != "systemd":
+                return False
+        except psutil.NoSuchProcess:  # a command of the boot script, such as mount, has just ended
             return False
         self.init = inits[0].pid
         return self.systemctl("is-system-running", check=False).strip() == "running"
@@ -125,9 +128,7 @@ class Booted:
         return self.systemctl("show", "--value", f"--property={name}", unit).strip()
 
     def stop(self) -> None:
-        if self.process.poll() is None:
-            for child in psutil.Process(self.process.pid).children():
-                child.kill()  # pid 1 of its namespace: all others go with it
+        self.process.kill()  # unshare's end kills pid 1 of its namespace, and all others go with that
         self.process.wait(30)
         for group in self.groups:
             until(lambda group=group: _removed(group))
