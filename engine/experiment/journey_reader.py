@@ -202,9 +202,7 @@ class JourneyReader(Reader):
             if not _HEADER_NAME.fullmatch(name) or re.search(r"[\r\n\0]", value):
                 self.bad(where, f"{name!r} is not a header on one line. Write it like {{X-Tenant: a}}.")
             self.check_names(value, f"{where}.{name}", known)
-            headers[name] = (
-                templates.sealed_text(value, known) if templates.SECRET_HEADER.search(name) else value
-            )
+            headers[name] = templates.sealed_header(name, value, known)
         return headers
 
     def statuses(self, raw: object, where: str) -> tuple[str, ...]:

@@ -12,6 +12,7 @@ from urllib.parse import quote, unquote_plus
 import orjson
 
 from engine import credentials
+from engine.journeys import _secret_fields
 
 NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_-]*")
 PLACEHOLDER = re.compile(rf"\{{({NAME.pattern}|(?:env|file|sealed):[^{{}}\s]+)\}}")
@@ -22,6 +23,7 @@ SECRET_FIELD = re.compile(
     re.IGNORECASE,
 )
 _NUMBER = "\0"  # begins a sealed text that is sent as a number in JSON
+_AS_WRITTEN = "\1"  # begins a sealed text that is escaped like the text around it
 _QUERY_PAIR = re.compile(r"(?<=[?&])([^=&]+)=([^&]+)")
 _FIELD_IN_TEXT = re.compile(r"""([\w.-]{1,64})["']?\s*[=:>]""")
 _CONTROL = re.compile(r"[\x00-\x1f\x7f]")
@@ -73,34 +75,94 @@ def sealed_text(text: str, known: Collection[str]) -> str:
     return text if is_filled else credentials.seal(text)
 
 
+def sealed_within(text: str, known: Collection[str], *, as_written: bool = False) -> str:
+    """The text with the secrets in it sealed, as the password in a GraphQL query, in XML or in JSON.
+
+    `as_written` says that the text is escaped already, so that its secrets must not be escaped again.
+    """
+    if text.startswith(credentials.REFERENCES):
+        return text
+    filled = [found.span() for found in PLACEHOLDER.finditer(text) if found[1] in known or ":" in found[1]]
+    parts, done = [], 0
+    for start, end in _secret_fields.spans(text, filled):
+        secret = text[start:end]
+        is_plain = not (as_written and re.search(r"[^\w.-]", secret, re.ASCII))
+        prefix = "" if is_plain and not secret.startswith(credentials.REFERENCES) else _AS_WRITTEN
+        parts += [text[done:start], f"{{{credentials.seal(prefix + secret)}}}"]
+        done = end
+    return "".join(parts) + text[done:]
+
+
+def is_secret_field(name: str) -> bool:
+    return bool(SECRET_FIELD.search(name)) or _secret_fields.is_password(name)
+
+
 def sealed_fields(value: Any, known: Collection[str], *, secret: bool = False) -> Any:
     """JSON or a form, with the texts and numbers of fields such as `password` sealed."""
+    return _sealed_fields(value, known, secret=secret, throughout=False)
+
+
+def _sealed_fields(value: Any, known: Collection[str], *, secret: bool, throughout: bool) -> Any:
+    """`throughout` is for all below a password, as in `password: {first: …, second: …}`."""
     if isinstance(value, Mapping):
+        implied = _secret_fields.implied(value)
         return {
-            str(name): sealed_fields(part, known, secret=bool(SECRET_FIELD.search(str(name))))
+            str(name): _sealed_fields(
+                part,
+                known,
+                secret=throughout or name in implied or is_secret_field(str(name)),
+                throughout=throughout or name in implied or _secret_fields.is_password(str(name)),
+            )
             for name, part in value.items()
         }
     if isinstance(value, list | tuple):
-        return [sealed_fields(part, known, secret=secret) for part in value]
+        return [_sealed_fields(part, known, secret=secret, throughout=throughout) for part in value]
     if secret and isinstance(value, int | float) and not isinstance(value, bool):
         return credentials.seal(f"{_NUMBER}{as_text(value)}")
-    return sealed_text(value, known) if secret and isinstance(value, str) else value
+    if not isinstance(value, str):
+        return value
+    return sealed_within(sealed_text(value, known) if secret else value, known)
+
+
+def sealed_header(name: str, text: str, known: Collection[str]) -> str:
+    if name.lower() == "cookie" and PLACEHOLDER.search(text):
+        pairs = (pair.partition("=") for pair in text.split(";"))
+        return ";".join(
+            key + sign + (f"{{{credentials.seal(value)}}}" if value and "{" not in value else value)
+            for key, sign, value in pairs
+        )
+    is_secret = SECRET_HEADER.search(name) or is_secret_field(name)
+    return sealed_within(sealed_text(text, known) if is_secret else text, known)
 
 
 def sealed_url(url: str) -> str:
     def pair(found: re.Match[str]) -> str:
-        name, value = found.groups()
-        if not (SECRET_FIELD.search(name) or name == "key") or PLACEHOLDER.search(value):
+        name, value = unquote_plus(found[1]), unquote_plus(found[2])
+        if (is_secret_field(name) or name == "key") and not PLACEHOLDER.search(found[2]):
+            return f"{found[1]}={{{credentials.seal(value)}}}"
+        known = PLACEHOLDER.findall(found[2])
+        if (sealed := sealed_within(value, known)) == value:
             return found[0]
-        return f"{name}={{{credentials.seal(unquote_plus(value))}}}"
+        return f"{found[1]}={quoted(sealed, known)}"
 
     return _QUERY_PAIR.sub(pair, url)
 
 
+def quoted(text: str, known: Collection[str]) -> str:
+    """Escaped for a URL, except for its secrets and the placeholders that are `known`."""
+    parts = PLACEHOLDER.split(text)
+    return "".join(
+        f"{{{part}}}"
+        if i % 2 and (part in known or ":" in part)
+        else quote(f"{{{part}}}" if i % 2 else part, safe="")
+        for i, part in enumerate(parts)
+    )
+
+
 def sealed_body(body: str, known: Collection[str]) -> str:
-    """A body of any format is sealed as a whole if it seems to have a secret field."""
-    has_secret = any(SECRET_FIELD.search(name) for name in _FIELD_IN_TEXT.findall(body))
-    return sealed_text(body, known) if has_secret else body
+    """A body of any format is sealed as a whole if it seems to have a secret field, unless it has a placeholder."""
+    has_secret = any(map(is_secret_field, _FIELD_IN_TEXT.findall(body)))
+    return sealed_within(sealed_text(body, known) if has_secret else body, known, as_written=True)
 
 
 # Escaping
@@ -165,7 +227,8 @@ class Template:
             if i % 2 == 0:
                 self.add_bytes(literal(part))
             elif ":" in part:
-                self.add_bytes(escape(self._reveal(part)))
+                as_written = credentials.reveal(part).startswith(_AS_WRITTEN)
+                self.add_bytes((literal if as_written else escape)(self._reveal(part)))
             elif part in self._known:
                 self._add_slot(part, escape)
             else:
@@ -209,6 +272,6 @@ class Template:
 
     def _reveal(self, stored: str) -> str:
         """Without the line break that secrets from variables often end with."""
-        secret = credentials.reveal(stored).rstrip("\r\n").removeprefix(_NUMBER)
+        secret = credentials.reveal(stored).rstrip("\r\n").removeprefix(_NUMBER).removeprefix(_AS_WRITTEN)
         self._revealed.add(secret)
         return secret

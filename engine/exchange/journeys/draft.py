@@ -84,10 +84,7 @@ class Draft:
 
     def document(self, known: list[str]) -> Json:
         """As a journey has it, with its secrets sealed. `known` are the names of its placeholders."""
-        headers = {
-            name: templates.sealed_text(text, known) if templates.SECRET_HEADER.search(name) else text
-            for name, text in self.headers.items()
-        }
+        headers = {name: templates.sealed_header(name, text, known) for name, text in self.headers.items()}
         body: Json = {}
         if self.kind == "multipart":
             headers["Content-Type"] = multipart.CONTENT_TYPE
