@@ -23,6 +23,7 @@ from engine.journeys import (
     Effect,
     Journey,
     Request,
+    _multipart,
     keeping,
     store_labels,
     stores,
@@ -37,13 +38,15 @@ from engine.wire import expected
 MAX_NAME = 60  # characters
 MAX_REQUESTS = 50  # of the setup, and of the steps
 MAX_EFFECTS = 10
+MAX_PLACEHOLDERS = 1000  # of one request
 MAX_USERS = 1000
 MIN_RATE, MAX_RATE = 0.1, 10_000.0  # passes a second
 MAX_TIMEOUT = 120.0  # seconds
 MAX_WITHIN = 600.0  # seconds
+MAX_POLL = 120.0  # seconds
 KEYS = ("name", "service", "rate", "timeout", "users", "setup", "steps", "effects", "tolerance", "expect")
-BODIES = ("json", "form", "body")
-HTTP_KEYS = (*METHODS, "headers", *BODIES, "status", "contains", "check", "ca", "verify")
+BODIES = ("json", "form", "body", "multipart", "base64")
+HTTP_KEYS = (*METHODS, "headers", *BODIES, "status", "redirects_to", "contains", "check", "ca", "verify")
 STORES = ("sql", "redis", "command")
 _HEADER_NAME = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
 
@@ -55,23 +58,14 @@ class JourneyReader(Reader):
         data = self.mapping(raw, where, KEYS)
         known = list(BUILT_IN)
         setup = self.requests(data.get("setup"), f"{where}.setup", known)
-        for_effects = [*PLACEHOLDERS, *known[len(BUILT_IN) :]]
         steps = self.requests(data.get("steps"), f"{where}.steps", known)
+        for_effects = [*PLACEHOLDERS, *(name for name in known if name != "uuid")]
         if not data.get("steps"):
             self.bad(f"{where}.steps", "Add at least one request, such as {get: /orders}.")
         listed = self.at_most(MAX_EFFECTS, data.get("effects"), f"{where}.effects")
         effects = tuple(self.effect(item, place, for_effects) for place, item in listed)
         self.unique([effect.name for effect in effects], "effects", f"{where}.effects")
-        for (place, _), effect in zip(listed, effects, strict=True):
-            if effect.requires:
-                self.check_requirement(effect, effects, f"{place}.requires")
-        if (
-            effects
-            and steps
-            and {"mark", "mark_number"}.isdisjoint(templates.names([step.sent for step in steps]))
-        ):
-            self.bad(f"{where}.effects", 'No step sends {mark}. Add it to a request, as in ref: "{mark}".')
-        return Journey(
+        journey = Journey(
             name=self.name(data, where),
             steps=steps,
             service=self.text(data, "service", where).strip(),
@@ -83,6 +77,30 @@ class JourneyReader(Reader):
             tolerance=self.mapping(data.get("tolerance") or {}, f"{where}.tolerance", ()),
             expect=self.mapping(data.get("expect") or {}, f"{where}.expect", ()),
         )
+        for (place, _), effect in zip(listed, effects, strict=True):
+            if effect.requires:
+                self.check_requirement(effect, effects, f"{place}.requires")
+            self.check_ids(effect, journey, place)
+        if effects and steps:
+            self.check_marks(journey, where)
+        return journey
+
+    def check_marks(self, journey: Journey, where: str) -> None:
+        steps = journey.steps
+        marked = [step for step in steps if {"mark", "mark_number"} & {*templates.names(step.sent)}]
+        if not marked and not all(effect.by for effect in journey.effects):
+            self.bad(f"{where}.effects", 'No step sends {mark}. Add it to a request, as in ref: "{mark}".')
+        first = next((step for step in marked or steps if step.changes_data), None)
+        if first and first.poll:
+            why = "Each poll would cause the effects again. Poll with a later request that only reads."
+            self.bad(f"{where}.steps.{steps.index(first)}.poll", why)
+
+    def check_ids(self, effect: Effect, journey: Journey, where: str) -> None:
+        if effect.by and effect.by not in journey.ids_of(effect):
+            self.bad(f"{where}.by", f"No step keeps “{effect.by}”. Keep it, as in keep: {{id: order.id}}.")
+        if any(other.name == effect.requires and journey.ids_of(other) for other in journey.effects):
+            why = f"Effect {effect.requires} needs a kept id, which a failed pass lacks. Require another one."
+            self.bad(f"{where}.requires", why)
 
     def unique(self, names: Sequence[str], plural: str, where: str) -> None:
         for name in sorted({name for name in names if name and names.count(name) > 1}):
@@ -133,7 +151,7 @@ class JourneyReader(Reader):
         """Adds the names that the requests keep to `known`."""
         requests = []
         for place, item in self.at_most(MAX_REQUESTS, raw, where):
-            data = self.mapping(item, place, (*HTTP_KEYS, "keep", "service"))
+            data = self.mapping(item, place, (*HTTP_KEYS, "keep", "service", "poll"))
             requests.append(self.request(data, place, known))
             known += requests[-1].keep
         return tuple(requests)
@@ -144,8 +162,11 @@ class JourneyReader(Reader):
             self.bad(where, "Write one method with its path, such as get: /orders or post: /orders.")
         if len(bodies) > 1:
             self.bad(where, f"A request has one body. Found {join(bodies)}.")
+        if sum(len(templates.PLACEHOLDER.findall(text)) for text in templates.texts(data)) > MAX_PLACEHOLDERS:
+            self.bad(where, f"The request has too many placeholders. Use at most {MAX_PLACEHOLDERS:,}.")
         form = None if data.get("form") is None else self.mapping(data["form"], f"{where}.form", ())
-        for key, value in (("json", data.get("json")), ("form", form)):
+        multipart = self.multipart(data.get("multipart"), f"{where}.multipart")
+        for key, value in (("json", data.get("json")), ("form", form), ("multipart", multipart)):
             self.check_body(value, f"{where}.{key}", known)
         body = None if data.get("body") is None else self.text(data, "body", where)
         return Request(
@@ -162,7 +183,32 @@ class JourneyReader(Reader):
             service=self.text(data, "service", where).strip(),
             ca=self.text(data, "ca", where),
             verify=self.yes_no(data.get("verify", True), f"{where}.verify"),
+            multipart=multipart and _multipart.sealed(multipart, known),
+            base64=self.expression(data, "base64", where, _multipart.decoded) if "base64" in data else None,
+            redirects_to=self.destination(data, where),
+            poll=self.duration(data, "poll", where, 0.0, MAX_POLL) if "poll" in data else 0.0,
         )
+
+    def destination(self, data: Json, where: str) -> str:
+        pattern = self.text(data, "redirects_to", where).strip()
+        if pattern and not re.match(r"[/*]|https?://", pattern):
+            self.bad(f"{where}.redirects_to", 'Enter a path such as /orders/*, or "*" for any redirect.')
+        return pattern
+
+    def multipart(self, raw: object, where: str) -> Json | None:
+        if raw is None:
+            return None
+        fields = self.mapping(raw, where, ())
+        for name, part in _multipart.parts(fields):
+            place = f"{where}.{name}"
+            if isinstance(part, dict | list):
+                file = self.mapping(part, place, _multipart.FILE_KEYS)
+                if {"text", "base64"} <= file.keys():
+                    self.bad(place, "A file has one content. Remove text or base64.")
+                for key in ("filename", "type", "text"):
+                    self.text(file, key, place)
+                self.expression(file, "base64", place, _multipart.decoded)
+        return fields
 
     def check_names(self, text: str, where: str, known: Sequence[str]) -> None:
         for name in templates.names(text):
@@ -246,6 +292,7 @@ class JourneyReader(Reader):
             "times",
             "within",
             "requires",
+            "by",
         )
         data = self.mapping(raw, where, keys)
         sources = [key for key in (*METHODS, *readers) if data.get(key)]
@@ -279,6 +326,7 @@ class JourneyReader(Reader):
             store=store,
             query=query,
             requires=self.required_effect(data, where),
+            by=self.text(data, "by", where).strip().strip("{}"),
         )
 
     def required_effect(self, data: Json, where: str) -> str:

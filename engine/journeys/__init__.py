@@ -53,10 +53,14 @@ class Request:
     status: tuple[str, ...] = ()  # any 2xx, after redirects, if empty
     contains: str = ""
     check: str = ""  # a JMESPath condition
-    keep: dict[str, str] = field(default_factory=dict)  # by name: JMESPath, header:NAME, cookie:NAME, regex:…
+    keep: dict[str, str] = field(default_factory=dict)  # by name; see `keeping.keeper`
     service: str = ""  # that of the journey if empty
     ca: str = ""  # file with the certificates to trust, for a whole URL
     verify: bool = True
+    multipart: dict[str, Any] | None = None  # a file is a mapping of `_multipart.FILE_KEYS`
+    base64: str | None = None  # a body of any bytes
+    redirects_to: str = ""  # the path to which the first answer must redirect; * is any text
+    poll: float = 0.0  # seconds for which the request is repeated until its answer is good
 
     @property
     def line(self) -> str:
@@ -70,16 +74,19 @@ class Request:
     @property
     def sent(self) -> tuple[Any, ...]:
         """The parts that may have placeholders and secrets."""
-        return self.url, self.headers, self.json, self.form, self.body
+        return self.url, self.headers, self.json, self.form, self.body, self.multipart
 
     def to_dict(self) -> Json:
         bodies = {"json": self.json, "form": self.form, "body": self.body}
+        bodies |= {"multipart": self.multipart, "base64": self.base64}
         statuses = [int(status) if status.isdecimal() else status for status in self.status]
         rest = {
             "status": statuses[0] if len(statuses) == 1 else statuses,
+            "redirects_to": self.redirects_to,
             "contains": self.contains,
             "check": self.check,
             "keep": self.keep,
+            "poll": self.poll and units.show(self.poll, "duration"),
             "ca": self.ca,
         }
         return {
@@ -109,6 +116,7 @@ class Effect:
     store: str = ""  # the key of `query` in a document, such as mongodb
     query: str = ""
     requires: str = ""  # the name of the effect that must list each mark of this one
+    by: str = ""  # the name of a value that a step keeps, which stands for the mark
 
     @property
     def store_key(self) -> str:
@@ -149,6 +157,7 @@ class Effect:
             "name": self.name,
             **(self.request.to_dict() if self.request else {}),
             **_given({**source, "database": self.database, "find": self.find, "next": self.next}),
+            **_given({"by": self.by}),
             "times": self.times,
             **_given({"requires": self.requires}),
             **({} if self.within is None else {"within": units.show(self.within, "duration")}),
@@ -187,16 +196,27 @@ class Journey:
     def sends(self, placeholder: str) -> bool:
         return placeholder in templates.names([step.sent for step in self.steps])
 
+    def ids_of(self, effect: Effect) -> set[str]:
+        """The values that steps keep and the effect needs. It can't see a pass that failed before it had them."""
+        used = {effect.by, *templates.names(effect.request.sent if effect.request else ())}
+        used -= {*PLACEHOLDERS, *(name for request in self.setup for name in request.keep)} - {effect.by}
+        return used & {name for step in self.steps for name in step.keep}
+
     @property
     def acknowledging_step(self) -> int:
-        """The step whose good answer acknowledges a pass: the last that changes data, or else the last one."""
-        changing = (i for i, step in enumerate(self.steps) if step.changes_data)
+        """The step whose good answer acknowledges a pass: the last that changes data, or else the last one.
+
+        It is a later one if that keeps an id which an effect needs.
+        """
+        ids = {name for effect in self.effects for name in self.ids_of(effect)}
+        changing = (i for i, step in enumerate(self.steps) if step.changes_data or ids & step.keep.keys())
         return max(changing, default=len(self.steps) - 1)
 
     @property
     def longest_pass(self) -> float:
         """With a login, a second one after a 401, and the request that is then sent again."""
-        return self.timeout * (len(self.steps) + (2 * len(self.setup) + 1 if self.setup else 0))
+        polls = sum(request.poll for request in (*self.setup, *self.requests))
+        return polls + self.timeout * (len(self.steps) + (2 * len(self.setup) + 1 if self.setup else 0))
 
     @property
     def services(self) -> tuple[str, ...]:

@@ -21,7 +21,8 @@ def required(journey: Journey, service: str, sites: Sites) -> list[list[int]]:
         return party in entries or bool(known and (known.depends_on or known.kind not in ("http", "tcp")))
 
     own = [i for i, effect in enumerate(effects) if is_own(effect)]
-    usual = [] if all(effects[i].may_be_lost for i in own) else own
+    sees_failed_passes = not any(journey.ids_of(effects[i]) for i in own)
+    usual = own if sees_failed_passes and not all(effects[i].may_be_lost for i in own) else []
 
     def of(effect: Effect) -> list[int]:
         if effect.requires:

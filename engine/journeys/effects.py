@@ -3,6 +3,7 @@
 import asyncio
 import re
 from array import array
+from collections import Counter
 from collections.abc import AsyncGenerator, AsyncIterator, Iterable
 from contextlib import aclosing, suppress
 from dataclasses import replace
@@ -13,6 +14,7 @@ import orjson
 
 from engine.errors import EngineError
 from engine.journeys import PLACEHOLDERS, Effect, Request, _paging, _rate_limits, keeping, stores, templates
+from engine.journeys._ids import Ids
 from engine.journeys.marks import Marks
 from engine.journeys.player import LoginFailure, Player
 from engine.journeys.sending import Failure, Sender
@@ -38,6 +40,8 @@ class EffectReader:
         self._player = player
         self._marks = marks
         self._numbers_in = partial(marks.numbers_in, integers=player.journey.sends("mark_number"))
+        ids = player.journey.ids_of(effect)
+        self._ids = Ids(effect.by, player.remember(ids), marks) if effect.by else None
         self._find = keeping.json_path(effect.find) if effect.find else None
         self._listed = None  # finds the list from which `find` selects
         with suppress(ValueError):
@@ -69,10 +73,13 @@ class EffectReader:
 
     async def read(self) -> "array[int]":
         """The number of a pass for each entry that has its mark. Raises Failure."""
-        found = array("q")
+        found, ids = array("q"), Counter[str]()
         try:
             async with asyncio.timeout(READ_TIMEOUT), aclosing(self._batches()) as batches:
                 async for entries in batches:
+                    if self._ids:
+                        ids.update(self._ids.within(entries))
+                        continue
                     for entry in entries:
                         found.extend(self._numbers_in(_as_text(entry)))
         except TimeoutError:
@@ -81,7 +88,7 @@ class EffectReader:
             raise Failure(f"{self._player.journey.setup[failure.request].line}: {failure}") from None
         except EngineError as error:
             raise Failure(error.message) from None
-        return found
+        return array("q", self._ids.numbers(ids)) if self._ids else found
 
     async def _batches(self) -> AsyncGenerator[list[Any], None]:
         effect, prefix = self.effect, self._marks.prefix

@@ -1,13 +1,15 @@
-"""How a step takes a value from its answer: by JMESPath, from a header or a cookie, or by a regular expression."""
+"""How a step takes a value from its answer: from JSON, HTML, a header, a cookie or a redirect, or by a pattern."""
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
+from urllib.parse import unquote
 
 import jmespath
 import orjson
 from jmespath.exceptions import JMESPathError
 
+from engine.journeys import _html
 from engine.wire.http_body import Response
 
 Keeper = Callable[
@@ -20,11 +22,21 @@ def keeper(text: str) -> Keeper:
     source, _, rest = text.partition(":")
     rest = rest.strip()
     if source == "header" and rest:
-        return lambda answer, cookies: header(answer, rest)
+        return lambda answer, cookies: _first(header(one, rest) for one in (answer, *answer.redirects))
     if source == "cookie" and rest:
-        return lambda answer, cookies: cookie_values(cookies).get(rest)
+        return lambda answer, cookies: _cookie(answer, cookies, rest)
+    if source == "input" and rest:
+        return lambda answer, cookies: _html.field(answer, rest)
+    if source == "meta" and rest:
+        return lambda answer, cookies: _html.meta(answer, rest)
     if source == "regex":
-        return _by_pattern(rest)
+        in_text = _by_pattern(rest)
+        return lambda answer, cookies: in_text(answer.text)
+    if source == "url":
+        in_url = _by_pattern(rest)
+        return lambda answer, cookies: _decoded(
+            _first(in_url(one.location) for one in (*answer.redirects, answer) if one.location)
+        )
     search = json_path(text)
     return lambda answer, cookies: search(answer.body)
 
@@ -45,14 +57,29 @@ def json_path(text: str) -> Callable[[bytes], Any]:
     return search
 
 
-def _by_pattern(text: str) -> Keeper:
+def _first(values: Iterable[str | None]) -> str | None:
+    return next((value for value in values if value is not None), None)
+
+
+def _decoded(value: str | None) -> str | None:
+    return value and unquote(value)
+
+
+def _cookie(answer: Response, cookies: str, name: str) -> str | None:
+    """Also finds a cookie that the answer has set for another path."""
+    lines = [line for one in (*answer.redirects, answer) for line in one.cookies]
+    pairs = [line.partition(b";")[0].strip().decode(errors="replace") for line in lines]
+    return _decoded(cookie_values("; ".join([*pairs, cookies])).get(name))
+
+
+def _by_pattern(text: str) -> Callable[[str], str | None]:
     try:
         pattern = re.compile(text)
     except (re.error, RecursionError, OverflowError) as error:
         raise ValueError(f"{text!r} is not a regular expression: {error}.") from None
     if pattern.groups != 1:
         raise ValueError("Put the value to keep in one pair of parentheses, as in regex:id=(\\d+)")
-    return lambda answer, cookies: found[1] if (found := pattern.search(answer.text)) else None
+    return lambda within: found[1] if (found := pattern.search(within)) else None
 
 
 def headers(head: bytes) -> list[tuple[str, str]]:

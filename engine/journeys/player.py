@@ -1,14 +1,16 @@
-"""Performs the passes of one journey with its virtual users. It repeats no request, except once after a new login."""
+"""Performs the passes of one journey with its virtual users. It repeats only polls, and a request after a new login."""
 
 import asyncio
 import math
 import uuid
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import cycle
 from typing import Any, NamedTuple
 
-from engine.journeys import BUILT_IN, Journey, Request
+from engine import units
+from engine.journeys import BUILT_IN, Journey, Request, _rate_limits
 from engine.journeys._trail import TRAIL, Trail, trace_id_of
 from engine.journeys.expiry import login_paths
 from engine.journeys.marks import Marks, as_integer
@@ -20,6 +22,7 @@ from engine.wire.http_body import Response
 
 USERS = 4  # unless the journey says otherwise, or its service has more nodes
 MIN_CONNECTIONS, MAX_CONNECTIONS = 64, 512  # to each node
+FIRST_POLL, SLOWEST_POLL = 0.1, 1.0  # seconds between two polls
 
 
 class Pass(NamedTuple):
@@ -59,6 +62,8 @@ class Player:
     ) -> None:
         self.journey = journey
         self.retry_after = 0.0  # the most seconds that a rate limit has asked for
+        self._remembered: set[str] = set()
+        self._played: dict[str, dict[str, Any]] = {}
         waiting = (
             math.ceil(journey.rate * journey.timeout * len(journey.steps)) + 1
         )  # while the service hangs
@@ -92,6 +97,11 @@ class Player:
             known = (*known, *request.keep)
         return senders
 
+    def remember(self, names: Iterable[str]) -> dict[str, dict[str, Any]]:
+        """Returns a mapping that gets the mark of each pass from now on, with those of these values that it has."""
+        self._remembered.update(names, ["mark"])
+        return self._played
+
     async def play(self, mark: str, user: User | None = None, trail: Trail | None = None) -> Pass:
         """One pass, by the user whose turn it is. It takes at most `Journey.longest_pass`, and never raises."""
         user, done, acknowledged = user or next(self._turns), 0, False
@@ -103,12 +113,21 @@ class Player:
             values |= {**user.values, "mark": mark, "uuid": str(uuid.uuid4()) if self._wants_uuid else ""}
             if self._wants_number:
                 values["mark_number"] = as_integer(mark)
+            if self._remembered:
+                self._played[mark] = {"mark": mark}
             may_log_in, logins = bool(self._setup), user.logins
-            for step in self._steps:
+
+            async def ask(step: Sender) -> Response:
+                nonlocal may_log_in
                 answer = await step.send(user, values)
                 if may_log_in and step.lacks_login(answer):
                     answer, may_log_in = await self.send_again(step, user, values, logins), False
-                step.check(answer, user, values)
+                return answer
+
+            for step in self._steps:
+                answer = await _good_answer(step, partial(ask, step), user, values)
+                if self._remembered:
+                    self._played[mark] = {name: values[name] for name in self._remembered & values.keys()}
                 if trail.steps is not None:
                     trail.steps.append(replace(trail, steps=None, secrets=self._secrets(user, values)))
                 if done == self._acknowledging:
@@ -161,7 +180,7 @@ class Player:
         try:
             for i, sender in enumerate(self._setup):
                 try:
-                    sender.check(await sender.send(visitor, values), visitor, values)
+                    await _good_answer(sender, partial(sender.send, visitor, values), visitor, values)
                 except Failure as failure:
                     trail.secrets = self.context.secrets(visitor, values)
                     raise LoginFailure(failure, i, trail) from None
@@ -177,3 +196,25 @@ class Player:
             if user.login:
                 user.login.cancel()
         await self.sites.close()
+
+
+async def _good_answer(
+    sender: Sender, ask: Callable[[], Awaitable[Response]], user: User, values: dict[str, Any]
+) -> Response:
+    """Raises Failure. With `poll` it asks again after a bad answer, but not after none: that is an outage."""
+    clock, pause = asyncio.get_running_loop().time, FIRST_POLL
+    end = clock() + sender.request.poll
+    while True:
+        answer = await ask()
+        try:
+            sender.check(answer, user, values)
+        except Failure as failure:
+            if not sender.request.poll or sender.lacks_login(answer):
+                raise
+            if (left := end - clock()) <= 0:
+                why = f"{failure} (polled for {units.show(sender.request.poll, 'duration')})"
+                raise Failure(why, failure.status, failure.retry_after) from None
+        else:
+            return answer
+        await asyncio.sleep(min(left, max(pause, _rate_limits.retry_after(answer))))
+        pause = min(1.5 * pause, SLOWEST_POLL)

@@ -1,14 +1,16 @@
 """Sends one request of a journey for a virtual user, follows its redirects, and checks the answer."""
 
 import asyncio
+import secrets
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
-from urllib.parse import urljoin
+from urllib.parse import unquote, urljoin
 
 from engine.clock import now_ns
 from engine.errors import Refused
-from engine.journeys import Request, _rate_limits, keeping, templates
+from engine.journeys import Request, _multipart, _rate_limits, keeping, templates
+from engine.journeys._redirects import Destination
 from engine.journeys._trail import TRAIL, Trail, header_secrets
 from engine.journeys.expiry import REDIRECTS, Expiry
 from engine.journeys.masking import masked
@@ -28,6 +30,7 @@ MAX_REDIRECTS = 20  # as in browsers
 USUAL_HEADERS = {"User-Agent": "chaosboard", "Accept": "*/*"}
 _USUAL_LINES = "".join(f"{name}: {value}\r\n" for name, value in USUAL_HEADERS.items()).encode()
 _COMPUTED = ("host", "cookie", "content-length", "transfer-encoding")
+_OF_BODY = ("content-type", "content-encoding", "content-language", "content-location")
 
 
 class Failure(Exception):
@@ -81,7 +84,8 @@ class Context:
     def secrets(self, user: User, values: Values) -> set[str]:
         """All that may not be shown: what was revealed, what the login kept, and cookies."""
         kept = [value for name, value in values.items() if SECRET_FIELD.search(name)]
-        given = [*kept, *user.values.values(), *keeping.cookie_values(user.cookie).values()]
+        cookies = keeping.cookie_values(user.cookie).values()
+        given = [*kept, *user.values.values(), *cookies, *map(unquote, cookies)]
         if trail := values.get(TRAIL):
             given += header_secrets(trail.request, trail.answer)
         texts = (str(value) for value in given if isinstance(value, str | int))
@@ -111,19 +115,24 @@ class Sender:
         self._path = self._template()
         self._path.add_text(path, templates.in_url, lambda text: ascii_path(text).encode())
         own = {name.lower(): value for name, value in request.headers.items()}
+        self._boundary = f"chaosboard{secrets.token_hex(12)}"
         self._body = self._body_of(own.get("content-type", ""))
         self._host, self._cookie = (self._header(own.get(name)) for name in ("host", "cookie"))
         self._origin = own.get("origin", "").startswith("/")  # a path stands for a page of the node
         self._referer = self._header(own["referer"]) if own.get("referer", "").startswith("/") else None
         self._headers = self._header_lines()
+        self._bodiless_headers = self._header_lines(without=_OF_BODY)
         self.traces = "traceparent" not in {*own, *map(str.lower, self._site.connection.headers)}
         self._statuses = expected.statuses(request.status)
         self._follows = self._site.connection.redirects and self._statuses.isdisjoint(REDIRECTS)
+        self._destination = Destination(request.redirects_to) if request.redirects_to else None
         self._good = self._statuses or range(200, 300 if self._follows else 400)
         self._condition = expected.condition(request.check)
         self._keepers = [(name, text, keeping.keeper(text)) for name, text in request.keep.items()]
         self._kept_secrets = {
-            name for name, text in request.keep.items() if any(map(SECRET_FIELD.search, (name, text)))
+            name
+            for name, text in request.keep.items()
+            if text.startswith("cookie:") or any(map(SECRET_FIELD.search, (name, text)))
         }
         self._keeps_cookie = any(text.startswith("cookie:") for text in request.keep.values())
 
@@ -137,7 +146,11 @@ class Sender:
         elif request.form is not None:
             body.add_form(request.form)
         elif request.body is not None:
-            body.add_text(request.body, templates.escape_for(content_type), templates.verbatim)
+            body.add_body(request.body, content_type)
+        elif request.multipart is not None:
+            _multipart.add(body, request.multipart, self._boundary)
+        elif request.base64 is not None:
+            body.add_bytes(_multipart.decoded(request.base64))
         else:
             return None
         return body
@@ -149,7 +162,7 @@ class Sender:
         template.add_text(value, templates.in_header, _on_one_line)
         return template
 
-    def _header_lines(self) -> Template:
+    def _header_lines(self, without: Collection[str] = ()) -> Template:
         """The request's own headers replace those of the service's connection."""
         request, lines = self.request, self._template()
         usual = dict(USUAL_HEADERS)
@@ -157,6 +170,11 @@ class Sender:
             usual["Content-Type"] = "application/json"
         elif request.form is not None:
             usual["Content-Type"] = "application/x-www-form-urlencoded"
+        elif request.base64 is not None:
+            usual["Content-Type"] = "application/octet-stream"
+        elif request.multipart is not None and not without:
+            lines.add_bytes(f"Content-Type: multipart/form-data; boundary={self._boundary}\r\n".encode())
+            without = ("content-type",)
         inherited = {name.lower(): (name, value) for name, value in usual.items()}
         for name, value in self._site.connection.request_headers().items():
             inherited[name.lower()] = name, value
@@ -167,12 +185,12 @@ class Sender:
         if self._cookie is None and "cookie" in inherited:
             self._cookie = self._template()
             self._cookie.add_bytes(templates.verbatim(inherited["cookie"][1]))
-        replaced = {*_COMPUTED, *map(str.lower, request.headers)}
+        replaced = {*_COMPUTED, *without, *map(str.lower, request.headers)}
         for name, value in (pair for key, pair in inherited.items() if key not in replaced):
             lines.add_bytes(templates.verbatim(f"{name}: {value}\r\n"))
         for name, value in request.headers.items():
             is_path = name.lower() in ("origin", "referer") and value.startswith("/")
-            if name.lower() not in _COMPUTED and not is_path:
+            if name.lower() not in (*_COMPUTED, *without) and not is_path:
                 lines.add_bytes(f"{name}: ".encode())
                 lines.add_text(value, templates.in_header, _on_one_line)
                 lines.add_bytes(b"\r\n")
@@ -221,6 +239,7 @@ class Sender:
             raise Failure(
                 str(error), Status.OVERLOAD if isinstance(error, Overload) else Status.CONNECTION
             ) from None
+        answer.redirects = answers[:-1]
         if self._expiry and self.lacks_login(answer):
             if method != self.request.method and self.request.changes_data:  # it may have had its effect
                 user.logged_in = False
@@ -251,7 +270,8 @@ class Sender:
     ) -> Response:
         """Another node is tried only where nothing was sent. Only the request's own site gets its headers."""
         own = site is self._site
-        rest = self._headers.render(values) if own else _USUAL_LINES
+        headers = self._headers if method == self.request.method else self._bodiless_headers
+        rest = headers.render(values) if own else _USUAL_LINES
         trail: Trail | None = values.get(TRAIL)
         if trail and own and self.traces:
             rest += trail.traceparent()
@@ -311,6 +331,8 @@ class Sender:
             )
         if self.lacks_login(answer):
             raise Failure("redirected to the login page")
+        if self._destination and (why := self._destination.why_not(answer, request.url)):
+            raise Failure(masked(why, self._context.secrets(user, values)))
         if request.contains and request.contains not in answer.text:
             raise Failure(f"the answer does not contain {request.contains!r}")
         if self._condition and (why := expected.why_not(request.check, self._condition, answer.body)):

@@ -24,9 +24,13 @@ SECRET_FIELD = re.compile(
 )
 _NUMBER = "\0"  # begins a sealed text that is sent as a number in JSON
 _AS_WRITTEN = "\1"  # begins a sealed text that is escaped like the text around it
+_IN_CODE = "\2"  # begins one that has the escapes of the GraphQL or JSON string from which it was cut
 _QUERY_PAIR = re.compile(r"(?<=[?&])([^=&]+)=([^&]+)")
 _FIELD_IN_TEXT = re.compile(r"""([\w.-]{1,64})["']?\s*[=:>]""")
 _CONTROL = re.compile(r"[\x00-\x1f\x7f]")
+_GRAPHQL = re.compile(r"\s*(#.*\s+)*(?:(query|mutation|subscription|fragment)\b[^{}\"]*\{|\{\s*\w+\s*[({:])")
+_JSON = re.compile(r'[\s\[]*(\{\s*"|\[\s*")')
+_STRING = re.compile(r'(?s)"([^"\\]*(?:\\.[^"\\]*)*)("?)')
 _XML = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&apos;"})
 
 Escape = Callable[[Any], bytes]
@@ -88,6 +92,7 @@ def sealed_within(text: str, known: Collection[str], *, as_written: bool = False
         secret = text[start:end]
         is_plain = not (as_written and re.search(r"[^\w.-]", secret, re.ASCII))
         prefix = "" if is_plain and not secret.startswith(credentials.REFERENCES) else _AS_WRITTEN
+        prefix = prefix or (_IN_CODE if re.search(r'["\\\x00-\x1f]', secret) else "")
         parts += [text[done:start], f"{{{credentials.seal(prefix + secret)}}}"]
         done = end
     return "".join(parts) + text[done:]
@@ -199,6 +204,31 @@ def escape_for(content_type: str) -> Escape:
     return next((escape for word, escape in escapes.items() if word in content_type.lower()), verbatim)
 
 
+def _open_string(code: str) -> str | None:
+    """Returns the start of the string in double quotes within which `code` ends."""
+    return next((string for string, end in _STRING.findall(code) if not end), None)
+
+
+def _within(before: str, escape: Escape) -> Escape | None:
+    """Returns the escape for a value after `before`, which may be the start of JSON or GraphQL with its own strings.
+
+    Returns None where braces select a field of GraphQL, as in `order(id: 7) {id}`.
+    """
+    is_graphql = _GRAPHQL.match(before)
+    if not (is_graphql or _JSON.match(before)):
+        return escape
+    if (string := _open_string(before)) is None:
+        return None if is_graphql and re.match(r"[\w)]", before.rstrip()[-1:]) else escape
+    return _within(_unescaped(string), lambda value: escape(in_json_text(value).decode()))
+
+
+def _unescaped(string: str) -> str:
+    try:
+        return str(orjson.loads(f'"{string}"'))
+    except orjson.JSONDecodeError:
+        return ""
+
+
 class Template:
     """Bytes with slots for the values that are `known`. Other words in braces are ordinary text.
 
@@ -223,16 +253,23 @@ class Template:
         if text.startswith(credentials.REFERENCES):
             self.add_bytes(literal(self._reveal(text)))
             return
+        before = ""
         for i, part in enumerate(PLACEHOLDER.split(text)):
-            if i % 2 == 0:
-                self.add_bytes(literal(part))
+            is_filled = i % 2 and (":" in part or part in self._known)
+            written = f"{{{part}}}" if i % 2 else part
+            if not is_filled or not (here := _within(before, escape)):
+                self.add_bytes(literal(written))
             elif ":" in part:
-                as_written = credentials.reveal(part).startswith(_AS_WRITTEN)
-                self.add_bytes((literal if as_written else escape)(self._reveal(part)))
-            elif part in self._known:
-                self._add_slot(part, escape)
+                kind = credentials.reveal(part)[:1]
+                self.add_bytes({_AS_WRITTEN: literal, _IN_CODE: escape}.get(kind, here)(self._reveal(part)))
             else:
-                self.add_bytes(literal(f"{{{part}}}"))
+                self._add_slot(part, here)
+            before += written
+
+    def add_body(self, text: str, content_type: str) -> None:
+        """Values are escaped as that type needs it. `add_text` itself finds the strings of JSON."""
+        escape = escape_for(content_type)
+        self.add_text(text, verbatim if escape is in_json_text and _JSON.match(text) else escape, verbatim)
 
     def add_json(self, value: Any) -> None:
         """A text that is only a placeholder keeps the type of its value, so that a number stays one."""
@@ -272,6 +309,6 @@ class Template:
 
     def _reveal(self, stored: str) -> str:
         """Without the line break that secrets from variables often end with."""
-        secret = credentials.reveal(stored).rstrip("\r\n").removeprefix(_NUMBER).removeprefix(_AS_WRITTEN)
+        secret = credentials.reveal(stored).rstrip("\r\n").lstrip(_NUMBER + _AS_WRITTEN + _IN_CODE)
         self._revealed.add(secret)
         return secret

@@ -1,7 +1,7 @@
 """One pass of a journey with each request and answer, for people who set it up. Secrets are masked."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Annotated
 
@@ -75,15 +75,25 @@ def try_once(
 
 
 async def perform(
-    journey: Journey, services: Sequence[Target], *, effects: bool = True, wait: float = MAX_WAIT
+    journey: Journey,
+    services: Sequence[Target],
+    *,
+    effects: bool = True,
+    wait: float = MAX_WAIT,
+    listener: Callable[[Sent], None] | None = None,
 ) -> Trial:
-    """Takes at most `Journey.longest_pass`, and `wait` seconds for the effects. Raises Refused as `Player` does."""
+    """Takes at most `Journey.longest_pass`, and `wait` seconds for the effects. Raises Refused as `Player` does.
+
+    `listener` is told of each request of the pass, with its secrets.
+    """
     sent: list[Sent] = []
     pages: dict[int, Sent] = {}  # by the id of an effect's request
 
     def note(one: Sent) -> None:
         if any(one.request is request for request in journey.requests):
             sent.append(one)
+            if listener:
+                listener(one)
         elif one.values["page"] == 1 and (one.answer or id(one.request) not in pages):
             pages[id(one.request)] = one
 

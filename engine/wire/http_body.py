@@ -28,6 +28,7 @@ class Response:
     cookies: Sequence[bytes] = ()  # the values of Set-Cookie
     whole: bool = True  # False where `body` is only the start; see `Skim`
     head: bytes = b""  # the status line and all headers, of HTTP/1
+    redirects: Sequence["Response"] = ()  # that a journey followed to get this answer
 
     @property
     def text(self) -> str:

@@ -1,0 +1,73 @@
+"""Finds passes by an id that the server made, where an effect does not get their marks."""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+from engine.journeys.marks import Marks
+from engine.journeys.sending import Failure
+
+_WORD = re.compile(r"[^\W_]+")
+
+Kept = Mapping[str, Mapping[str, Any]]  # the values of each pass, by its mark
+
+
+def is_distinct(value: str) -> bool:
+    """Whether the id is too long to stand in a text by chance. A time in milliseconds has 13 digits."""
+    return len(value) >= (17 if value.isdecimal() else 10) and bool(_WORD.search(value))
+
+
+def scalars(entry: Any) -> Iterator[str]:
+    """The texts and numbers of an entry."""
+    if isinstance(entry, Mapping | list | tuple):
+        for part in entry.values() if isinstance(entry, Mapping) else entry:
+            yield from scalars(part)
+    elif isinstance(entry, bytes | memoryview):
+        yield str(entry, "utf-8", "replace").strip()
+    elif entry is not None:
+        yield str(entry).strip()
+
+
+class Ids:
+    """The values of one name that the passes in `kept` have kept. That mapping grows during a run."""
+
+    def __init__(self, name: str, kept: Kept, marks: Marks) -> None:
+        self._name, self._kept, self._marks = name, kept, marks
+        self._older: Counter[str] | None = None  # entries that no pass explained at the first reading
+
+    def _passes(self) -> dict[str, list[int]]:
+        passes = defaultdict(list)
+        for mark, values in self._kept.items():
+            for value in scalars(values.get(self._name)):
+                passes[value] += self._marks.numbers_in(mark)
+        return {value: sorted(numbers) for value, numbers in passes.items() if numbers}
+
+    def within(self, entries: Iterable[Any]) -> list[str]:
+        """Returns the id in each entry. A short one must be the whole entry: 7 may also be a price. Raises Failure."""
+        known, found = self._passes(), []
+        by_last_word = defaultdict(list)
+        for value in filter(is_distinct, known):
+            by_last_word[_WORD.findall(value.lower())[-1]].append(value)
+        for entry in entries:
+            parts = list(scalars(entry))
+            if len(parts) > 1 and known and not by_last_word:
+                raise Failure(f"an entry has several values: select only the field with {{{self._name}}}")
+            text = " ".join(parts).lower()
+            candidates = (value for word in set(_WORD.findall(text)) for value in by_last_word.get(word, ()))
+            inside = [v for v in candidates if re.search(rf"(?<![^\W_]){re.escape(v.lower())}", text)]
+            found += inside or (parts if len(parts) == 1 else [])
+        return found
+
+    def numbers(self, listed: Counter[str]) -> Iterator[int]:
+        """Yields the number of a pass for each entry.
+
+        A server that lost data gives an id twice. Its entries then count for the latest passes, and those from
+        before the run are no duplicates.
+        """
+        passes = self._passes()
+        if self._older is None:
+            self._older = Counter({value: times for value, times in listed.items() if value not in passes})
+        for value, numbers in passes.items():
+            yield from numbers[::-1][: listed[value]]
+            yield from numbers[-1:] * (listed[value] - len(numbers) - self._older[value])
