@@ -9,9 +9,12 @@ from engine import kinds
 from engine.errors import Refused
 from engine.kinds import Extra as Extra
 
-_OF_DRIVERS = {"kubernetes": Extra("Kubernetes", "kubernetes", "kubernetes>=36.0,<37")}
-# Each has the name of the kind or driver that needs it.
-EXTRAS = kinds.Table(lambda name, kind: {name: kind.extra} if kind.extra else {}, first=_OF_DRIVERS)
+_WITHOUT_KIND = {
+    "kubernetes": Extra("Kubernetes", "kubernetes", "kubernetes>=36.0,<37"),
+    "record": Extra("Playwright", "playwright", "playwright>=1.65,<2"),
+}
+# Each has the name of the kind, driver or command that needs it.
+EXTRAS = kinds.Table(lambda name, kind: {name: kind.extra} if kind.extra else {}, first=_WITHOUT_KIND)
 
 
 def missing() -> list[str]:
@@ -29,7 +32,7 @@ def why_not_installed(name: str) -> str:
 
 def require(name: str) -> None:
     """Raises Refused where the plug-in called `name` lacks its extra."""
-    extra = _OF_DRIVERS.get(name) or kinds.of(name).extra  # imports no other kind
+    extra = _WITHOUT_KIND.get(name) or kinds.of(name).extra  # imports no other kind
     if extra and not find_spec(extra.module):
         raise Refused(
             f"The {extra.label} client is not installed (extra `{name}`).", f"Run `{install_command(name)}`."

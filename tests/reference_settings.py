@@ -30,6 +30,7 @@ READ_ELSEWHERE = {
     "CHAOSBOARD_TRACE_URL": ("URL", "none"),
     "CHAOSBOARD_REACH": ("list", "none"),
     "CHAOSBOARD_DISCOVERY_PORTS": ("list", "all"),
+    "CHAOSBOARD_BROWSER": ("path", "Chromium or Chrome on `PATH`"),
 }
 DEFAULTS_IN_WORDS = {
     "DATABASE_URL": "SQLite in the state directory",
@@ -55,6 +56,7 @@ SECTIONS = {
         "SECRET_KEY": "signs sessions",
         "CHAOSBOARD_SEAL_KEY": "encrypts the passwords of services",
         "CHAOSBOARD_FETCH": "`off` stops the [download of missing servers](install.md#missing-servers)",
+        "CHAOSBOARD_BROWSER": "the browser that `chaosboard record` opens",
     },
     "Messages": {
         "EMAIL_URL": f"`{environment.MAIL}`",

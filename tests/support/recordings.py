@@ -1,0 +1,36 @@
+"""The notes application, and what a user does with it."""
+
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from playwright.sync_api import Page
+
+from chaosboard import ports
+from engine.host.processes import listeners
+from tests.support import notes_app
+from tests.support.deadline import until
+
+
+@contextmanager
+def notes_server(*arguments: str) -> Iterator[str]:
+    """Its URL."""
+    port = ports.choose(1)[0]
+    child = subprocess.Popen([sys.executable, Path(notes_app.__file__), *arguments, str(port)])
+    try:
+        until(lambda: child.pid in listeners(port))
+        yield f"http://127.0.0.1:{port}/"
+    finally:
+        child.kill()
+        child.wait()
+
+
+def save_a_note(page: Page) -> None:
+    page.fill("[name=user]", "anna")
+    page.fill("[name=password]", notes_app.PASSWORD)
+    page.get_by_text("Sign in").click()
+    page.fill("[name=title]", "Buy milk")
+    page.get_by_text("Save").click()
+    page.get_by_text("Buy milk").last.wait_for()
