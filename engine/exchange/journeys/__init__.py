@@ -1,6 +1,7 @@
-"""Journeys from what people have already: curl commands, a HAR file or an OpenAPI document."""
+"""Journeys from what people have already: curl commands, a HAR file, a Postman collection or an OpenAPI document."""
 
 import re
+from collections.abc import Mapping
 from typing import Any
 
 import orjson
@@ -8,20 +9,21 @@ import orjson
 from engine import document
 from engine.encoding import encoding_of
 from engine.errors import BadInput, Problem
-from engine.exchange.journeys import curl, har, openapi
+from engine.exchange.journeys import _postman, curl, har, openapi
 from engine.exchange.journeys.calls import Call as Call
 from engine.exchange.journeys.calls import Paste as Paste
 
 MAX_BYTES = 50_000_000  # of a file
 MAX_YAML_PARTS = 500_000
 _FENCE = re.compile(r"^```.*", re.MULTILINE)  # of Markdown
-UNKNOWN = (
-    "This is no curl command, HAR file or OpenAPI document. In the browser's network tab, use “Copy as cURL”."
-)
+UNKNOWN = "This is no curl command, HAR file or OpenAPI document, and no Postman collection. In the browser, use “Copy as cURL”."
 
 
-def read(source: str | bytes) -> Paste:
-    """The requests in a text or a file. Raises BadInput where it has none, or can't be read."""
+def read(source: str | bytes, variables: Mapping[str, str] | None = None) -> Paste:
+    """The requests in a text or a file. Raises BadInput where it has none, or can't be read.
+
+    `variables` are values for those of a Postman collection.
+    """
     text = (_decoded(source) if isinstance(source, bytes) else source).removeprefix("\ufeff")
     if "\0" in text:
         raise _refusal("This is not a text. Use curl commands, a HAR file or an OpenAPI document.")
@@ -31,6 +33,8 @@ def read(source: str | bytes) -> Paste:
         paste = har.read(data)
     elif openapi.is_one(data):
         paste = openapi.read(data)
+    elif _postman.is_one(data):
+        paste = _postman.read(data, variables or {})
     elif data is None and curl.is_one(text):
         paste = curl.read(text)
     else:

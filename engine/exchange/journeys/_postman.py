@@ -1,0 +1,268 @@
+"""Calls from a Postman collection, version 2.0 or 2.1."""
+
+import base64
+import mimetypes
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+from urllib.parse import quote, urlencode
+
+import orjson
+
+from engine.errors import BadInput, Problem
+from engine.exchange.journeys import _postman_scripts as scripts
+from engine.exchange.journeys import multipart
+from engine.exchange.journeys._postman_variables import Variables, word
+from engine.exchange.journeys.calls import FORM, VARIABLE, Answer, Call, Paste, fields_of, parsed
+from engine.json_object import Json
+
+MAX_FOLDERS = 30  # within each other
+SAMPLE_FILE = "chaosboard\n"  # a collection has only the path of a file on its author's machine
+_TYPES = {"json": "application/json", "xml": "application/xml", "html": "text/html"}
+_IN_URL = "%/:?&=@+,;!$'()*[]{}~"  # Postman sends them as they are
+
+
+def is_one(data: Any) -> bool:
+    """Also for Postman's other exports, which `read` refuses by their name."""
+    found = data.get("collection", data) if isinstance(data, dict) else None
+    marks = ({"info", "item"}, {"requests", "order"}, {"values", "name"})
+    return isinstance(found, dict) and any(keys <= found.keys() for keys in marks)
+
+
+def read(data: Json, variables: Mapping[str, str]) -> Paste:
+    """In the order of Postman's runner. `variables` stand for its environment. Raises BadInput."""
+    collection = data.get("collection", data)  # Postman's API wraps it
+    if "item" not in collection:
+        what = "environment" if "values" in collection else "collection of version 1"
+        raise BadInput([Problem("", f"This is a Postman {what}. Export the collection as version 2.1.")])
+    reader = _Reader(Variables(variables))
+    try:
+        reader.folder(collection, _Scope())
+    except (AttributeError, KeyError, TypeError, ValueError):  # any part may be missing or of another type
+        raise BadInput(
+            [Problem(reader.place, "This item is damaged. Export the collection again.")]
+        ) from None
+    return reader.finished()
+
+
+@dataclass(frozen=True)
+class _Scope:
+    """What an item inherits from its folders."""
+
+    auth: Json = field(default_factory=dict)
+    declared: dict[str, str] = field(default_factory=dict)
+    before: str = ""
+    after: str = ""
+    depth: int = 0
+
+    def of(self, item: Json, auth: Json | None) -> "_Scope":
+        return _Scope(
+            auth if auth and auth.get("type") != "inherit" else self.auth,
+            self.declared | dict(_pairs(item.get("variable"))),
+            self.before + _script(item, "prerequest"),
+            self.after + _script(item, "test"),
+            self.depth + 1,
+        )
+
+
+class _Reader:
+    def __init__(self, variables: Variables) -> None:
+        self.variables, self.paste, self.place = variables, Paste("postman"), ""
+        self.scope = _Scope()
+        self.computed: dict[str, str] = {}  # variables, each with the place of the script that sets it
+
+    def folder(self, folder: Json, outer: _Scope) -> None:
+        scope = outer.of(folder, folder.get("auth"))
+        if scope.depth > MAX_FOLDERS:
+            raise BadInput(
+                [Problem("", f"Folders are nested more than {MAX_FOLDERS} deep. Export one of them.")]
+            )
+        for item in folder["item"] or ():
+            self.place = " ".join(str(item.get("name") or f"Request {len(self.paste.calls) + 1}").split())[
+                :60
+            ]
+            if item.get("disabled"):
+                self.paste.note(self.place, "Left out: disabled.")
+            elif "item" in item:
+                self.folder(item, scope)
+            else:
+                self._item(item, scope)
+
+    def finished(self) -> Paste:
+        """An answer must have each value that is kept, so only those are kept that a later request sends."""
+        needed: set[str] = set()
+        for i, call in reversed(list(enumerate(self.paste.calls))):
+            self.paste.calls[i] = replace(
+                call, gives={n: path for n, path in call.gives.items() if n in needed}
+            )
+            needed -= call.gives.keys()
+            needed.update(VARIABLE.findall(" ".join([call.url, call.body or "", *call.headers.values()])))
+        for name in sorted(needed & self.computed.keys()):
+            self.paste.note(self.computed[name], f"A script computes {name}, and scripts are not executed.")
+        return self.paste
+
+    def _item(self, item: Json, outer: _Scope) -> None:
+        request = {"url": item["request"]} if isinstance(item["request"], str) else item["request"]
+        self.scope, tests = outer.of(item, request.get("auth")), _script(item, "test")
+        if not request.get("url"):
+            return self.paste.note(self.place, "Left out: no URL.")
+        if min(scripts.expected_statuses(tests), default=0) >= 400:
+            return self.paste.note(self.place, "Left out: its test expects an error.")
+        self._assign({n: v for n, v in scripts.assignments(self.scope.before).items() if not (v and v.keep)})
+        method = str(request.get("method") or "GET").upper()
+        headers = {name: value for name, value in self._filled(_header_pairs(request.get("header"))) if name}
+        url = self._url(request["url"])
+        has_body = method not in ("GET", "HEAD") or item.get("protocolProfileBehavior", {}).get(
+            "disableBodyPruning"
+        )
+        body, kind = self._body((has_body and request.get("body")) or {})
+        if kind == multipart.CONTENT_TYPE or (kind and "content-type" not in map(str.lower, headers)):
+            headers = _with_header(headers, "Content-Type", kind)
+        url, headers = self._authorized(url, headers)
+        answer = _example(item.get("response"))
+        shown = answer.fields if answer else {}
+        # A folder's script runs after each of its requests, and usually asks whether the answer has the value.
+        shared = {n: v for n, v in scripts.assignments(outer.after).items() if v and v.keep in shown}
+        gives = self._assign({**shared, **scripts.assignments(tests)})
+        self.paste.calls.append(
+            Call(self.place, method, url, headers, body, answer, gives, summary=self.place)
+        )
+
+    def _assign(self, assignments: Mapping[str, scripts.Value | None]) -> dict[str, str]:
+        """Returns the variables that the answer gives."""
+        for name, value in assignments.items():
+            if value:
+                self.variables.assign(name, value, self.scope.declared)
+            else:
+                self.computed[word(name)] = self.place
+        return {word(name): value.keep for name, value in assignments.items() if value and value.keep}
+
+    def _fill(self, text: str) -> str:
+        return self.variables.fill(text, self.scope.declared)
+
+    def _filled(self, pairs: Iterator[tuple[str, str]]) -> list[tuple[str, str]]:
+        return [(self._fill(name), self._fill(value)) for name, value in pairs]
+
+    def _url(self, url: str | Json) -> str:
+        """Postman sends the parts of a URL. Its `raw` text counts only without them."""
+        parts: Json = {"raw": url} if isinstance(url, str) else url
+        text = str(parts.get("raw", ""))
+        if host := parts.get("host"):
+            scheme = f"{parts['protocol']}://" if parts.get("protocol") else ""
+            port = f":{parts['port']}" if parts.get("port") else ""
+            path = _joined(parts.get("path") or "", "/").removeprefix("/")
+            query = "&".join(
+                f"{name}={value.replace('&', '%26')}" for name, value in _pairs(parts.get("query"))
+            )
+            text = f"{scheme}{_joined(host, '.')}{port}{'/' * bool(path)}{path}{'?' * bool(query)}{query}"
+        in_path = dict(_pairs(parts.get("variable")))
+        text = re.sub(r"(?<=/):([A-Za-z_][\w-]*)", lambda at: in_path.get(at[1]) or f"{{{{{at[1]}}}}}", text)
+        text = self._fill(text).strip().partition("#")[0]
+        text = text if re.match(r"\w+://|\{\{|/", text) else f"http://{text}"
+        origin = Call("", "", text).origin
+        return origin + quote(text.removeprefix(origin), safe=_IN_URL)
+
+    def _body(self, body: Json) -> tuple[str | None, str]:
+        """With the type that Postman gives it."""
+        mode = "" if body.get("disabled") else body.get("mode", "")
+        content = body.get(mode)
+        if not content:
+            return None, ""
+        if mode == "raw":
+            language = body.get("options", {}).get("raw", {}).get("language")
+            text = self._fill(content)
+            is_json = language == "json" or (not language and text.lstrip().startswith(("{", "[")))
+            kind = _TYPES.get("json" if is_json else language, "text/plain")
+            return scripts.without_comments(text) if is_json else text, kind
+        if mode == "urlencoded":
+            return urlencode(self._filled(_pairs(content)), safe="{}$"), FORM
+        if mode == "graphql":
+            values = content.get("variables") or "{}"
+            values = values if isinstance(values, str) else orjson.dumps(values).decode()
+            query = orjson.dumps(self._fill(content.get("query", ""))).decode()
+            return f'{{"query": {query}, "variables": {self._fill(values).strip() or "{}"}}}', _TYPES["json"]
+        if mode == "formdata":
+            return self._form(content), multipart.CONTENT_TYPE
+        self.paste.note(self.place, "A short text stands for its file, which the collection lacks.")
+        return SAMPLE_FILE, "application/octet-stream"
+
+    def _form(self, parts: list[Json]) -> str:
+        body = multipart.body(self._filled(_pairs([part for part in parts if part.get("type") != "file"])))
+        for part in reversed(parts):
+            if part.get("type") == "file" and part.get("src") and not part.get("disabled"):
+                name = re.split(r'[/\\"\r\n]', _joined(part["src"], "/"))[-1]
+                kind = part.get("contentType") or mimetypes.guess_type(name)[0] or "application/octet-stream"
+                head = f'Content-Disposition: form-data; name="{part["key"]}"; filename="{name}"'
+                body = (
+                    f"--{multipart.BOUNDARY}\r\n{head}\r\nContent-Type: {kind}\r\n\r\n{SAMPLE_FILE}\r\n{body}"
+                )
+                self.paste.note(self.place, "A short text stands for its file, which the collection lacks.")
+        return body
+
+    def _authorized(self, url: str, headers: dict[str, str]) -> tuple[str, dict[str, str]]:
+        kind = self.scope.auth.get("type", "noauth")
+        given = dict(self._filled(_pairs(self.scope.auth.get(kind))))
+        login = f"{given.get('username', '')}:{given.get('password', '')}"
+        name, value = "Authorization", ""
+        if kind in ("bearer", "oauth2") and (token := given.get("token") or given.get("accessToken")):
+            value = f"{given.get('headerPrefix', 'Bearer').strip()} {token}"
+        elif kind == "basic" and not VARIABLE.search(login):
+            value = f"Basic {base64.b64encode(login.encode(errors='replace')).decode()}"
+        elif kind == "basic":
+            self.paste.note(self.place, f"Its login is left out: {VARIABLE.findall(login)[0]} has no value.")
+        elif kind == "apikey" and given.get("in") == "query":
+            url += ("&" if "?" in url else "?") + urlencode(
+                {given["key"]: given.get("value", "")}, safe="{}$"
+            )
+        elif kind == "apikey" and given.get("key"):
+            name, value = given["key"], given.get("value", "")
+        elif kind not in ("noauth", "bearer", "apikey"):
+            self.paste.note(self.place, f"Its {kind} login is left out. Add a request that gets a token.")
+        return url, _with_header(headers, name, value) if value else headers
+
+
+def _pairs(entries: list[Json] | Json | None) -> Iterator[tuple[str, str]]:
+    """Of the enabled entries. Version 2.0 has the settings of a login as a mapping."""
+    if isinstance(entries, dict):
+        entries = [{"key": name, "value": value} for name, value in entries.items()]
+    for entry in entries or ():
+        name, value = entry.get("key") or entry.get("id"), entry.get("value")
+        if name and not entry.get("disabled") and entry.get("enabled", True):
+            yield (
+                str(name),
+                value if isinstance(value, str) else "" if value is None else orjson.dumps(value).decode(),
+            )
+
+
+def _header_pairs(headers: str | list[Json] | None) -> Iterator[tuple[str, str]]:
+    if not isinstance(headers, str):
+        return _pairs(headers)
+    return ((line[1], line[2].strip()) for line in re.finditer(r"^([\w-]+):(.*)", headers, re.MULTILINE))
+
+
+def _with_header(headers: dict[str, str], name: str, value: str) -> dict[str, str]:
+    return {other: text for other, text in headers.items() if other.lower() != name.lower()} | {name: value}
+
+
+def _joined(parts: str | list[str | Json], between: str) -> str:
+    if isinstance(parts, str):
+        return parts
+    return between.join(part if isinstance(part, str) else part["value"] for part in parts)
+
+
+def _script(item: Json, when: str) -> str:
+    events = [
+        event
+        for event in item.get("event") or ()
+        if event.get("listen") == when and not event.get("disabled")
+    ]
+    return "".join(_joined((event.get("script") or {}).get("exec") or "", "\n") + "\n" for event in events)
+
+
+def _example(responses: list[Json] | None) -> Answer | None:
+    """The first saved answer that is a success."""
+    for response in responses or ():
+        if isinstance(response, dict) and str(response.get("code", "")).startswith("2"):
+            return Answer(int(response["code"]), fields_of(parsed(response.get("body"))))
+    return None

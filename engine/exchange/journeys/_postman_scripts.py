@@ -1,0 +1,134 @@
+"""The variables that a Postman script sets, as far as its text tells. Nothing is executed."""
+
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from engine.exchange.journeys.calls import UNIQUE, identifier
+
+MAX_SCRIPT = 50_000  # characters that are read
+_STRING = r"""(?:"(?:[^"\\\n]|\\.)*+"|'(?:[^'\\\n]|\\.)*+'|`(?:[^`\\]|\\.)*+`)"""
+_COMMENT = re.compile(rf"({_STRING})|//.*|/\*(?s:.*?)(?:\*/|\Z)")
+_SCOPE = r"pm\.(?:environment|collectionVariables|globals|variables)"
+_STATEMENT = re.compile(
+    rf"(?:{_SCOPE}\.set|postman\.set(?:Environment|Global)Variable)\(\s*(?P<variable>{_STRING})\s*,"
+    r"|(?:(?<![\w$.])(?P<alias>[\w$]++)|\{(?P<unpacked>[\w$\s,:]*+)\})\s*=(?![=>])"
+)
+_TOKEN = re.compile(rf"{_STRING}|\|\||\?\?|(?s:.)")
+_BODY = re.compile(r"pm\.response\.json\(\)|JSON\.parse\(\s*(?:responseBody|pm\.response\.text\(\))\s*\)")
+_ACCESS = re.compile(rf"\s*(?:\??\.([A-Za-z_$][\w$]*)|(?:\?\.)?\[\s*(?:(\d+)|({_STRING}))\s*\])")
+_CONVERSION = re.compile(r"(?:String|Number|parseInt)\((.*)\)|(.*)\.(?:toString|trim)\(\)")
+_BESIDE_BODY = {
+    "header": re.compile(rf"(?:pm\.response\.headers\.get|postman\.getResponseHeader)\(\s*({_STRING})\s*\)"),
+    "cookie": re.compile(
+        rf"(?:pm\.cookies\.get|postman\.getResponseCookie)\(\s*({_STRING})\s*\)(?:\.value)?"
+    ),
+}
+_VARIABLE = re.compile(rf"(?:{_SCOPE}\.get|postman\.get(?:Environment|Global)Variable)\(\s*({_STRING})\s*\)")
+_TEXT = re.compile(rf"(?:{_SCOPE}\.replaceIn\(\s*)?({_STRING})\s*\)?|(-?\d+(?:\.\d+)?|true|false)")
+_RANDOM = re.compile(r"Date\.now|getTime\(|[rR]andom|uuid|guid")
+_STATUS = re.compile(
+    r"(?:\.to\.have\.status\(|responseCode\.code\s*===?|response\.code\)\.to\.(?:eql|equal)\()\s*(\d{3})"
+)
+
+
+class Value(NamedTuple):
+    """A text, in which `{{name}}` is a variable. With `keep`, the answer has the rest of it there."""
+
+    text: str = ""
+    keep: str = ""
+
+
+def without_comments(text: str) -> str:
+    return _COMMENT.sub(lambda found: found[1] or "", text)
+
+
+def expected_statuses(script: str) -> set[int]:
+    return set(map(int, _STATUS.findall(without_comments(script[:MAX_SCRIPT]))))
+
+
+def assignments(script: str) -> dict[str, Value | None]:
+    """By the name of the variable; None where the script computes its value."""
+    script = without_comments(script[:MAX_SCRIPT])
+    aliases: dict[str, Value | None] = {}
+    found: dict[str, Value | None] = {}
+    for statement in _STATEMENT.finditer(script):
+        value = _value(script[statement.end() : statement.end() + 500].lstrip(), aliases)
+        if statement["variable"]:
+            name = statement["variable"][1:-1]
+            earlier = found.get(name)  # as in the other branch of an `if`
+            found[name] = earlier if earlier and earlier.keep else value
+        elif statement["alias"]:
+            aliases[statement["alias"]] = value or aliases.get(statement["alias"])
+        for field, alias in re.findall(r"([\w$]+)(?:\s*:\s*([\w$]+))?", statement["unpacked"] or ""):
+            aliases[alias or field] = _accessed(value, f".{field}")
+    return found
+
+
+def _parts(text: str, separators: tuple[str, ...]) -> Iterator[str]:
+    """The first expression in `text`, split at the separators outside of brackets."""
+    part, depth = "", 0
+    for token in _TOKEN.findall(text):
+        depth += (token in ("(", "[", "{")) - (token in (")", "]", "}"))
+        if depth < 0 or (depth == 0 and token in (";", ",", "\n")):
+            break
+        if depth == 0 and token in separators:
+            yield part.strip()
+            part = ""
+        else:
+            part += token
+    yield part.strip()
+
+
+def _value(text: str, aliases: dict[str, Value | None]) -> Value | None:
+    choices = [_joined(choice, aliases) for choice in _parts(text, ("||", "??"))]
+    paths = [one.keep for one in choices if one and one.keep and not one.text and ":" not in one.keep]
+    return Value(keep=" || ".join(paths)) if len(paths) > 1 else choices[0]
+
+
+def _joined(text: str, aliases: dict[str, Value | None]) -> Value | None:
+    """Texts that are added up, or stand in a template. Only the last may come from the answer."""
+    terms: list[Value | None] = []
+    for term in _parts(text, ("+",)):
+        if term.startswith("`"):
+            pieces = re.split(r"\$\{([^{}]*)\}", term[1:-1])
+            terms += [
+                _term(piece, aliases) if i % 2 else Value(piece) for i, piece in enumerate(pieces) if piece
+            ]
+        else:
+            terms.append(_term(term, aliases))
+    known = [term for term in terms if term]
+    if not known or len(known) < len(terms) or any(term.keep for term in known[:-1]):
+        return None
+    return Value("".join(term.text for term in known)[:MAX_SCRIPT], known[-1].keep)
+
+
+def _term(text: str, aliases: dict[str, Value | None]) -> Value | None:
+    if converted := _CONVERSION.fullmatch(text):
+        text = converted[1] or converted[2] or ""
+    if literal := _TEXT.fullmatch(text):
+        return Value(literal[2] or re.sub(r"\\(.)", r"\1", literal[1][1:-1]))
+    if variable := _VARIABLE.fullmatch(text):
+        return Value(f"{{{{{variable[1][1:-1]}}}}}")
+    for source, pattern in _BESIDE_BODY.items():
+        if named := pattern.fullmatch(text):
+            return Value(keep=f"{source}:{named[1][1:-1]}")
+    if body := _BODY.match(text):
+        return _accessed(Value(keep="@"), text[body.end() :])
+    if (alias := re.match(r"[\w$]+", text)) and aliases.get(alias[0]):
+        return _accessed(aliases[alias[0]], text[alias.end() :])
+    return Value(UNIQUE) if _RANDOM.search(text) else None
+
+
+def _accessed(value: Value | None, rest: str) -> Value | None:
+    """`value` with fields and indexes after it, as in `.items[0].id`."""
+    if not rest or not value:
+        return value
+    if value.text or not value.keep or ":" in value.keep or _ACCESS.sub("", rest):
+        return None
+    path = f"({value.keep})" if " || " in value.keep else value.keep
+    for field, index, quoted in _ACCESS.findall(rest):
+        if field == "length":
+            return None
+        path += f"[{index}]" if index else f".{identifier(field or quoted[1:-1])}"
+    return Value(keep=path.removeprefix("@").lstrip("."))

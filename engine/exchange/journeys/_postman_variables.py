@@ -1,0 +1,87 @@
+"""Postman's variables: those with a known value are filled in, and the others are left for the journey."""
+
+import re
+from collections.abc import Mapping
+from datetime import UTC, datetime
+
+from engine.errors import BadInput, Problem
+from engine.exchange.journeys._postman_scripts import Value
+from engine.exchange.journeys.calls import UNIQUE
+
+MAX_DEPTH = 10  # of variables within variables
+MAX_FILLED = 20_000_000  # characters that all variables of a collection may add
+_VARIABLE = re.compile(r"\{\{([^{}\n\"]{1,200})\}\}")
+_DYNAMIC = {  # by a pattern of the name after `$` or `$random`; the first that matches counts
+    "guid|UUID": UNIQUE,
+    ".*Email": f"{UNIQUE}@example.com",
+    "UserName|.*Slug|.*Word|.*Name|.*Title|Lorem.*|.*Phrase|Words|Product": f"a{UNIQUE}",
+    "Int": "7",
+    "Price": "7.50",
+    "Boolean": "true",
+    "Password": "Sample-Password-7",
+    "Phone.*": "202-555-0107",
+    ".*Url|.*Image": "https://example.com/sample",
+    "IP": "192.0.2.7",
+    "CountryCode": "US",
+    "CurrencyCode": "USD",
+    "Latitude|Longitude": "7.5",
+}
+
+
+class Variables:
+    """`given` are values that a person entered. As Postman's environment does, they win over the collection's."""
+
+    def __init__(self, given: Mapping[str, str]) -> None:
+        self._given = {_as_asked(name): value for name, value in given.items()}
+        self._set: dict[str, Value] = {}
+        self._filled = 0
+
+    def assign(self, name: str, value: Value, declared: Mapping[str, str]) -> None:
+        """As a script does."""
+        self._set[name] = value._replace(text=self.fill(value.text, declared))
+
+    def fill(self, text: str, declared: Mapping[str, str], depth: int = 0) -> str:
+        def filled(found: re.Match[str]) -> str:
+            name = found[1]
+            if name.startswith("$"):
+                return _dynamic(
+                    name[1:], beside=text[found.start() - 1 : found.start()] + text[found.end() :][:1]
+                )
+            left = f"{{{{{word(name)}}}}}"
+            if assigned := self._set.get(name):
+                value = assigned.text + (left if assigned.keep else "")
+            elif (known := self._given.get(_as_asked(name)) or declared.get(name)) and depth < MAX_DEPTH:
+                value = self.fill(known, declared, depth + 1)
+            else:
+                value = left
+            self._filled += len(value) + 20
+            if self._filled > MAX_FILLED:
+                raise BadInput(
+                    [Problem("", f"The variable {name} is too large, or contains itself. Correct it.")]
+                )
+            return value
+
+        return _VARIABLE.sub(filled, text)
+
+
+def word(name: str) -> str:
+    """The name as a call may have it."""
+    return re.sub(r"[^\w.-]", "_", name)
+
+
+def _as_asked(name: str) -> str:
+    """The name in the message about a missing value."""
+    return re.sub(r"\W", "_", name).lower()
+
+
+def _dynamic(name: str, beside: str) -> str:
+    """A number within a longer text is there to make that text unique."""
+    now = datetime.now(UTC)
+    if name in ("timestamp", "randomInt") and re.search(r"[\w@.-]", beside):
+        return UNIQUE
+    if name == "timestamp":
+        return str(int(now.timestamp()))
+    if name == "isoTimestamp" or name.startswith("randomDate"):
+        return f"{now:%Y-%m-%dT%H:%M:%S}.000Z"
+    kind = name.removeprefix("random")
+    return next((value for pattern, value in _DYNAMIC.items() if re.fullmatch(pattern, kind)), "sample")
