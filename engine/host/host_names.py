@@ -44,6 +44,12 @@ def in_hosts_file(pid: int, name: str) -> set[bytes]:
     return {address for words in lines if name in words[1:] and (address := packed(words[0]))}
 
 
+def name_in_hosts_file(pid: int, address: str) -> str:
+    """Returns the first name of an address; "" without one."""
+    lines = (line.partition("#")[0].lower().split() for line in _read(pid, HOSTS).splitlines())
+    return next((words[1] for words in lines if words[1:] and packed(words[0]) == packed(address)), "")
+
+
 def full_names(pid: int, name: str) -> list[str]:
     """What the process asks its name servers for, in that order: resolv.conf(5)."""
     if name.endswith("."):

@@ -43,7 +43,7 @@ def servers() -> list[Server]:
         address, family = reached(local.ip, local.port), holders.get(local.port, set())
         inherited = (elder for elder in reversed(elders(holder)) if elder in family)  # as by workers
         pid = next(inherited, holder)
-        server = known.setdefault(pid, _server(pid)) if pid else _server(0)
+        server = known.setdefault(pid, of_process(pid)) if pid else of_process(0)
         if address not in server.listens:
             server.listens.append(address)
         if not pid:
@@ -67,7 +67,7 @@ def _elders(pid: int) -> list[int]:
     return elders
 
 
-def _server(pid: int) -> Server:
+def of_process(pid: int) -> Server:
     try:
         process = psutil.Process(pid) if pid else None
         return Server(pid, process.name(), tuple(process.cmdline())) if process else Server(0, "", ())

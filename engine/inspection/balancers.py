@@ -95,7 +95,14 @@ def _of_haproxy(text: str) -> Iterator[tuple[int, Route]]:
 def _of_nginx(text: str) -> Iterator[tuple[int, Route]]:
     groups = dict(re.findall(r"\bupstream\s+(\S+)\s*\{([^{}]*)", text))
     for body in re.split(r"\bserver\s*\{", text)[1:]:
-        if len(passed := set(re.findall(r"\bproxy_pass\s+(?:\w+://)?([^\s;/]+)", body))) == 1:
+        if (
+            len(
+                passed := set(
+                    re.findall(r"\b(?:proxy|fastcgi|uwsgi|scgi|grpc)_pass\s+(?:\w+://)?([^\s;/]+)", body)
+                )
+            )
+            == 1
+        ):
             name = passed.pop()
             route = Route.to(re.findall(r"\bserver\s+([^\s;]+)", groups.get(name, "")) or [name], name)
             yield from (

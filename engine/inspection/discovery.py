@@ -2,7 +2,7 @@
 
 import pkgutil
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from graphlib import TopologicalSorter
 from typing import Any
@@ -13,8 +13,10 @@ from engine.inspection.endpoint import Endpoint
 from engine.inspection.entries import entries
 from engine.inspection.offered_ports import offered
 from engine.inspection.programs import stem
-from engine.inspection.protocols import Spoken, answered, recognize
+from engine.inspection.protocols import Spoken, _silent, answered, recognize
 from engine.inspection.sources import search
+from engine.inspection.sources.containers import Containers
+from engine.inspection.sources.processes import Processes
 from engine.inspection.workers import is_named_worker, is_store
 from engine.json_object import Json
 from engine.parameters import build
@@ -86,11 +88,14 @@ def discover() -> Discovery:
 
 def _without_strays(endpoints: Sequence[Endpoint]) -> list[Endpoint]:
     """A process without a port is offered only if it calls a service that was found, a database or a broker."""
-    served = {address for e in endpoints if e.address for address in (e.address, *e.known_at)}
+    served = {address for e in endpoints for address in (e.address, *e.known_at)}
     return [
         e
         for e in endpoints
-        if e.address or e.noun != "pid" or any(call in served or is_store(call) for call in e.calls)
+        if e.address
+        or e.known_at
+        or e.noun != "pid"
+        or any(call in served or (":" in call and is_store(call)) for call in e.calls)
     ]
 
 
@@ -101,6 +106,8 @@ def _without_clients(found: Sequence[Discovered]) -> tuple[Discovered, ...]:
     def is_client(one: Discovered) -> bool:
         service, node = one.service, one.service.nodes[0]
         if service.kind != WORKER or node.control != "process" or any(map(is_store, one.calls)):
+            return False
+        if any(service.name in other.service.depends_on for other in found):  # it serves a Unix socket
             return False
         named = is_named_worker([service.name, str(node.control_params.get("match", ""))])
         return not named and all(kind_of[name] == "http" for name in service.depends_on)
@@ -114,6 +121,21 @@ def described(endpoints: Iterable[Endpoint], source: str) -> tuple[Discovered, .
     return _services(endpoints, dict.fromkeys((e.key for e in endpoints), source))
 
 
+def of_endpoints(endpoints: Sequence[Endpoint], *, ask: bool) -> tuple[Discovered, ...]:
+    """The services of processes and containers. Without `ask`, only their programs tell their kinds."""
+    sources = {e.key: (Containers if e.noun == "container" else Processes).label for e in endpoints}
+    return _services(endpoints, sources, ask=ask) if endpoints else ()
+
+
+def free_name(wanted: str, taken: Container[str]) -> str:
+    """`db`, or else `db-2`, `db-3` and so on."""
+    name, number = wanted, 1
+    while name in taken:
+        number += 1
+        name = f"{wanted}-{number}"
+    return name
+
+
 async def _recognized(endpoints: Sequence[Endpoint]) -> Group:
     """What each port speaks, after the kinds that were found have sorted their servers."""
     ports = await recognize(endpoints)
@@ -123,9 +145,13 @@ async def _recognized(endpoints: Sequence[Endpoint]) -> Group:
     return ports
 
 
-def _services(endpoints: Iterable[Endpoint], sources: Mapping[str, str]) -> tuple[Discovered, ...]:
+def _services(
+    endpoints: Iterable[Endpoint], sources: Mapping[str, str], *, ask: bool = True
+) -> tuple[Discovered, ...]:
     members: Members = {}
-    for endpoint, spoken in answered(_recognized(list(endpoints))):
+    for endpoint, spoken in (
+        answered(_recognized(list(endpoints))) if ask else [(e, _silent(e)) for e in endpoints]
+    ):
         members.setdefault((endpoint.group, endpoint.member), []).append((endpoint, spoken))
     chosen = {member: offered(ports) for member, ports in members.items()}
     alike: dict[str, list[Group]] = {}
@@ -183,11 +209,7 @@ def _names(groups: Iterable[Group]) -> dict[str, Group]:
     """The groups by names that are all different."""
     names: dict[str, Group] = {}
     for group in groups:
-        name = wanted = _shared([endpoint.service for endpoint, _ in group])
-        number = 1
-        while name in names:
-            number += 1
-            name = f"{wanted}-{number}"
+        name = free_name(_shared([endpoint.service for endpoint, _ in group]), names)
         names[name] = sorted(group, key=lambda pair: (pair[0].port, in_order(pair[0].member)))
     return names
 

@@ -134,7 +134,7 @@ def service_name(
 
 def plain_name(program: str) -> str:
     """`redis` for `redis-server`."""
-    return re.sub(r"-(server|node|daemon)$", "", program)
+    return re.sub(r"^php[\d.]*-fpm[\d.]*$", "php-fpm", re.sub(r"-(server|node|daemon)$", "", program))
 
 
 def _telling(parts: Sequence[str]) -> str:

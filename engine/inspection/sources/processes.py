@@ -2,8 +2,9 @@
 
 import os
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import ClassVar
 
@@ -15,7 +16,8 @@ from engine.host import callers, listening, processes
 from engine.host.listening import Server
 from engine.host.managers import pm2
 from engine.host.ports import is_among
-from engine.inspection import workers
+from engine.inspection import _socket_calls, workers
+from engine.inspection._backends import backends_of
 from engine.inspection.balancers import MAX_CONFIGURATION as MAX_CONFIGURATION
 from engine.inspection.balancers import routes_of
 from engine.inspection.endpoint import Endpoint
@@ -34,9 +36,17 @@ UNOFFERED = {  # programs that belong to the host rather than to a service on it
     "dhclient",
     "docker-proxy",
     "epmd",
+    "nscd",
+    "nslcd",
     "ntpd",
     "rpcbind",
+    "rsyslogd",
+    "sssd_nss",
+    "systemd-journal",
+    "systemd-machine",
     "systemd-resolve",
+    "systemd-userdbd",
+    "winbindd",
 }
 BALANCERS = {  # where each keeps its configuration, unless its command line names a file
     "haproxy": ("/etc/haproxy/haproxy.cfg",),
@@ -69,11 +79,34 @@ class Processes(Source):
     def endpoints(self) -> Iterable[Endpoint]:
         servers = [server for server in listening.servers() if _offered(server)]
         clients = [caller for caller in callers.callers() if _may_be_worker(caller)]
-        units = _units([process.pid for process in (*servers, *clients)])
-        return [
+        asked = [server for server in servers if any(may_ask(split_address(at)[1]) for at in server.listens)]
+        on_sockets = _socket_calls.among(asked, clients, lambda server: server.program not in UNOFFERED)
+        portless = {pid: listening.of_process(pid) for called in on_sockets.values() for pid in called}
+        portless = {pid: server for pid, server in portless.items() if all(s.pid != pid for s in servers)}
+        portless |= {client.pid: client for client in clients}
+        units = _units([*(server.pid for server in servers), *portless])
+        endpoints = [
             *(endpoint for server in servers for endpoint in _endpoints(server, units.get(server.pid))),
-            *(_worker(client, units.get(client.pid)) for client in clients),
+            *(_worker(each, units.get(pid)) for pid, each in portless.items()),
         ]
+        return [_socket_calls.added(endpoint, on_sockets) for endpoint in endpoints]
+
+
+def of_server(pid: int, addresses: Sequence[str]) -> list[Endpoint]:
+    """The endpoints of one process at these addresses, or without a port. It was called, so PORTS does not apply."""
+    server = replace(listening.of_process(pid), listens=list(addresses))
+    if not server.words or server.program in UNOFFERED:
+        return []
+    unit = _units([pid]).get(pid)
+    return list(_endpoints(server, unit, lambda port: True)) if addresses else [_worker(server, unit)]
+
+
+def of_worker(pid: int) -> list[Endpoint]:
+    """The endpoint of the pool that a process belongs to; none for a tool."""
+    with suppress(psutil.Error, OSError):
+        main = callers._main(psutil.Process(pid))
+        return [] if workers.is_tool(main.name()) else of_server(main.pid, ())
+    return []
 
 
 def _offered(server: Server) -> bool:
@@ -83,7 +116,9 @@ def _offered(server: Server) -> bool:
     return any(kind_at(split_address(address)[1]) for address in server.listens)
 
 
-def _endpoints(server: Server, unit: Unit | None) -> Iterator[Endpoint]:
+def _endpoints(
+    server: Server, unit: Unit | None, is_wanted: Callable[[int], bool] | None = None
+) -> Iterator[Endpoint]:
     calls = frozenset() if server.program in OBSERVERS else frozenset(server.calls | _configured(server))
     folder, environment = _surroundings(server.pid)
     name = _unit_name(unit) or service_name(server.program, server.words, folder, environment)
@@ -91,7 +126,7 @@ def _endpoints(server: Server, unit: Unit | None) -> Iterator[Endpoint]:
     sockets = _sockets(server) if server.pid else None
     for address in server.listens:
         port = split_address(address)[1]
-        if may_ask(port):
+        if (is_wanted or may_ask)(port):
             yield Endpoint(
                 service=name,
                 address=address,
@@ -211,6 +246,7 @@ def _configured(server: Server) -> set[str]:
     for path in named or usual:
         with suppress(OSError), path.open(errors="replace") as file:
             addresses.update(ADDRESS.findall(file.read(MAX_CONFIGURATION)))
+    addresses.update(ADDRESS.findall(" ".join(backends_of(server.pid))))
     return {address.replace("localhost:", "127.0.0.1:") for address in addresses} - set(server.listens)
 
 

@@ -1,0 +1,64 @@
+"""Finds the process that holds a new socket, before a short connection closes."""
+
+import os
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
+from itertools import chain
+
+from engine.host import processes
+
+MAX_LIKELY = 256  # processes
+
+
+def pids() -> list[int]:
+    """The newest first."""
+    return sorted((int(name) for name in os.listdir("/proc") if name.isdecimal()), reverse=True)
+
+
+def sockets_of(pid: int) -> Iterator[int]:
+    """Yields the inodes, mostly the newest first."""
+    with suppress(OSError):
+        for file in reversed(os.listdir(folder := f"/proc/{pid}/fd")):
+            if (target := processes.link(f"{folder}/{file}")).startswith("socket:["):
+                yield int(target[8:-1])
+
+
+def holders(among: Iterable[int]) -> dict[int, list[int]]:
+    """Returns the processes that hold each socket, by its inode."""
+    found: dict[int, list[int]] = {}
+    for pid in among:
+        for inode in set(sockets_of(pid)):
+            found.setdefault(inode, []).append(pid)
+    return found
+
+
+class Owners:
+    """Asks first the processes that have held a socket lately, or are expected to."""
+
+    def __init__(self, likely: Iterable[int], networks: Collection[int]) -> None:
+        self._likely = dict.fromkeys(likely)  # the likeliest last
+        self._networks = networks
+        self._is_watched: dict[int, bool] = {}
+
+    def expect(self, more: Iterable[int]) -> None:
+        for pid in more:
+            self._likely.pop(pid, None)
+            self._likely[pid] = None
+        self._likely = dict.fromkeys(list(self._likely)[-MAX_LIKELY:])
+
+    def lineage(self, inode: int) -> list[int]:
+        """Returns the holder and its ancestors; nothing if the socket is closed, or another user's."""
+        for pid in chain(reversed(self._likely), (pid for pid in self.watched() if pid not in self._likely)):
+            if inode in sockets_of(pid):
+                self.expect([pid])
+                return [pid, *processes.ancestors(pid)]
+        return []
+
+    def watched(self) -> Iterator[int]:
+        """Yields the processes in the watched networks."""
+        for pid in pids():
+            if pid not in self._is_watched:
+                link = processes.link(f"/proc/{pid}/ns/net")
+                self._is_watched[pid] = bool(link) and int(link[5:-1]) in self._networks
+            if self._is_watched[pid]:
+                yield pid

@@ -1,0 +1,188 @@
+"""Where a recorded connection leads: to which listener, under which name, and what discovery knows of it."""
+
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from functools import cached_property
+from ipaddress import ip_address
+
+import psutil
+
+from engine.drivers._pids import pids_of
+from engine.errors import EngineError
+from engine.host import _socket_owners, host_names, listening, networks, processes
+from engine.host._call_record import Connect, Listener, Record
+from engine.host.listening import EVERYWHERE
+from engine.host.segments import packed
+from engine.inspection import _backends
+from engine.inspection.endpoint import Endpoint
+from engine.inspection.sources import processes as of_processes
+from engine.inspection.sources.containers import Containers
+from engine.target import Node, split_address
+
+_HOST_NAME = re.compile(r"[a-z0-9_][a-z0-9_.-]{0,252}")
+
+
+def is_server(pid: int) -> bool:
+    """Whether the process may be a service: neither the host nor chaosboard owns it."""
+    return not listening.is_protected(pid, processes.holders())
+
+
+def pids_of_endpoint(endpoint: Endpoint) -> list[int]:
+    with suppress(EngineError, OSError, psutil.Error):
+        if endpoint.noun == "pid":
+            return [process["pid"] for process in processes.tree(int(endpoint.member))]
+        for driver, parameters in endpoint.driver.items():
+            return pids_of(Node(endpoint.member, endpoint.address, "", driver, parameters))
+    return []
+
+
+class Places:
+    def __init__(self, record: Record) -> None:
+        self._record, self._own = record, networks.home("self")
+        self._looked_up: dict[tuple[int, str], set[bytes]] = {}
+
+    def _network_of(self, connect: Connect) -> int:
+        """Returns the network that has the called address; 0 for another host."""
+        if ip_address(connect.host).is_loopback:
+            return connect.network
+        having = [network for network, host in self._record.hosts if host == connect.host]
+        return connect.network if connect.network in having else next(iter(having), 0)
+
+    def listener(self, connect: Connect) -> Listener | None:
+        if not connect.port:
+            return next((each for each in self._record.listeners if each.host == connect.host), None)
+        hosts = (connect.host, "::") if ":" in connect.host else (connect.host, "0.0.0.0", "::")
+        there = {each.host: each for each in self._at_port(connect)}
+        return next((there[host] for host in hosts if host in there), None)
+
+    def _at_port(self, connect: Connect) -> list[Listener]:
+        network = self._network_of(connect)
+        return [
+            each for each in self._record.listeners if (each.network, each.port) == (network, connect.port)
+        ]
+
+    def is_refused(self, connect: Connect) -> bool:
+        return bool(self._network_of(connect)) and not self.listener(connect)
+
+    def has_other_family(self, connect: Connect) -> bool:
+        """Whether it is only the first try of `localhost`, which is ::1 and 127.0.0.1."""
+        return bool(self._at_port(connect))
+
+    def as_seen(self, connect: Connect) -> Connect:
+        """Gives a connection without a caller to the only family in its network, as in a container."""
+        if connect.network == self._own:
+            return connect
+        pids = self._by_network.get(connect.network, [])
+        eldest = [pid for pid in pids if set(processes.ancestors(pid)).isdisjoint(pids)]
+        return connect._replace(lineage=eldest) if len(eldest) == 1 else connect
+
+    @cached_property
+    def _by_network(self) -> dict[int, list[int]]:
+        pids: dict[int, list[int]] = {}
+        for pid in _socket_owners.pids():
+            pids.setdefault(networks.home(pid), []).append(pid)
+        return pids
+
+    def address(self, connect: Connect) -> str:
+        """Returns `host:port`, by name where one is known, or the path of a Unix socket."""
+        if not connect.port:
+            return listener.path if (listener := self.listener(connect)) else ""
+        name = connect.name or host_names.name_in_hosts_file(connect.lineage[0], connect.host)
+        is_named = _HOST_NAME.fullmatch(name) and name != "localhost"
+        return listening.reached(name if is_named else connect.host, connect.port)
+
+    def leads_to(self, connect: Connect, address: str) -> bool:
+        """Whether the connection reaches what this host knows by that address."""
+        try:
+            host, port = split_address(address)
+        except ValueError:
+            return False
+        if port != connect.port:
+            return False
+        if not (number := packed(host)) and host != "localhost":
+            if connect.name and not self._network_of(connect):  # other names may have the same address
+                return connect.name == host.lower() or connect.name.startswith(f"{host.lower()}.")
+            key = connect.lineage[0], host.lower()
+            if key not in self._looked_up:
+                self._looked_up[key] = host_names.look_up(*key)
+            return packed(connect.host) in self._looked_up[key]
+        known = Connect([], self._own, host if number else "127.0.0.1", port)
+        if listener := self.listener(connect):
+            return listener == self.listener(known)
+        return packed(known.host) == packed(connect.host) and self._network_of(known) == self._network_of(
+            connect
+        )
+
+    def configured(self, pids: Sequence[int]) -> Iterator[Connect]:
+        """Yields the Unix sockets that a web server passes requests to, which needs no traffic."""
+        for pid in pids[:1] if self._record.listeners else ():
+            for path in _backends.sockets_of(pid):
+                network = networks.home(pid)
+                for each in self._record.listeners:
+                    if (
+                        each.path
+                        and each.network == network
+                        and _backends.is_same_socket(pid, path, each.path)
+                    ):
+                        yield Connect([pid], network, each.host)
+
+    def endpoints(self, connect: Connect) -> list[Endpoint]:
+        """Returns those of the called server, as discovery has them. A Unix socket stands for all ports of its server."""
+        listener = self.listener(connect)
+        pid = next((pid for pid in listener.pids if pid > 1), 0) if listener else 0
+        if connect.port and (found := self._containers_at(connect)):
+            return found
+        if not (listener and pid):
+            return []
+        if found := self._of_container(pid):
+            return [e for e in found if not connect.port or e.own_port == connect.port]
+        ports = [each for each in self._record.listeners if each.port and pid in each.pids]
+        reachable = (
+            e
+            for e in ([listener] if connect.port else ports)
+            if e.network == self._own or _is_open(e, connect)
+        )
+        addresses = [
+            listening.reached(e.host if e.network == self._own else connect.host, e.port) for e in reachable
+        ]
+        return (
+            of_processes.of_server(pid, addresses)
+            if is_server(pid) and (addresses or not connect.port)
+            else []
+        )
+
+    def worker(self, pid: int) -> list[Endpoint]:
+        """Returns the worker that the process belongs to; nothing for a server or a tool."""
+        found = self._of_container(pid) or of_processes.of_worker(pid)
+        serving = {pid for each in self._record.listeners if each.port for pid in each.pids}
+        return [e for e in found if not e.address and serving.isdisjoint(pids_of_endpoint(e))]
+
+    def _containers_at(self, connect: Connect) -> list[Endpoint]:
+        """By a published port, or by the container's own address."""
+        network, address = self._network_of(connect), ip_address(connect.host)
+        if not (network or address.is_private) or (address.is_loopback and network != self._own):
+            return []
+        hosts = [connect.host, "127.0.0.1"] if network == self._own else [connect.host]
+        at = {listening.reached(host, connect.port) for host in hosts}
+        return [e for e in self._containers if not at.isdisjoint((e.address, *e.known_at))]
+
+    def _of_container(self, pid: int) -> list[Endpoint]:
+        if processes.link(f"/proc/{pid}/ns/pid") == processes.link("/proc/self/ns/pid"):
+            return []
+        return [endpoint for endpoint in self._containers if pid in pids_of_endpoint(endpoint)]
+
+    @cached_property
+    def _containers(self) -> list[Endpoint]:
+        with suppress(EngineError):
+            return list(Containers().endpoints())
+        return []
+
+
+def _is_open(listener: Listener, connect: Connect) -> bool:
+    """Whether this host can reach a listener in another network by the address that was called."""
+    return (
+        bool(connect.port)
+        and listener.host in (*EVERYWHERE, connect.host)
+        and not ip_address(connect.host).is_loopback
+    )

@@ -1,0 +1,54 @@
+"""The service behind a URL, with its driver where it runs on this host. No other port is asked."""
+
+import socket
+from contextlib import suppress
+from dataclasses import replace
+
+from engine.errors import BadInput, EngineError, Problem
+from engine.host import listening, processes
+from engine.inspection import _places, discovery
+from engine.inspection.discovery import Discovered
+from engine.inspection.endpoint import Endpoint
+from engine.inspection.sources import processes as of_processes
+from engine.inspection.sources.containers import Containers
+from engine.target import Target
+
+
+def serving(url: str) -> Discovered:
+    """Its node keeps the address of the URL, and its connection the scheme, path and login. Sends nothing.
+
+    Raises BadInput for a wrong URL.
+    """
+    if "://" not in url:
+        raise BadInput([Problem("url", "Enter a whole URL, such as http://127.0.0.1:8000.")])
+    try:
+        plain = Target.from_dict({"name": "service", "nodes": [{"address": url}]})
+    except BadInput as error:
+        raise BadInput([Problem("url", error.problems[0].message)]) from None
+    node = plain.nodes[0]
+    for found in discovery.of_endpoints(_endpoints(node.host, node.port)[:1], ask=False):
+        own = replace(found.service.nodes[0], address=node.address)
+        service = replace(plain, name=found.service.name, nodes=(own,))
+        return replace(found, service=service, missing=(), answers=True)
+    name = f"service-{node.port}" if not node.host.strip("0123456789.") or ":" in node.host else node.host
+    return Discovered(replace(plain, name=name, nodes=(replace(node, name=name),)), "Address", node.address)
+
+
+def _endpoints(host: str, port: int) -> list[Endpoint]:
+    """A container comes first, since its engine's proxy may hold the port."""
+    try:
+        hosts = {str(info[4][0]) for info in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)}
+    except OSError:
+        return []
+    is_local = any(map(processes.is_local, hosts))
+    at = {listening.reached(each, port) for each in hosts}
+    with suppress(EngineError):
+        known = at | {f"127.0.0.1:{port}"} if is_local else at
+        if found := [e for e in Containers().endpoints() if not known.isdisjoint((e.address, *e.known_at))]:
+            return found
+    servers = [s for s in listening.servers() if s.pid and is_local and _places.is_server(s.pid)]
+    for wanted in (at, {f"127.0.0.1:{port}"}):  # the second stands for all addresses
+        for server in servers:
+            if addresses := [address for address in server.listens if address in wanted]:
+                return of_processes.of_server(server.pid, addresses)
+    return []
