@@ -38,6 +38,7 @@ CONNECTION_LABELS = {  # of parameters whose names are abbreviations
     "headers": "HTTP headers",
     "http2": "HTTP/2 only",
     "redirects": "Follow redirects",
+    "port_only": "Check only the port",
     "port": "Check port",
     "status": "Good statuses",
     "contains": "Expected text",

@@ -152,8 +152,8 @@ def check_interval(rate: float) -> float:
 
 def probe_of(service: Target) -> tuple[str, Json]:
     """The kind and the parameters of the probe that tells whether the service works."""
-    is_bare = service.kind == "http" and not service.connection.path  # many APIs have no page at /
-    return usual_for(service.kind), {"status": ["200-499"]} if is_bare else {}
+    is_bare = service.checked_as == "http" and not service.connection.path  # many APIs have no page at /
+    return usual_for(service.checked_as), {"status": ["200-499"]} if is_bare else {}
 
 
 def _at_address(name: str) -> Target | None:

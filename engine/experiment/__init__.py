@@ -229,7 +229,7 @@ def _on(states: Sequence[SteadyState], service: Target) -> list[SteadyState]:
 
 
 def _usual_steady_state(service: Target) -> SteadyState:
-    kind = usual_for(service.kind)
+    kind = usual_for(service.checked_as)
     tolerance = Tolerance((comparison("availability", ">= 99%"),))
     return SteadyState(
         service.name, kind, PROBES.get(kind)(), tolerance, service=service.name, inherits_timeout=True

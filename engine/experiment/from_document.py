@@ -437,4 +437,4 @@ def _beside_journeys(journeys: tuple[Journey, ...], services: tuple[Target, ...]
     """The steady state of a file that has journeys and no probe: the usual probe of its target."""
     if not journeys and not any(service.journeys for service in services):
         return []
-    return [{"probe": usual_for(s.kind)} for s in services if s.name == target]
+    return [{"probe": usual_for(s.checked_as)} for s in services if s.name == target]

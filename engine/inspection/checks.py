@@ -176,7 +176,7 @@ async def _ask_all(
     target: Target, timeout: float | None, probe: Probe | None = None, *, views: bool = True
 ) -> list[Answer]:
     timeout = timeout or target.connection.timeout or TIMEOUT
-    reaching = probe.reach() if probe and probe.is_kind else probe_for(target.kind)
+    reaching = probe.reach() if probe and probe.is_kind else probe_for(target.checked_as)
     return list(await asyncio.gather(*(ask(reaching, node, timeout, views=views) for node in target.nodes)))
 
 

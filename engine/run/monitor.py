@@ -109,7 +109,7 @@ class _Service:
         self._target, interval = settings
         self.every = round(interval * NS)
         self.closed = False
-        probe = probe_for(self._target.kind)
+        probe = probe_for(self._target.checked_as)
         self._timeout = timeout = deadlines.timeout_ns / NS
         self._max_open = MAX_OPEN + math.ceil(timeout / MIN_DISTANCE + timeout / interval)
         self._checked = self._target.nodes_and_entry

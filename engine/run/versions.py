@@ -24,7 +24,7 @@ def versions(target: Target) -> Versions:
 
 
 async def _node_versions(target: Target) -> dict[str, str]:
-    probe = probe_for(target.kind)
+    probe = probe_for(target.checked_as)
     answers = await asyncio.gather(*(_node_version(probe, node) for node in target.nodes))
     return {node.name: version for node, version in zip(target.nodes, answers, strict=True) if version}
 

@@ -194,6 +194,11 @@ class Target:
         raise KeyError(name)
 
     @property
+    def checked_as(self) -> str:
+        """The kind whose usual probe checks the service."""
+        return "tcp" if self.connection.port_only and self.kind != WORKER else self.kind
+
+    @property
     def entry_node(self) -> Node | None:
         """The entry address as a node that nothing controls; None without one."""
         if not self.entry:

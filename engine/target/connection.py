@@ -63,6 +63,7 @@ class Connection:
         help="URLs of Patroni's API. Without a host, as in https://:8008, that of each node.",
     )
     manager_login: str = param("", secret=True, help="user:password of that API")
+    port_only: bool = param(False, help="Check only that the port is open, which needs no login.")
 
     def __post_init__(self) -> None:
         if self.path and (not self.path.startswith("/") or re.search(r"\s", self.path)):

@@ -210,7 +210,7 @@ def sends_requests(kind: str) -> bool:
 
 
 def _probe(service: Target) -> Json:
-    return {usual_for(service.kind): {}}
+    return {usual_for(service.checked_as): {}}
 
 
 def _usual(target: Target) -> Json:
