@@ -36,7 +36,7 @@ from engine.inspection import catalogue, doctor_command
 from engine.installation import ENGINE
 from engine.judge import check_command
 from engine.lab import command as lab
-from engine.run import assess_arguments, chaos_toolkit, run_command, search_command
+from engine.run import _init_arguments, assess_arguments, chaos_toolkit, run_command, search_command
 from engine.text import shown
 from engine.undo import warden
 
@@ -107,6 +107,11 @@ def _parser(prog: str = ENGINE, others: Mapping[str, str] | None = None) -> argp
             "find where an application breaks; exit status: 0 no new finding, 1 findings, 2 inconclusive, 3 bad input",
         )
     )
+    statuses = _init_arguments.STATUSES
+    sub = command("init", init, f"write a file for `assess`, from an address and a recording; {statuses}")
+    _init_arguments.add_to_init(sub)
+    sub = command("record", record, "record a journey in Chromium, and continue as `init` does")
+    _init_arguments.add_to_record(sub)
     sub = command("import", import_, "convert an experiment of Chaos Toolkit, Chaos Mesh or Litmus to YAML")
     sub.add_argument("file", type=Path)
     sub = command("check", check_command.check, "analyze an operation history; exit status as for run")
@@ -196,6 +201,18 @@ def assess(arguments: Any) -> int:
     from engine.run import assess_command
 
     return assess_command.assess(arguments)
+
+
+def init(arguments: Any) -> int:
+    from engine.run import _init_command
+
+    return _init_command.init(arguments)
+
+
+def record(arguments: Any) -> int:
+    from engine.run import _init_command
+
+    return _init_command.record(arguments)
 
 
 def import_(arguments: Any) -> int:

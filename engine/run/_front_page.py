@@ -1,0 +1,96 @@
+"""The page by which a web service is checked, found by GET requests of the address that a person gave."""
+
+from dataclasses import replace
+from typing import NamedTuple
+from urllib.parse import urljoin
+
+from engine.errors import Unreachable
+from engine.experiment import journeys
+from engine.host.processes import is_local
+from engine.inspection.checks import unreachable
+from engine.inspection.protocols import HEALTH_PATHS
+from engine.journeys import trial
+from engine.journeys.sites import split_url
+from engine.target import Target
+from engine.wire.words import without_secrets
+
+MAX_REDIRECTS = 10
+TIMEOUT = "30s"  # the first request may start the application
+
+
+class FrontPage(NamedTuple):
+    """`service` has the page in its connection. `is_good` says that the page answers with 2xx."""
+
+    service: Target
+    is_good: bool
+    notes: tuple[str, ...] = ()
+
+
+def find(service: Target, *, may_look_around: bool) -> FrontPage:
+    """Follows redirects within the service. With `may_look_around`, a page that fails gives way to a usual health page.
+
+    Raises Unreachable.
+    """
+    notes: tuple[str, ...] = ()
+    if service.connection.tls and is_local(service.nodes[0].host) and _has_unknown_certificate(service):
+        service = with_connection(service, verify=False)
+        notes = (f"The certificate of {service.name} is not trusted, and is not checked.",)
+    given = service.connection.path or "/"
+    path, answer = _follow(service, given)
+    status = answer.status or 0
+    if status >= 500:
+        raise Unreachable(f"{answer.url} answers {status}.", "Fix the application, or enter another page.")
+    if status < 300:  # a query, such as the way back from a login, may be valid only once
+        return FrontPage(with_connection(service, path=_plain(given if "?" in path else path)), True, notes)
+    for health in HEALTH_PATHS if may_look_around else ():
+        for below in dict.fromkeys((given.partition("?")[0].rstrip("/") + health, health)):
+            if 200 <= (_get(service, below).status or 0) < 300:
+                return FrontPage(with_connection(service, path=below), True, notes)
+    note = f"{without_secrets(answer.url)} answers {status}, which counts as healthy. Set `path` to a better page."
+    return FrontPage(with_connection(service, path=_plain(path), status=[str(status)]), False, (*notes, note))
+
+
+def with_connection(service: Target, **values: object) -> Target:
+    return replace(service, connection=service.connection.over(values))
+
+
+def _has_unknown_certificate(service: Target) -> bool:
+    return any(node.field == "ca" for node in unreachable(service))
+
+
+def _plain(path: str) -> str:
+    """The path of a connection is not sealed."""
+    return path if without_secrets(path) == path else path.partition("?")[0]
+
+
+def _follow(service: Target, path: str) -> tuple[str, trial.Exchange]:
+    seen = [path]
+    while True:
+        answer = _get(service, seen[-1])
+        if answer.status is None:
+            raise Unreachable(
+                f"Can't reach {answer.url}: {answer.error}.", "Check the address and try again."
+            )
+        further = _redirected_path(answer)
+        if not further or further in seen or len(seen) > MAX_REDIRECTS:
+            return seen[-1], answer
+        seen.append(further)
+
+
+def _redirected_path(answer: trial.Exchange) -> str:
+    """Empty unless the answer redirects within its own site."""
+    location = next((value for name, value in answer.headers if name.lower() == "location"), "")
+    try:
+        origin, path = split_url(urljoin(answer.url, location))
+    except ValueError:
+        return ""
+    return path if 300 <= (answer.status or 0) < 400 and origin == split_url(answer.url)[0] else ""
+
+
+def _get(service: Target, path: str) -> trial.Exchange:
+    step = {"get": path.replace("{", "%7B").replace("}", "%7D"), "status": ["2xx", "3xx", "4xx", "5xx"]}
+    journey = journeys.read({"name": "front page", "timeout": TIMEOUT, "steps": [step]})
+    tried = trial.try_once(journey, [service])
+    if not tried.exchanges:
+        raise Unreachable(f"Can't reach {service.nodes[0].address}: {tried.error}.", "Check the address.")
+    return tried.exchanges[0]

@@ -1,0 +1,46 @@
+"""The arguments of `init` and `record`. Other commands start without the rest of them."""
+
+from argparse import ArgumentParser
+from pathlib import Path
+
+OUTPUT = Path("app.yaml")
+STATUSES = "exit status: 0 ready, 1 the journey failed, 2 it was not played, 3 bad input"
+
+
+def add_to_init(parser: ArgumentParser) -> None:
+    _add_shared(parser)
+    parser.add_argument(
+        "--from",
+        dest="source",
+        type=Path,
+        metavar="FILE",
+        help="a HAR file, curl commands or a Postman collection; its requests are sent, which changes data",
+    )
+    parser.add_argument(
+        "--var", action="append", default=[], metavar="NAME=VALUE", help="a Postman variable; can be repeated"
+    )
+
+
+def add_to_record(parser: ArgumentParser) -> None:
+    _add_shared(parser)
+    parser.add_argument(
+        "--har",
+        type=Path,
+        metavar="FILE",
+        help="save the recording, with its passwords; without -o, do only that",
+    )
+
+
+def _add_shared(parser: ArgumentParser) -> None:
+    add = parser.add_argument
+    add("url", metavar="URL", help="a page of the application, such as http://localhost:8000")
+    add("-o", "--output", type=Path, metavar="FILE", help=f"the file for `assess`; default: {OUTPUT}")
+    add(
+        "--store",
+        action="append",
+        default=[],
+        metavar="URL",
+        help="a store with its login, in which to look for effects; can be repeated",
+    )
+    add("-y", "--yes", action="store_true", help="don't ask in a terminal before requests that change data")
+    add("--force", action="store_true", help="overwrite existing files")

@@ -1,0 +1,166 @@
+"""The commands `init` and `record`: from an address to a file for `assess`."""
+
+import json
+import os
+import shlex
+import sys
+from argparse import Namespace
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from engine.errors import BadInput, Problem, Refused, Unreachable
+from engine.exchange import browser
+from engine.exchange.journeys import MAX_BYTES, Paste, proposal
+from engine.inspection import _serving, discovery
+from engine.inspection.checks import unreachable
+from engine.installation import ENGINE
+from engine.run import _survey, _survey_file
+from engine.run._init_arguments import OUTPUT
+from engine.run._survey import Survey
+from engine.run.assess_file import Described
+from engine.target import Target
+from engine.text import count, join
+
+READY, FAILED, NOT_PLAYED = 0, 1, 2
+
+
+def init(arguments: Namespace) -> int:
+    output = _writable(arguments.output or OUTPUT, force=arguments.force)
+    service, stores = _services(arguments)
+    paste = None
+    if arguments.source:
+        if wrong := [text for text in arguments.var if "=" not in text]:
+            raise BadInput([Problem("--var", f"Write NAME=VALUE for {wrong[0]}.")])
+        with arguments.source.open("rb") as file:
+            source = file.read(MAX_BYTES + 1)
+        paste = _survey.read(source, service, stores, dict(text.split("=", 1) for text in arguments.var))
+    return _write_survey(service, paste, stores, output, arguments)
+
+
+def record(arguments: Namespace) -> int:
+    """All that can be refused is checked before a person records."""
+    har = arguments.har and _writable(arguments.har, force=arguments.force)
+    output = (
+        None if har and not arguments.output else _writable(arguments.output or OUTPUT, force=arguments.force)
+    )
+    if har and output and har.resolve() == output.resolve():
+        raise BadInput([Problem("--har", "Use another file than for -o.")])
+    browser.find()
+    service, stores = _services(arguments)
+    _say(
+        "Recording. Log in and do one thing, such as placing an order. Then close the window or press Ctrl-C."
+    )
+    recording = json.dumps(browser.record(_survey.whole_url(arguments.url)))
+    if har:
+        _write(har, recording, force=arguments.force, is_private=True)
+        _say(f"Saved {har}. It has your passwords and cookies in clear text.")
+    if not output:
+        return READY
+    return _write_survey(service, _survey.read(recording, service, stores), stores, output, arguments)
+
+
+def _services(arguments: Namespace) -> tuple[Target, list[Target]]:
+    found = _survey.find(arguments.url)
+    services = [found.service]
+    for url in arguments.store:
+        store = _store(url)
+        services.append(
+            replace(store, name=discovery.free_name(store.name, [each.name for each in services]))
+        )
+    _say(f"Found {found.service.name}: {found.about}")
+    return services[0], services[1:]
+
+
+def _store(url: str) -> Target:
+    try:
+        store = _serving.serving(url).service
+    except BadInput:
+        raise BadInput(
+            [Problem("--store", "Enter a URL such as postgres://app:env:PASSWORD@localhost/shop.")]
+        ) from None
+    for node in unreachable(store):
+        raise Unreachable(
+            f"Can't use the store at {node.address}: {node.answer.rstrip('.')}.", "Correct --store."
+        )
+    return store
+
+
+def _write_survey(
+    service: Target, paste: Paste | None, stores: Sequence[Target], output: Path, arguments: Namespace
+) -> int:
+    if paste and not _is_allowed(paste, ask=not arguments.yes and sys.stdin.isatty()):
+        journey = proposal.propose(paste, service, stores).document
+        survey = replace(_survey.survey(service, None, stores), journey=journey, error="It was not played.")
+        status = NOT_PLAYED
+    else:
+        survey = _survey.survey(service, paste, stores, tell=lambda text: _say(f"{text} …"))
+        status = FAILED if survey.error else READY
+    _write(output, _survey_file.text_of(survey, shlex.quote(str(output))), force=arguments.force)
+    _report(survey)
+    Described.read(output)
+    if survey.error:
+        print(f"error: The journey is not proved. {survey.error}", file=sys.stderr)
+        _say(f"Wrote {output}. Correct its journey before you assess it.")
+    else:
+        _say(f"Wrote {output}. Next: {ENGINE} assess {shlex.quote(str(output))}")
+    return status
+
+
+def _is_allowed(paste: Paste, *, ask: bool) -> bool:
+    """In a script, to name the recording is to choose its requests."""
+    changing = [call for call in paste.calls if call.changes_data]
+    _say(f"The journey has {count(len(paste.calls), 'request')}, and is played at least twice.")
+    if not changing:
+        return True
+    _say("These change data, which chaosboard does not remove:")
+    _say("\n".join(f"  {line}" for line in dict.fromkeys(map(_survey.line_of, changing))))
+    try:
+        return not ask or input("Send them? [y/N] ").strip().lower() in ("y", "yes")
+    except (EOFError, KeyboardInterrupt):
+        _say("")
+        return False
+
+
+def _report(survey: Survey) -> None:
+    for service in survey.services:
+        if service.depends_on:
+            _say(f"{service.name} calls {join(service.depends_on)}")
+        for address in survey.outside.get(service.name, ()):
+            _say(
+                f"{service.name} calls {address} on another host, which gets no fault until you uncomment it"
+            )
+    if len(survey.services) == 1 and not survey.outside and not survey.services[0].depends_on:
+        _say(f"No calls of {survey.services[0].name} were seen.")
+    if survey.journey and not survey.error:
+        effects = [effect["name"] for effect in survey.journey.get("effects", ())]
+        steps = count(len(survey.journey["steps"]), "step")
+        _say(
+            f"Journey {survey.journey['name']} works: {steps}, effects: {join(effects) if effects else 'none'}"
+        )
+    for note in survey.notes:
+        print(f"note: {note}", file=sys.stderr)
+
+
+def _say(text: str) -> None:
+    print(text, flush=True)
+
+
+def _writable(file: Path, *, force: bool) -> Path:
+    if file.is_dir():
+        raise Refused(f"{file} is a folder.", "Name a file in it.")
+    if os.path.lexists(file) and not force:
+        raise Refused(f"{file} exists already.", "Name another file, or add --force.")
+    if not os.access(file if file.exists() else file.parent, os.W_OK):
+        raise Refused(f"Can't write {file}: its folder is missing or read-only.", "Name another file.")
+    return file
+
+
+def _write(file: Path, text: str, *, force: bool, is_private: bool = False) -> None:
+    def opened(path: str, flags: int) -> int:
+        return os.open(path, flags, 0o600 if is_private else 0o666)
+
+    with open(file, "w" if force else "x", encoding="utf-8", opener=opened) as written:
+        if is_private and file.is_file():
+            file.chmod(0o600)  # of an overwritten one
+        written.write(text)

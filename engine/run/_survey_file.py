@@ -1,0 +1,115 @@
+"""A survey as a file for `assess`, with the comments that help to change it."""
+
+import json
+import textwrap
+from collections.abc import Iterator
+from typing import Any
+
+import yaml
+
+from engine import credentials
+from engine.json_object import Json
+from engine.run._survey import Survey
+from engine.target import Target
+
+WIDTH = 110  # characters of a comment
+
+
+def text_of(survey: Survey, file: str) -> str:
+    return "".join(_lines(survey, file))
+
+
+def _lines(survey: Survey, file: str) -> Iterator[str]:
+    yield _comment(f"Run: chaosboard assess {file}")
+    if credentials.SEALED in json.dumps([survey.journey, *(each.to_dict() for each in survey.services)]):
+        yield _comment(
+            "A sealed: value opens only on this host, for this user. Elsewhere, write env:NAME instead."
+        )
+    yield _block({"target": survey.services[0].name})
+    yield "fail_on: defects  # risks, such as a single node, pass\n\ntargets:\n"
+    for service in survey.services:
+        yield from _service(
+            service, survey.outside.get(service.name, ()), is_entry=service is survey.services[0]
+        )
+    if survey.journey:
+        yield "\njourneys:\n"
+        if survey.error:
+            yield _comment(f"Not proved: {survey.error}", 2)
+        yield from _journey(survey.journey)
+
+
+def _service(service: Target, outside: tuple[str, ...], *, is_entry: bool) -> Iterator[str]:
+    described: Json = dict(service.to_dict())
+    yield f"  - {_block({'name': service.name})}"
+    yield _block({"kind": service.kind}, 4)
+    if service.connection.port_only and service.kind != "http":
+        yield _comment(
+            "Replace port_only by user, password and database for full checks, and to read effects.", 4
+        )
+    if "connection" in described:
+        yield _entry("connection", described["connection"], 4)
+    if service.depends_on or outside:
+        yield "    depends_on:\n"
+        yield "".join(f"      - {_inline(name)}\n" for name in service.depends_on)
+        for address in outside:
+            yield f"      # - {_inline(address)}  # on another host: uncomment to allow faults on these calls\n"
+    if is_entry and service.depends_on:
+        yield "    optional: []  # the dependencies that it should survive without\n"
+    for key in ("selector", "entry"):
+        if key in described:
+            yield _entry(key, described[key], 4)
+    yield "    nodes:\n"
+    for node in described["nodes"]:
+        yield _item({key: value for key, value in node.items() if value}, 6)
+
+
+def _journey(journey: Json) -> Iterator[str]:
+    yield f"  - {_block({'name': journey['name']})}"
+    for key, value in journey.items():
+        if isinstance(value, list) and value:
+            yield f"    {key}:\n" + "".join(_item(part, 6) for part in value)
+        elif key != "name":
+            yield _entry(key, value, 4)
+
+
+def _item(mapping: Json, indent: int) -> str:
+    lines = "".join(_entry(key, value, indent + 2) for key, value in mapping.items())
+    return f"{' ' * indent}- {lines[indent + 2 :]}"
+
+
+def _entry(key: str, value: Any, indent: int) -> str:
+    """In one line where it fits."""
+    line = f"{' ' * indent}{key}: {_inline(value)}\n"
+    return line if len(line) <= WIDTH or not isinstance(value, dict | list) else _block({key: value}, indent)
+
+
+def _inline(value: Any) -> str:
+    return _dump([value], is_inline=True).strip()[1:-1]
+
+
+def _block(mapping: Json, indent: int = 0) -> str:
+    return textwrap.indent(_dump(mapping, is_inline=False), " " * indent)
+
+
+class _Dumper(yaml.SafeDumper):
+    """Writes each text in one line, so that lines can be indented, and repeats no value by an alias."""
+
+    def ignore_aliases(self, data: Any) -> bool:
+        return True
+
+    def represent_text(self, text: str) -> yaml.ScalarNode:
+        return self.represent_scalar("tag:yaml.org,2002:str", text, None if text.isprintable() else '"')
+
+
+_Dumper.add_representer(str, _Dumper.represent_text)
+
+
+def _dump(data: Any, *, is_inline: bool) -> str:
+    return yaml.dump(
+        data, Dumper=_Dumper, default_flow_style=is_inline, sort_keys=False, allow_unicode=True, width=2**30
+    )
+
+
+def _comment(text: str, indent: int = 0) -> str:
+    printable = "".join(character if character.isprintable() else " " for character in text)
+    return "".join(f"{' ' * indent}# {line}\n" for line in textwrap.wrap(printable, WIDTH))
