@@ -83,7 +83,7 @@ lint: $(TOOLS)
 audit: $(TOOLS)
 	@$(BIN)/pip-audit --strict --requirement requirements.txt
 
-bench: $(TOOLS) redis
+bench: $(TOOLS) redis browser
 	@.ci/package nginx-light nginx 'the benches of outages and of the link proxy'
 	@.ci/package libnginx-mod-stream /usr/lib/nginx/modules/ngx_stream_module.so 'the bench of the link proxy'
 	@.ci/package haproxy haproxy 'the bench of the link proxy'
@@ -106,6 +106,15 @@ bench: $(TOOLS) redis
 	@.ci/package php-fpm /usr/share/doc/php-fpm 'the bench of recall'
 	@.ci/package php-curl /usr/share/doc/php-curl 'the bench of recall'
 	@.ci/package php-redis /usr/share/doc/php-redis 'the bench of recall'
+	@.ci/package curl curl 'the bench of applications'
+	@.ci/package iproute2 ip 'the bench of applications'
+	@.ci/package mariadb-server mariadbd 'the bench of applications'
+	@.ci/package php-mysql /usr/share/doc/php-mysql 'the bench of applications'
+	@.ci/package mediawiki /usr/share/mediawiki 'the bench of applications'
+	@.ci/package redmine /usr/share/redmine 'the bench of applications'
+	@.ci/package ruby-pg /usr/share/doc/ruby-pg 'the bench of applications'
+	@.ci/package docker-registry docker-registry 'the bench of applications'
+	@.ci/package '' mongod 'the bench of applications' mongodb
 	@test -x $(VENV)/locust/bin/locust || { $(BIN)/python -m venv $(VENV)/locust && $(VENV)/locust/bin/pip install -q locust==2.48.0; }
 	@PATH="$$PATH:$(abspath $(VENV))/locust/bin" $(BIN)/python -m bench $(ONLY)
 
