@@ -2,20 +2,39 @@
 
 import re
 from collections.abc import Collection, Sequence
+from urllib.parse import parse_qsl, unquote
 
 from engine.journeys import Request
 from engine.wire.http_body import Response
 
 REDIRECTS = (301, 302, 303, 307, 308)
 REFUSALS = (403, 419, 440)  # of Django REST framework and of CSRF checks, of Laravel, and of IIS
-_LOGIN_PAGE = re.compile(r"\b(log[_-]?[io]n|sign[_-]?in|sessions?/new|auth)(\.\w+)?/?$", re.IGNORECASE)
+_LOGIN_PAGE = re.compile(
+    r"(\b|:user)(log[_-]?[io]n|sign[_-]?in|sessions?/new|auth)(\.\w+)?/?$", re.IGNORECASE
+)
+_ROUTE = re.compile(
+    r"title|page|route|view|controller|mod(e|ule)?|act(ion)?|do|op|task|cmd|[acmpr]"
+)  # in a query
+_LOGOUT = re.compile(r"(log|sign)[_-]?(out|off)", re.IGNORECASE)
 _PATH = re.compile(r"(?:(?:\w+:)?//[^/?#]*)?([^?#;]*)")
 
 
 def login_paths(setup: Sequence[Request]) -> frozenset[str]:
     """Those of the login, which is the first request of the setup that changes data, and of the page before it."""
     login = next((i for i, request in enumerate(setup) if request.changes_data), -1)
-    return frozenset(_path(request.url) for request in setup[max(login - 1, 0) : login + 1])
+    return frozenset(_page(request.url) for request in setup[max(login - 1, 0) : login + 1])
+
+
+def names_login(url: str) -> bool:
+    """Whether the path names a login page, or the query does where one script serves all pages."""
+    return bool(_LOGIN_PAGE.search(_page(url)))
+
+
+def may_end_at_login(request: Request) -> bool:
+    """Whether the request asks for the login page: by its URL, by `redirects_to`, or as a logout."""
+    is_logout = _LOGOUT.search(request.url) or (request.method == "DELETE" and "session" in request.url)
+    names_page = request.redirects_to.strip("*/") and not request.redirects_to.endswith("/*")
+    return bool(is_logout or names_page or (names_login(request.url) and not request.changes_data))
 
 
 class Expiry:
@@ -30,8 +49,8 @@ class Expiry:
         """The path of the login page to which the answer redirects; "" for any other answer."""
         if answer.status not in REDIRECTS or not answer.location:
             return ""
-        path = _path(answer.location)
-        return path if path in self._paths or _LOGIN_PAGE.search(path) else ""
+        page = _page(answer.location)
+        return page if page in self._paths or _LOGIN_PAGE.search(page) else ""
 
     def served(self, answers: Sequence[Response]) -> None:
         """Notes a good answer, with the redirects before it."""
@@ -44,6 +63,13 @@ class Expiry:
             return self._was_served and not accepted
         page = self.login_page(answer)
         return self._was_served and bool(page) and page not in self._usual
+
+
+def _page(url: str) -> str:
+    """The path, and the value of the query that names a login page, as in `/index.php?action=login`."""
+    pairs = parse_qsl(url.partition("#")[0].partition("?")[2], keep_blank_values=True)
+    routes = [value or name for name, value in pairs if not value or _ROUTE.fullmatch(name)]
+    return unquote(_path(url)) + next((f"?{route}" for route in routes if _LOGIN_PAGE.search(route)), "")
 
 
 def _path(url: str) -> str:

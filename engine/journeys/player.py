@@ -11,10 +11,11 @@ from typing import Any, NamedTuple
 
 from engine import units
 from engine.journeys import BUILT_IN, Journey, Request, _rate_limits
+from engine.journeys._login_form import LoginForm, sends_password
 from engine.journeys._trail import TRAIL, Trail, trace_id_of
-from engine.journeys.expiry import login_paths
+from engine.journeys.expiry import login_paths, names_login
 from engine.journeys.marks import Marks, as_integer
-from engine.journeys.sending import Context, Failure, Sender, Sent, User
+from engine.journeys.sending import AtLoginPage, Context, Failure, Sender, Sent, User
 from engine.journeys.sites import Sites
 from engine.samples import Status
 from engine.target import Target
@@ -76,6 +77,7 @@ class Player:
             listener=listener,
             on_secret=on_secret,
             login_paths=login_paths(journey.setup),
+            login_form=LoginForm(journey.setup),
         )
         self.users = [User(number) for number in range(journey.users or max(USERS, len(service.nodes)))]
         self._turns = cycle(self.users)
@@ -89,11 +91,17 @@ class Player:
         self._setup_marks = Marks.new()
 
     def _senders(
-        self, requests: Iterable[Request], known: Sequence[str], logged_in: bool = False
+        self, requests: Sequence[Request], known: Sequence[str], logged_in: bool = False
     ) -> list[Sender]:
-        senders = []
-        for request in requests:
-            senders.append(Sender(request, known, self.context, logged_in=logged_in))
+        """Up to a step that sends a password, a journey without a setup may be on its way to the login page."""
+        senders, login = [], self.context.login_form.login
+        last = max((i for i, request in enumerate(requests) if sends_password(request)), default=-1)
+        for i, request in enumerate(requests):
+            if requests is self.journey.setup:
+                past_login = request is login and i == last
+            else:
+                past_login = i > last or (i == last and names_login(request.url))
+            senders.append(Sender(request, known, self.context, logged_in=logged_in, past_login=past_login))
             known = (*known, *request.keep)
         return senders
 
@@ -119,10 +127,15 @@ class Player:
 
             async def ask(step: Sender) -> Response:
                 nonlocal may_log_in
-                answer = await step.send(user, values)
-                if may_log_in and step.lacks_login(answer):
-                    answer, may_log_in = await self.send_again(step, user, values, logins), False
-                return answer
+                try:
+                    answer = await step.send(user, values)
+                    if not (may_log_in and step.lacks_login(answer)):
+                        return answer
+                except AtLoginPage:
+                    if not may_log_in or step.request.changes_data:  # it may have had its effect
+                        raise
+                may_log_in = False
+                return await self.send_again(step, user, values, logins)
 
             for step in self._steps:
                 answer = await _good_answer(step, partial(ask, step), user, values)

@@ -10,9 +10,10 @@ from urllib.parse import unquote, urljoin
 from engine.clock import now_ns
 from engine.errors import Refused
 from engine.journeys import Request, _multipart, _rate_limits, keeping, templates
+from engine.journeys._login_form import LoginForm
 from engine.journeys._redirects import Destination
 from engine.journeys._trail import TRAIL, Trail, header_secrets
-from engine.journeys.expiry import REDIRECTS, Expiry
+from engine.journeys.expiry import REDIRECTS, Expiry, may_end_at_login, names_login
 from engine.journeys.masking import masked
 from engine.journeys.patience import Patience
 from engine.journeys.sites import LOOPBACK, Endpoint, Site, Sites, split_url
@@ -40,6 +41,14 @@ class Failure(Exception):
         super().__init__(why)
         self.retry_after = retry_after  # seconds
         self.status = status
+
+
+class AtLoginPage(Failure):
+    """The answer has a good status, but is the login page."""
+
+    def __init__(self, answer: Response) -> None:
+        is_redirected = answer.redirects or answer.status in REDIRECTS
+        super().__init__("redirected to the login page" if is_redirected else "the answer is the login page")
 
 
 @dataclass(eq=False, slots=True)
@@ -77,6 +86,7 @@ class Context:
     revealed: set[str] = field(default_factory=set)
     listener: Callable[[Sent], None] | None = None
     login_paths: frozenset[str] = frozenset()
+    login_form: LoginForm = field(default_factory=LoginForm, kw_only=True)
     on_secret: Callable[[str, User], None] | None = (
         None  # is told of each token and cookie that a user obtains
     )
@@ -95,14 +105,21 @@ class Context:
 class Sender:
     """One request, prepared once. `known` are the names of its placeholders. Raises Refused.
 
-    `logged_in` says that a setup comes before it.
+    `logged_in` says that a setup comes before it. With `past_login`, an answer that ends at the login page fails.
     """
 
     def __init__(
-        self, request: Request, known: Collection[str], context: Context, *, logged_in: bool = False
+        self,
+        request: Request,
+        known: Collection[str],
+        context: Context,
+        *,
+        logged_in: bool = False,
+        past_login: bool = False,
     ) -> None:
         self.request = request
         self._expiry = Expiry(context.login_paths) if logged_in else None
+        self._avoids_login = (logged_in or past_login) and not may_end_at_login(request)
         self._context = context
         self._known = known
         self._site = context.sites.of_service(request.service or context.service)
@@ -216,6 +233,7 @@ class Sender:
             if link or self._link:
                 base = b"/" if self._link else path
                 site, path = self._resolve(site, base, link or templates.as_text(values[self._link]))
+            asked = path
             async with self._context.patience.timeout(timeout):
                 answers = [answer := await self._exchange(site, method, path, body, user, values)]
                 while answer.status in REDIRECTS and answer.location and self._follows:
@@ -244,11 +262,24 @@ class Sender:
             if method != self.request.method and self.request.changes_data:  # it may have had its effect
                 user.logged_in = False
                 raise Failure("the login has expired after a redirect")
-        elif self._expiry and answer.status in self._good:
-            self._expiry.served(answers)
+        elif answer.status in self._good:
+            if self._avoids_login and self._is_login_page(answer, asked.decode(), path.decode()):
+                user.logged_in = False
+                raise AtLoginPage(answer)
+            if self._expiry:
+                self._expiry.served(answers)
         if self._keeps_cookie:
             user.cookie = _cookies_for(user, site, path)
         return answer
+
+    def _is_login_page(self, answer: Response, asked: str, shown: str) -> bool:
+        if answer.status in REDIRECTS:
+            return names_login(answer.location)
+        form = self._context.login_form
+        if answer.redirects and self.request is not form.login and names_login(shown):
+            return True
+        has_own_test = self.request.contains and not answer.redirects
+        return not has_own_test and form.is_in(answer, asked, shown)
 
     def _resolve(self, site: Site, path: bytes, link: str) -> tuple[Site, bytes]:
         """Where a link on the page at `path` leads."""
@@ -307,7 +338,8 @@ class Sender:
                     self._context.on_secret(secret, user)
             if answer.cookies and user.logins == logins:  # a late answer must not bring the old session back
                 user.cookies = user.cookies or Cookies()
-                user.cookies.keep(site.name, path.partition(b"?")[0].decode(), answer.cookies)
+                page, is_service = path.partition(b"?")[0].decode(), site.name in self._context.sites.services
+                user.cookies.keep(site.cookie_host, page, answer.cookies, any_domain=is_service)
             return answer
 
     def _page_lines(self, endpoint: Endpoint, host_line: bytes, values: Values) -> bytes:
@@ -333,17 +365,28 @@ class Sender:
             raise Failure("redirected to the login page")
         if self._destination and (why := self._destination.why_not(answer, request.url)):
             raise Failure(masked(why, self._context.secrets(user, values)))
-        if request.contains and request.contains not in answer.text:
+        if request.contains and templates.filled(request.contains, values) not in answer.text:
             raise Failure(f"the answer does not contain {request.contains!r}")
-        if self._condition and (why := expected.why_not(request.check, self._condition, answer.body)):
+        condition = self._condition
+        if "{mark" in request.check:
+            condition = expected.condition(_with_marks(request.check, values))
+        if condition and (why := expected.why_not(request.check, condition, answer.body)):
             raise Failure(masked(why, self._context.secrets(user, values)))
         for name, text, keeper in self._keepers:
-            values[name] = value = keeper(answer, user.cookie)
+            own = keeping.keeper(_with_marks(text, values)) if "{mark" in text else keeper
+            values[name] = value = own(answer, user.cookie)
             if value is None:
                 raise Failure(f"can't keep {name}: the answer has no {text}")
             is_secret = user.is_visitor or name in self._kept_secrets
             if is_secret and self._context.on_secret and isinstance(value, str) and len(value) >= MIN_SECRET:
                 self._context.on_secret(value, user)
+
+
+def _with_marks(expression: str, values: Values) -> str:
+    """Only marks are filled in: other values could change the meaning of the expression."""
+    return templates.filled(
+        expression, {name: values[name] for name in ("mark", "mark_number") if name in values}
+    )
 
 
 def _on_one_line(text: str) -> bytes:
@@ -357,4 +400,4 @@ def _cookies_for(user: User, site: Site, path: bytes) -> str:
     if user.cookies is None:
         return ""
     secure = site.connection.tls or site.endpoints[0].origin.host in LOOPBACK
-    return user.cookies.header(site.name, path.partition(b"?")[0].decode(), tls=secure)
+    return user.cookies.header(site.cookie_host, path.partition(b"?")[0].decode(), tls=secure)

@@ -52,7 +52,7 @@ class Endpoint(NamedTuple):
 
 
 class Site:
-    """The nodes of one service, or one other host. `name` is what its cookies belong to."""
+    """The nodes of one service, or one other host. All nodes share the cookies of `cookie_host`."""
 
     def __init__(
         self, name: str, connection: Connection, origins: Iterable[Origin], connections: int
@@ -63,6 +63,9 @@ class Site:
         self._connections = connections
         self._all: dict[Origin, Endpoint] = {}  # also those that it had before
         self.move(origins)
+        host = self.endpoints[0].authority.lower()
+        host = re.sub(r":\d+$", "", host).strip("[]")
+        self.cookie_host = "localhost" if host in LOOPBACK else host
 
     def move(self, origins: Iterable[Origin]) -> None:
         self.endpoints = [self._endpoint(origin) for origin in origins]

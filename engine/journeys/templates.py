@@ -66,6 +66,11 @@ def _keys(value: Any) -> Iterator[str]:
         yield from _keys(part)
 
 
+def filled(text: str, values: Values) -> str:
+    """The text with these values in place of their placeholders, without any escaping."""
+    return PLACEHOLDER.sub(lambda found: as_text(values.get(found[1], found[0])), text)
+
+
 def shown(text: str) -> str:
     """The text with `…` in place of its secrets."""
     return PLACEHOLDER.sub(lambda found: "…" if ":" in found[1] else found[0], text)

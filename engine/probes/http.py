@@ -152,7 +152,9 @@ class _Session(Session):
         origin, path = self._origin, self._path
         cookies, visits = Cookies(), Counter[tuple[_Origin, str]]()
         while _redirects(answer):
-            cookies.keep(origin.host, path.partition("?")[0], answer.cookies)
+            cookies.keep(
+                origin.host, path.partition("?")[0], answer.cookies, any_domain=origin == self._origin
+            )
             origin, path = _destination(f"{origin.scheme}://{origin.authority}{path}", answer.location)
             visits[origin, path] += 1
             if visits[origin, path] > MAX_RETURNS:

@@ -1,57 +1,99 @@
-"""Cookies within one chain of redirects. A cookie goes back only to the host that set it."""
+"""The cookies of one visitor, by the rules of RFC 6265. `http.cookiejar` stores and selects them."""
 
+import math
 import re
 import time
 from collections.abc import Iterable
-from email.utils import mktime_tz, parsedate_tz
-from typing import NamedTuple
+from http.client import HTTPResponse
+from http.cookiejar import CookieJar, DefaultCookiePolicy
+from typing import NamedTuple, Self, cast
+from urllib.request import Request
 
 MAX_COOKIE = 4096  # bytes of name and value, as in browsers
-MAX_COOKIES = 150  # of one request, as in curl
+MAX_COOKIES = 150  # of one domain, as in curl
 _CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
+_WITHOUT_DOMAIN = re.compile(r"[^.]*|[\d.]+|.*:.*")  # an IP address, or a name such as localhost
+_POLICY = DefaultCookiePolicy(strict_domain=True, strict_ns_domain=DefaultCookiePolicy.DomainStrictNonDomain)
 
 
-class _Cookie(NamedTuple):
-    value: str
-    secure: bool
+class _SetCookie(NamedTuple):
+    """Stands for a response of urllib, and for its headers."""
+
+    line: str
+
+    def info(self) -> Self:
+        return self
+
+    def get_all(self, name: str, default: list[str]) -> list[str]:
+        return [self.line] if name == "Set-Cookie" else default
 
 
 class Cookies:
     def __init__(self) -> None:
-        self._by_host: dict[str, dict[tuple[str, str], _Cookie]] = {}  # then by path and name
+        self._jar = CookieJar(_POLICY)
+        self._paths: list[str] = []
+        self._headers: dict[tuple[object, ...], str] = {}  # valid until the jar changes, or a cookie expires
+        self._next_expiry = math.inf
 
-    def keep(self, host: str, path: str, lines: Iterable[bytes]) -> None:
-        """Stores the Set-Cookie `lines` of the response to a request for `path`."""
+    def keep(self, host: str, path: str, lines: Iterable[bytes], *, any_domain: bool = False) -> None:
+        """Stores the Set-Cookie `lines` of the response to a request for `path`.
+
+        With `any_domain`, a cookie for a foreign domain goes back to `host`: a node rarely has its public name.
+        """
+        request = _request(host, path, tls=True)
         for line in lines:
-            pair, *rest = line.decode(errors="surrogateescape").split(";")
-            name, equals, value = map(str.strip, pair.partition("="))
-            if not name or not equals or len(pair) > MAX_COOKIE or _CONTROL.search(pair):
-                continue
-            given = {key.strip().lower(): text.strip() for key, _, text in (a.partition("=") for a in rest)}
-            scope = given.get("path", "").strip('"')
-            key = (scope if scope.startswith("/") else path.rpartition("/")[0] or "/", name)
-            cookies = self._by_host.setdefault(host, {})
-            if _has_expired(given):
-                cookies.pop(key, None)
-            elif key in cookies or len(cookies) < MAX_COOKIES:
-                cookies[key] = _Cookie(value, "secure" in given)
+            if plain := _plain(line.decode(errors="surrogateescape"), host, any_domain):
+                for cookie in self._jar.make_cookies(cast(HTTPResponse, _SetCookie(plain)), request):
+                    others = [(c.path, c.name) for c in self._jar if c.domain == cookie.domain]
+                    if len(others) < MAX_COOKIES or (cookie.path, cookie.name) in others:
+                        self._jar.set_cookie_if_ok(cookie, request)
+                self._forget_headers()
 
     def header(self, host: str, path: str, *, tls: bool) -> str:
         """The value of the header Cookie; "" without any. As in curl and browsers, loopback counts as secure."""
-        secure = tls or host in ("localhost", "127.0.0.1", "::1")
-        cookies = sorted(self._by_host.get(host, {}).items(), key=lambda item: -len(item[0][0]))
-        return "; ".join(
-            f"{name}={cookie.value}"
-            for (scope, name), cookie in cookies
-            if f"{path}/".startswith(scope.rstrip("/") + "/") and (secure or not cookie.secure)
-        )
+        if time.time() >= self._next_expiry:
+            self._jar.clear_expired_cookies()
+            self._forget_headers()
+        inside = f"{path}/"
+        key = (host, tls, *[(path.startswith(one), inside.startswith(f"{one}/")) for one in self._paths])
+        if key not in self._headers:
+            request = _request(host, path, tls=tls or host in ("localhost", "127.0.0.1", "::1"))
+            self._jar.add_cookie_header(request)
+            self._headers[key] = request.get_header("Cookie", "")
+        return self._headers[key]
+
+    def _forget_headers(self) -> None:
+        self._headers.clear()
+        self._paths = list({cookie.path for cookie in self._jar})
+        self._next_expiry = min((cookie.expires or math.inf for cookie in self._jar), default=math.inf)
 
 
-def _has_expired(attributes: dict[str, str]) -> bool:
-    try:
-        if "max-age" in attributes:
-            return int(attributes["max-age"]) <= 0
-        date = parsedate_tz(attributes.get("expires", ""))
-        return date is not None and mktime_tz(date) < time.time()
-    except (OverflowError, ValueError):
-        return False
+def _request(host: str, path: str, *, tls: bool) -> Request:
+    """An IPv6 address becomes a plain name, which is all that the jar needs."""
+    return Request(f"{'https' if tls else 'http'}://{host.replace(':', '-')}{path}")
+
+
+def _plain(line: str, host: str, any_domain: bool) -> str:
+    """Returns the line without what the jar reads by older standards, or "" if browsers ignore the cookie."""
+    pair, *rest = line.split(";")
+    name, equals, _ = pair.partition("=")
+    if not name.strip() or not equals or len(pair) > MAX_COOKIE or _CONTROL.search(pair):
+        return ""
+    given = {
+        key.strip().lower(): text.strip().strip('"') for key, _, text in (a.partition("=") for a in rest)
+    }
+    domain = given.pop("domain", "").lower().removeprefix(".")
+    if domain and not _WITHOUT_DOMAIN.fullmatch(host):
+        if f".{host}".endswith(f".{domain}"):
+            given["domain"] = domain
+        elif not any_domain:
+            return ""
+    if not given.get("path", "").startswith("/"):
+        given.pop("path", None)
+    if not re.fullmatch(r"-?[0-9]{1,18}", given.get("max-age", "")):
+        given.pop("max-age", None)
+        if re.search(r"\b1\d{3}\b", given.get("expires", "")):  # the jar can't read a date before 1970
+            given["max-age"] = "0"
+    known = ("domain", "path", "expires", "max-age")
+    attributes = [f"{key}={given[key]}" for key in known if key in given]
+    return "; ".join([pair, *attributes, *(["secure"] if "secure" in given else [])])

@@ -116,7 +116,7 @@ async def test_another_host_gets_no_login(app: Application) -> None:
         assert (await play(app, *steps, setup=[LOGIN], services=[shop])).ok
 
     assert app.asked[-1].headers["X-Api-Key"] == "k"
-    usual = ["Accept", "Host", "User-Agent"]
+    usual = ["Accept", "Cookie", "Host", "User-Agent"]  # cookies don't depend on the port
     assert [sorted(asked.headers) for asked in other.asked] == [usual, [*usual, "traceparent"]]
 
 
