@@ -19,11 +19,19 @@ _ORIGIN = re.compile(r"(?:\w+://|(?=\{\{))[^/?]*")
 
 @dataclass(frozen=True)
 class Answer:
-    """What the service answered, or its documentation promises. `fields` are as `fields_of` returns them."""
+    """What the service answered, or its documentation promises. `fields` are as `fields_of` returns them.
+
+    Of a recorded answer, `offers` has the values that later requests repeat, by the expressions that keep them.
+    `shows` are the typed texts in it, `good` the keys that ask for such an answer, and `page` the URL of its last redirect.
+    """
 
     status: int
     fields: dict[str, str] = field(default_factory=dict)
     cookies: dict[str, str] = field(default_factory=dict)
+    offers: dict[str, str] = field(default_factory=dict)
+    shows: list[str] = field(default_factory=list)
+    good: Json = field(default_factory=dict)
+    page: str = ""
 
 
 @dataclass(frozen=True)
@@ -32,6 +40,8 @@ class Call:
 
     `gives` has the variables that the paste reads from the answer, each with its JMESPath expression.
     `examples` has values for variables that no earlier answer gives. `summary` says what the request is for.
+    `roles` says of a field whether it was `typed`, `chosen` or a `password`.
+    `creates` has the texts in `url` that name a new thing.
     """
 
     place: str
@@ -44,6 +54,9 @@ class Call:
     examples: dict[str, str] = field(default_factory=dict)
     summary: str = ""
     tls: Json = field(default_factory=dict)  # `ca` and `verify`, as a journey's request has them
+    roles: dict[str, str] = field(default_factory=dict)
+    creates: list[str] = field(default_factory=list)
+    is_base64: bool = False  # of the body
 
     @classmethod
     def from_dict(cls, data: Json) -> "Call":

@@ -65,6 +65,7 @@ class _Command:
         self.data: list[str] = []
         self.query: list[str] = []
         self.parts: list[tuple[str, str]] = []
+        self.files: list[tuple[str, str]] = []
         self.options, self.urls = self._parsed(words)
 
     def _parsed(self, words: list[str]) -> tuple[list[tuple[str, str]], list[str]]:
@@ -158,8 +159,10 @@ class _Command:
 
     def _part(self, part: str, *, literal: bool) -> None:
         name, _, value = part.partition("=")
-        if not literal and value.startswith(("@", "<")):
-            self.paste.note(self.place, f"The field {name} is left out: a journey uploads no files.")
+        if not literal and value.startswith("@"):
+            self.files.append((name, re.split(r"[/\\]", value[1:].partition(";")[0].strip('"'))[-1]))
+        elif not literal and value.startswith("<"):
+            self.paste.note(self.place, f"The field {name} is left out: its text is in a file.")
         elif not literal and (quoted := re.fullmatch(r'"(.*)"(;type=.*)?', value, re.DOTALL)):
             self.parts.append((name, re.sub(r'\\(["\\])', r"\1", quoted[1])))
         else:
@@ -169,7 +172,7 @@ class _Command:
         if "form" in given or "form-string" in given:
             self.headers = {name: v for name, v in self.headers.items() if name.lower() != "content-type"}
             self.headers["Content-Type"] = multipart.CONTENT_TYPE
-            return multipart.body(self.parts)
+            return multipart.body(self.parts, self.files)
         if "get" in given:
             self.query += self.data
         if "get" in given or not self.data:

@@ -1,14 +1,15 @@
 """A call on its way to becoming a request of a journey: its values can be listed and replaced, wherever they stand."""
 
+import base64
+import hashlib
 import re
 from collections.abc import Callable
 from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, quote, unquote, unquote_plus
 
-from engine import credentials
 from engine.exchange.journeys import multipart
 from engine.exchange.journeys.calls import FORM, VARIABLE, Call, parsed
-from engine.journeys import templates
+from engine.journeys import METHODS, _multipart, _secret_fields, templates
 from engine.json_object import Json
 
 OF_THE_CLIENT = re.compile(  # headers about a browser, its cache or one connection
@@ -18,6 +19,15 @@ OF_THE_CLIENT = re.compile(  # headers about a browser, its cache or one connect
     re.IGNORECASE,
 )
 _BARE_VARIABLE = re.compile(rf'("(?:[^"\\]|\\.)*+")|{VARIABLE.pattern}')
+_BODIES = ("json", "form", "multipart", "base64", "body")
+_OPERATION = re.compile(
+    r"(?:\s|#.*\n)*+(?:(query|mutation|subscription)\b[^{]*\{|(fragment)\s|\{\s*\w)"
+)  # of GraphQL
+_STRUCTURED = re.compile(r"\s*(?:[{\[]\s*[\"{\[]|<\?xml|<\w+:|<(\w+)[^<>]*>\s*<)")  # JSON or XML
+_INNER = re.compile(
+    r"""(?<![\w.-])([\w.-]{1,64})"?\s{0,9}:\s{0,9}(?:"((?:[^"\\]|\\.)*+)"|(\d+)\b(?!\.))"""
+    r"|<(?:\w+:)?([\w.-]{1,64})(?:\s[^<>]{0,400})?>([^<>]+)(?=</)"
+)
 
 
 class Value(NamedTuple):
@@ -32,6 +42,16 @@ class Value(NamedTuple):
 Change = Callable[[Value], str | None]  # the new text; None to leave it
 
 
+def spelling(text: str) -> str:
+    """The same for `My page`, `my-page` and `My_page`."""
+    return re.sub(r"[\W_]+", " ", text).strip().casefold()
+
+
+def is_structured(text: str) -> bool:
+    """Whether the text is GraphQL, JSON or XML, which have values of their own."""
+    return bool(_STRUCTURED.match(text) or _OPERATION.match(text))
+
+
 class Draft:
     """`to` is the origin of a whole URL, and `service` a service other than the journey's; both may be empty."""
 
@@ -43,12 +63,69 @@ class Draft:
         }
         self.headers |= _page_headers(call) if call.changes_data else {}
         self.keep: dict[str, str] = {}
+        self.good: Json = dict(call.answer.good) if call.answer else {}  # the keys that judge its answer
         self.kind, self.body = _body(call)
         usual = {"accept": "*/*", "content-type": {"json": "application/json", "form": FORM}.get(self.kind)}
+        if "contains" in self.good and not (language := call.header("accept-language") or "en").startswith(
+            "en"
+        ):
+            self.headers["Accept-Language"] = language
         for name, text in list(self.headers.items()):
+            if name.lower() == "accept" and text.startswith("text/html,application/xhtml"):
+                self.headers[name] = "text/html,*/*;q=0.8"
             rewritten = name.lower() == "content-type" and self.kind == "multipart"
             if rewritten or usual.get(name.lower()) == re.sub(r"(?i);\s*charset=utf-8", "", text):
                 del self.headers[name]
+
+    @classmethod
+    def from_document(cls, request: Json) -> "Draft":
+        """The inverse of `document`. Secrets stay sealed."""
+        rest = dict(request)
+        method = next(method for method in METHODS if method in rest)
+        call = Call("", method.upper(), rest.pop(method))
+        draft = cls(call, rest.pop("service", ""), call.origin)
+        draft.path = call.url.removeprefix(call.origin)
+        draft.headers, draft.keep = dict(rest.pop("headers", {})), dict(rest.pop("keep", {}))
+        draft.kind = next((kind for kind in _BODIES if kind in rest), "")
+        draft.body, draft.good = rest.pop(draft.kind, None), rest
+        return draft
+
+    @property
+    def line(self) -> str:
+        """`POST /orders`, without its query."""
+        return f"{self.call.method} {templates.shown(self.path.partition('?')[0])[:80]}"
+
+    @property
+    def operation(self) -> str:
+        """`query` or `mutation` for a request of GraphQL; "" for any other."""
+        values = {value.name: value.text for value in self.values()}
+        text = values.get("query") or (
+            values.get("", "") if "graphql" in self.call.header("content-type") else ""
+        )
+        if _OPERATION.match(text):
+            return "mutation" if re.search(r"(^|[\s}])mutation\b[^{}]*\{", text) else "query"
+        if "sha256Hash" in values:  # a persisted query may be either
+            return "mutation" if self.call.changes_data else "query"
+        return ""
+
+    @property
+    def writes(self) -> bool:
+        """Whether it changes data. Some protocols also read by POST."""
+        is_get = isinstance(self.body, dict) and self.body.get("_method") == "GET"
+        return self.call.changes_data and not is_get and self.operation != "query"
+
+    @property
+    def passwords(self) -> list[Value]:
+        return [
+            value
+            for value in self.values()
+            if value.where in ("body", "query") and value.text
+            if _secret_fields.is_password(value.name) or self.call.roles.get(value.name) == "password"
+        ]
+
+    @property
+    def has_password(self) -> bool:
+        return bool(self.passwords)
 
     @property
     def resource(self) -> str:
@@ -65,7 +142,12 @@ class Draft:
 
     def rewrite(self, change: Change) -> None:
         def in_url(value: Value, written: str) -> str:
-            return written if (new := change(value)) is None else quote(new, safe="{}$@:")
+            new = _changed(value.text, value.where, value.name, change)
+            return written if new == value.text else _quoted(new)
+
+        def in_path(name: str, part: str) -> str:
+            stem = re.sub(r"\.(json|xml|html?|js|pdf|csv|txt)$", "", part)
+            return in_url(Value("path", name, unquote(stem)), stem) + part.removeprefix(stem)
 
         def in_query(pair: re.Match[str]) -> str:
             return (
@@ -74,26 +156,24 @@ class Draft:
 
         path, mark, query = self.path.partition("?")
         parts = path.split("/")
-        parts = [
-            in_url(Value("path", name, unquote(part)), part)
-            for name, part in zip(["", *parts], parts, strict=False)
-        ]
+        parts = [in_path(name, part) for name, part in zip(["", *parts], parts, strict=False)]
         self.path = "/".join(parts) + mark + re.sub(r"(?<![^&])([^&=]+)=([^&]*)", in_query, query)
         self.headers = {name: _changed(text, "header", name, change) for name, text in self.headers.items()}
-        self.body = _changed(self.body, "body", "", change)
+        if self.kind == "multipart":
+            self.body = {name: _changed_part(part, name, change) for name, part in self.body.items()}
+        elif self.kind != "base64":
+            self.body = _changed(self.body, "body", "", change)
 
     def document(self, known: list[str]) -> Json:
         """As a journey has it, with its secrets sealed. `known` are the names of its placeholders."""
         headers = {name: templates.sealed_header(name, text, known) for name, text in self.headers.items()}
         body: Json = {}
-        if self.kind == "multipart":
-            headers["Content-Type"] = multipart.CONTENT_TYPE
-            texts = templates.sealed_fields(self.body, known).items()
-            body["body"] = multipart.body(
-                (n, f"{{{t}}}" if t.startswith(credentials.SEALED) else t) for n, t in texts
-            )
+        if self.kind == "base64":
+            body["base64"] = self.body
         elif self.kind == "body":
             body["body"] = templates.sealed_body(self.body, known)
+        elif self.kind == "multipart":
+            body["multipart"] = _multipart.sealed(self.body, known)
         elif self.kind:
             body[self.kind] = templates.sealed_fields(self.body, known)
         named = {"service": self.service, "headers": headers}
@@ -101,9 +181,16 @@ class Draft:
             self.call.method.lower(): templates.sealed_url(self.to + self.path),
             **{key: value for key, value in named.items() if value},
             **body,
+            **self.good,
             **({"keep": self.keep} if self.keep else {}),
             **(self.call.tls if self.to else {}),
         }
+
+
+def _quoted(text: str) -> str:
+    """Escaped for a URL, except for placeholders and variables."""
+    parts = re.split(r"(\{\{[\w$.-]+\}\}|\{[\w:=-]+\})", text)
+    return "".join(part if i % 2 else quote(part, safe="$@:") for i, part in enumerate(parts))
 
 
 def _page_headers(call: Call) -> dict[str, str]:
@@ -124,11 +211,14 @@ def _body(call: Call) -> tuple[str, Any]:
     if not call.body:
         return "", None
     kind = call.header("content-type")
+    raw = base64.b64decode(call.body) if call.is_base64 else call.body.encode(errors="replace")
+    if parts := multipart.parts(raw, kind):
+        return "multipart", parts
+    if call.is_base64 or _is_named_by_hash(call, raw):
+        return "base64", base64.b64encode(raw).decode()
     data = parsed(_BARE_VARIABLE.sub(lambda found: found[1] or f'"{found[0]}"', call.body))
-    if isinstance(data, dict | list):
+    if isinstance(data, dict | list) and "octet-stream" not in kind:
         return "json", data
-    if fields := multipart.fields(call.body, kind):
-        return "multipart", fields
     if kind.startswith(FORM) and all("=" in pair for pair in call.body.split("&")):
         form: dict[str, list[str]] = {}
         for name, text in parse_qsl(call.body, keep_blank_values=True):
@@ -144,5 +234,35 @@ def _changed(data: Any, where: str, name: str, change: Change) -> Any:
         return [_changed(part, where, name, change) for part in data]
     if isinstance(data, bool) or not isinstance(data, str | int):
         return data
-    new = change(Value(where, name, str(data), isinstance(data, str)))
-    return data if new is None else new
+    if (new := change(Value(where, name, str(data), isinstance(data, str)))) is not None:
+        return new
+    return _changed_within(data, change) if isinstance(data, str) and is_structured(data) else data
+
+
+def _changed_within(text: str, change: Change) -> str:
+    def changed(found: re.Match[str]) -> str:
+        group = found.lastindex or 0
+        new = change(Value("body", found[1] or found[4], found[group], group != 3))
+        start, end = (position - found.start() for position in found.span(group))
+        return found[0] if new is None else found[0][:start] + new + found[0][end:]
+
+    return _INNER.sub(changed, text)
+
+
+def _changed_part(part: Any, name: str, change: Change) -> Any:
+    """Of a file, only the name is a value."""
+    if isinstance(part, list):
+        return [_changed_part(one, name, change) for one in part]
+    if not isinstance(part, dict):
+        return _changed(part, "body", name, change)
+    key = "filename" if "filename" in part else "text"
+    return part | (
+        {key: _changed(part[key], "body", name if key == "text" else key, change)} if key in part else {}
+    )
+
+
+def _is_named_by_hash(call: Call, raw: bytes) -> bool:
+    """Such a body must be sent byte for byte."""
+    around = " ".join([unquote(call.url), *call.headers.values()])
+    digests = (hashlib.new(name, raw, usedforsecurity=False).digest() for name in ("sha256", "sha1", "md5"))
+    return any(digest.hex() in around or base64.b64encode(digest).decode() in around for digest in digests)

@@ -1,18 +1,20 @@
 """Calls from a HAR file, which browsers and proxies record."""
 
 import base64
-import binascii
 import re
-from dataclasses import replace
+from contextlib import suppress
 from typing import Any
-from urllib.parse import unquote_plus, urlencode
+from urllib.parse import urlencode
 
 from engine.errors import BadInput, Problem
-from engine.exchange.journeys import multipart
-from engine.exchange.journeys.calls import Answer, Call, Paste, fields_of, parsed
+from engine.exchange.journeys import _noise, _recording, multipart
+from engine.exchange.journeys._noise import Recorded
+from engine.exchange.journeys._reply import Reply
+from engine.exchange.journeys.calls import Call, Paste
 from engine.json_object import Json
 from engine.text import count
 
+MAX_READ = 2_000_000  # characters of an answer
 MAX_NAMED = 3  # requests that a note names
 STATIC_RESOURCES = (
     "image",
@@ -29,7 +31,6 @@ _STATIC_TYPE = re.compile(
 _STATIC_PATH = re.compile(
     r"\.(css|m?js|map|png|jpe?g|gif|svg|webp|avif|ico|woff2?|[ot]tf|eot|mp[34]|webm)$", re.IGNORECASE
 )
-_TOKEN = re.compile(r"[\w.~+-]+")
 
 
 def is_one(data: Any) -> bool:
@@ -37,14 +38,17 @@ def is_one(data: Any) -> bool:
 
 
 def read(data: Json) -> Paste:
-    """Without static assets and failed requests, which its notes count. Raises BadInput."""
+    """Without static assets, failed requests and what the browser sent on its own, which its notes count.
+
+    Raises BadInput.
+    """
     paste = Paste("har")
-    skipped: dict[str, list[Call]] = {}
+    recorded: list[Recorded] = []
     entries = data["log"]["entries"]
     for i, entry in enumerate(entries if isinstance(entries, list) else (), 1):
         try:
-            call = _call(entry, f"Request {i}", paste)
-            reason = _why_skipped(entry, call)
+            call, reply = _call(entry, f"Request {i}"), _reply(_response(entry))
+            recorded.append(Recorded(call, reply, _why_skipped(entry, call, reply)))
         except (
             AttributeError,
             KeyError,
@@ -54,10 +58,11 @@ def read(data: Json) -> Paste:
             raise BadInput(
                 [Problem(f"Request {i}", "This entry is damaged. Export the HAR file again.")]
             ) from None
-        (skipped.setdefault(reason, []) if reason else paste.calls).append(call)
-    for reason, calls in skipped.items():
+    _noise.mark(recorded)
+    paste.calls = _recording.calls(recorded)
+    for reason in dict.fromkeys(one.skipped for one in recorded if one.skipped not in ("", _noise.FOLLOWED)):
+        calls = [one.call for one in recorded if one.skipped == reason]
         paste.note("", f"Skipped {count(len(calls), reason)}: {listed(calls)}.")
-    paste.calls = _with_repeated_fields(paste.calls)
     return paste
 
 
@@ -69,10 +74,9 @@ def listed(calls: list[Call]) -> str:
     return ", ".join(paths[:MAX_NAMED]) + more
 
 
-def _why_skipped(entry: Json, call: Call) -> str:
-    assert call.answer
+def _why_skipped(entry: Json, call: Call, reply: Reply) -> str:
     kind = str(_response(entry).get("content", {}).get("mimeType") or "")
-    if not call.url.startswith(("http://", "https://")) or call.answer.status == 101:
+    if not call.url.startswith(("http://", "https://")) or reply.status == 101:
         return "non-HTTP request"
     if call.method == "OPTIONS":
         return "CORS preflight"
@@ -81,14 +85,20 @@ def _why_skipped(entry: Json, call: Call) -> str:
         return "static asset"
     if kind.startswith("text/event-stream"):
         return "event stream"
-    return "failed request" if entry.get("response") and not 200 <= call.answer.status < 400 else ""
+    if entry.get("_resourceType") in ("ping", "beacon", "cspviolationreport"):
+        return _noise.TELEMETRY
+    if re.search(
+        "prefetch", call.header("sec-purpose") + call.header("purpose") + call.header("x-sec-purpose")
+    ):
+        return "prefetched page"
+    return _noise.FAILED if entry.get("response") and not 200 <= reply.status < 400 else ""
 
 
 def _response(entry: Json) -> Json:
     return entry.get("response") or {}
 
 
-def _call(entry: Json, place: str, paste: Paste) -> Call:
+def _call(entry: Json, place: str) -> Call:
     request = entry["request"]
     headers: dict[str, str] = {}
     for name, value in _pairs(request.get("headers")):
@@ -98,48 +108,44 @@ def _call(entry: Json, place: str, paste: Paste) -> Call:
     sent = request.get("postData") or {}
     body, kind = sent.get("text") or None, sent.get("mimeType") or ""
     if body is None and sent.get("params"):
-        if any(part.get("fileName") for part in sent["params"]):
-            paste.note(place, "Its file is left out: a journey uploads no files.")
-        fields = _pairs([part for part in sent["params"] if not part.get("fileName")])
+        fields = _pairs([part for part in sent["params"] if part.get("fileName") is None])
+        files = [
+            (str(part["name"]), str(part["fileName"])) for part in sent["params"] if part.get("fileName")
+        ]
         body = urlencode(fields)
         if kind.startswith("multipart/"):
-            body, kind = multipart.body(fields), multipart.CONTENT_TYPE
+            body, kind = multipart.body(fields, files), multipart.CONTENT_TYPE
+    is_base64 = bool(sent.get("text")) and sent.get("encoding") == "base64"
+    if is_base64:
+        raw = base64.b64decode(sent["text"])
+        with suppress(UnicodeDecodeError):
+            body, is_base64 = raw.decode(), False
     if kind and body is not None:
         headers = {name: v for name, v in headers.items() if name.lower() != "content-type"} | {
             "Content-Type": kind
         }
     url = request["url"].partition("#")[0]
-    return Call(place, request["method"].upper(), url, headers, body and str(body), _answer(_response(entry)))
+    return Call(place, request["method"].upper(), url, headers, body and str(body), is_base64=is_base64)
 
 
 def _pairs(items: list[Json] | None) -> list[tuple[str, str]]:
     return [(str(item["name"]), str(item.get("value", ""))) for item in items or ()]
 
 
-def _answer(response: Json) -> Answer:
-    content = response.get("content") or {}
-    text = content.get("text") if "json" in (content.get("mimeType") or "json") else None
-    try:
-        data = parsed(base64.b64decode(text) if text and content.get("encoding") == "base64" else text)
-    except binascii.Error:
-        data = None
-    cookies = dict(_pairs(response.get("cookies")))
-    for name, value in _pairs(response.get("headers")):
-        for line in value.splitlines() if name.lower() == "set-cookie" else ():
-            cookie, _, given = line.partition(";")[0].partition("=")
-            cookies[cookie.strip()] = given.strip()
-    return Answer(int(response.get("status") or 0), fields_of(data), cookies)
-
-
-def _with_repeated_fields(calls: list[Call]) -> list[Call]:
-    """Of each answer, only the fields at its top and those whose value a request has: a journey needs no others."""
-    sent: set[str] = set()
-    for call in calls:
-        text = " ".join([call.url, call.body or "", *call.headers.values()])
-        sent.update(_TOKEN.findall(unquote_plus(text)), text.split(), fields_of(parsed(call.body)).values())
-
-    def repeated(answer: Answer) -> Answer:
-        fields = {path: value for path, value in answer.fields.items() if value in sent or "[" not in path}
-        return replace(answer, fields=fields)
-
-    return [replace(call, answer=call.answer and repeated(call.answer)) for call in calls]
+def _reply(response: Json) -> Reply:
+    content, headers = response.get("content") or {}, _pairs(response.get("headers"))
+    kind, text = str(content.get("mimeType") or ""), str(content.get("text") or "")
+    if _STATIC_TYPE.match(kind) and "script" not in kind:
+        text = ""
+    elif content.get("encoding") == "base64":
+        try:
+            text = base64.b64decode(text).decode(errors="replace")
+        except ValueError:
+            text = ""
+    headers += [("Set-Cookie", f"{name}={value}") for name, value in _pairs(response.get("cookies"))]
+    headers += [
+        (name, str(value))
+        for name, value in (("Content-Type", kind), ("Location", response.get("redirectURL")))
+        if value
+    ]
+    return Reply(int(response.get("status") or 0), tuple(headers), text[:MAX_READ])

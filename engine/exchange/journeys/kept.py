@@ -3,9 +3,15 @@
 import re
 from collections.abc import Mapping, Sequence
 from functools import partial
+from urllib.parse import unquote
 
+from engine.exchange.journeys import marking
+from engine.exchange.journeys._recording import TOKEN
+from engine.exchange.journeys._reply import is_random, varies
 from engine.exchange.journeys.calls import UNIQUE, VARIABLE, Call, Paste, field_name
 from engine.exchange.journeys.draft import Draft, Value
+from engine.exchange.journeys.schemas import FILLER
+from engine.journeys import BUILT_IN, PLACEHOLDERS
 from engine.journeys.keeping import cookie_values
 from engine.journeys.templates import SECRET_FIELD
 
@@ -25,7 +31,8 @@ _RANKED = {  # names of such fields, the most likely first
     "id": ("id", "uuid|guid|pk", ".*[_-]id|.*(?-i:Id|ID)", "slug|key|number"),
 }
 _ID = re.compile(r"\d+|(?=.*\d)[\w-]{6,}")
-_CSRF = re.compile(r"[cx]srf|authenticity_token|verificationtoken|^_token$", re.IGNORECASE)
+CSRF = re.compile(r"[cx]srf|authenticity_token|verificationtoken|^_token$", re.IGNORECASE)
+_OF_THE_PROTOCOL = ("accept", "content-type", "cookie", "origin", "referer", "x-requested-with")
 _LOGIN_HEADER = re.compile(r"authorization|.*(auth|access|session).?token|x-token|x-auth", re.IGNORECASE)
 _SCHEME = re.compile(r"(?:(?:Bearer|Token|JWT) +)?", re.IGNORECASE)
 _UNIQUE_NAMES = (UNIQUE, "{{$randomUUID}}", "{{$timestamp}}", "{{$randomInt}}")
@@ -53,10 +60,45 @@ def link(drafts: Sequence[Draft], login: Draft | None, paste: Paste) -> list[str
 
 
 def form_page(draft: Draft) -> Draft | None:
-    """A request for the page of a form that has a CSRF token."""
-    if not any(value.where == "body" and _CSRF.search(value.name) for value in draft.values()):
+    """A request for the page that gives the CSRF token of a request: its Referer, or else its own URL."""
+    call, referer = draft.call, draft.call.header("referer")
+    places = {value.where for value in draft.values() if CSRF.search(value.name)}
+    is_own = referer.startswith(f"{call.origin}/") and draft.writes
+    is_form = draft.kind in ("form", "multipart") and any(
+        is_random(value.text) for value in draft.values() if value.where == "body"
+    )
+    if not (places & {"body", "header"} or (is_own and is_form)):
         return None
-    return Draft(Call(draft.call.place, "GET", draft.call.url), draft.service, draft.to)
+    url = referer if is_own else call.url if "body" in places else f"{call.origin}/"
+    return Draft(Call(call.place, "GET", url), draft.service, draft.to)
+
+
+def keep(source: Draft, name: str, expression: str, drafts: Sequence[Draft]) -> str:
+    """Lets `source` keep a value under a name that none of the `drafts` uses. Returns the placeholder."""
+    if known := next((known for known, kept in source.keep.items() if kept == expression), None):
+        return f"{{{known}}}"
+    base = re.sub(r"\W+", "_", name, flags=re.ASCII).lstrip("_0123456789").rstrip("_")[:40] or "value"
+    taken = {*BUILT_IN, *PLACEHOLDERS, *(known for draft in (*drafts, source) for known in draft.keep)}
+    name = next(
+        one for i in range(1, len(taken) + 2) if (one := base + (str(i) if i > 1 else "")) not in taken
+    )
+    source.keep[name] = expression
+    return f"{{{name}}}"
+
+
+def is_open(value: Value) -> bool:
+    """Whether the value may come from an answer."""
+    return bool(value.text) and not (value.where == "header" and value.name.lower() in _OF_THE_PROTOCOL)
+
+
+def scheme_of(value: Value) -> str:
+    """`Bearer ` of such a header."""
+    found = _SCHEME.match(value.text)
+    return found[0] if found and value.where == "header" else ""
+
+
+def _is_id(name: str) -> bool:
+    return bool(path_of("id", {name: ""})) or bool(re.search(r"\[\w*ids?\]|_ids\b|(?-i:Ids)$", name))
 
 
 class _Linker:
@@ -65,29 +107,21 @@ class _Linker:
         self.earlier: list[Draft] = []
         self.missing: list[str] = []
         self.variables: dict[str, str] = {}  # the placeholder of each
-        self.sent: set[str] = set()  # an answer that has one of these only repeats it
-        self.answered: dict[str, tuple[Draft, str]] = {}  # where each value was first seen
+        self.sent: set[Value] = set()  # an answer that has one of these only repeats it
+        self.answered: dict[str, list[tuple[Draft, str]]] = {}  # where each value was seen, the latest first
+        self.ids: dict[str, str] = {}  # the placeholders of the ids whose place is a guess
 
     def take(self, draft: Draft) -> None:
-        self.sent.update(value.text for value in draft.values())
         draft.rewrite(partial(self._linked, draft))
+        self.sent.update(draft.values())
         self._drop_cookies(draft)
         self._add_token(draft)
         for variable, path in draft.call.gives.items():
             self.variables[variable] = self._keep(draft, variable.lower(), path)
-        for path, text in (
-            draft.call.answer.fields.items() if draft.call.answer and self.paste.kind == "har" else ()
-        ):
-            if text not in self.sent or (
-                draft.call.changes_data and draft is not self.login and path == "id"
-            ):
-                if (
-                    draft.call.changes_data
-                    and "[" not in path
-                    and self.answered.get(text, (None,))[0] is not draft
-                ):
-                    self.answered[text] = draft, path
-                self.answered.setdefault(text, (draft, path))
+        sent = {value.text for value in self.sent if is_random(value.text) or value.text.isalpha()}
+        for expression, text in reversed(draft.call.answer.offers.items()) if draft.call.answer else ():
+            if text not in sent or expression.startswith("input:"):
+                self.answered.setdefault(text, []).insert(0, (draft, expression))
         self.earlier.append(draft)
 
     @property
@@ -95,16 +129,7 @@ class _Linker:
         return self.login in self.earlier
 
     def _keep(self, source: Draft, name: str, path: str) -> str:
-        """The placeholder of what `source` keeps from `path`."""
-        if known := next((known for known, kept in source.keep.items() if kept == path), None):
-            return f"{{{known}}}"
-        base = re.sub(r"\W", "_", name, flags=re.ASCII).lstrip("_0123456789") or "value"
-        taken = {"mark", "uuid", *(known for draft in self.earlier for known in draft.keep), *source.keep}
-        name = next(
-            one for i in range(1, len(taken) + 2) if (one := base + (str(i) if i > 1 else "")) not in taken
-        )
-        source.keep[name] = path
-        return f"{{{name}}}"
+        return keep(source, name, path, self.earlier)
 
     def _guess(self, source: Draft, name: str) -> str:
         fields = source.call.answer.fields if source.call.answer else {}
@@ -113,52 +138,129 @@ class _Linker:
     def _linked(self, draft: Draft, value: Value) -> str | None:
         if VARIABLE.search(value.text):
             return VARIABLE.sub(lambda found: self._variable(draft, value, found[0], found[1]), value.text)
-        scheme = _SCHEME.match(value.text)[0] if value.where == "header" else ""  # type: ignore[index]  # always matches
-        text = value.text.removeprefix(scheme)
-        kept = self._recorded(value, text) or self._csrf(draft, value) or self._usual(draft, value, text)
-        return scheme + kept if kept else None
-
-    def _recorded(self, value: Value, text: str) -> str | None:
-        """A short value counts only as the id of what an earlier request has made."""
-        if text not in self.answered or not text:
+        if not is_open(value) or value in draft.passwords or value.text in draft.call.creates:
             return None
-        source, path = self.answered[text]
-        name = field_name(path)
-        is_id = bool(path_of("id", {path: text}))
-        made = (
-            source.call.changes_data
-            and is_id
-            and (value.where == "path" or path_of("id", {value.name: text}))
+        scheme = scheme_of(value)
+        whole = value._replace(text=value.text.removeprefix(scheme))
+        for find in (self._hidden, self._made, self._repeated, self._of_cookie, self._csrf, self._usual):
+            if kept := find(draft, whole):
+                return scheme + kept
+        within = TOKEN.sub(
+            lambda found: self._repeated(draft, value._replace(text=found[0])) or found[0], value.text
         )
-        if made or (len(text) >= LONG and (is_id or SECRET_FIELD.search(name) or _ID.fullmatch(text))):
-            return self._keep(source, name, path)
+        return within if within != value.text else None
+
+    def _hidden(self, draft: Draft, value: Value) -> str | None:
+        """A hidden field, unless it is a plain word such as `patch`."""
+        expression, text = f"input:{value.name}", value.text
+        source = next((one for one, kept in self.answered.get(text, ()) if kept == expression), None)
+        is_made = re.search(r"\d", text) or re.fullmatch(r"[\w+/=-]{12,}", text) or is_random(text)
+        if source and (is_made or SECRET_FIELD.search(value.name) or CSRF.search(value.name)):
+            return self._keep(source, value.name, expression)
         return None
 
+    def _made(self, draft: Draft, value: Value) -> str | None:
+        """The id of what an earlier request has made. A short one counts only where the names agree."""
+        found = []
+        for source, expression in self.answered.get(value.text, ()):
+            is_url, is_link = expression.startswith("url:"), expression.startswith("regex:")
+            name = "id" if is_url or is_link else field_name(expression)
+            expression = _own_entry(source, expression)
+            if is_link or expression.endswith("| [0]"):
+                is_made = not is_random(value.text)
+            else:
+                is_made = source.writes and (source is not self.login if is_url else "[" not in expression)
+            if not (is_made and _is_id(name)):
+                continue
+            words = re.sub(r"[\W_]|ids?\b", "", marking.singular(value.name).lower())
+            agrees = value.name == name or bool(
+                words and words in re.sub(r"[\W_]", "", f"{source.resource}{expression}".lower())
+            )
+            may_be_id = value.where == "path" or _is_id(value.name)
+            is_plain = is_url and not varies(value.text)
+            if may_be_id and not is_plain and (agrees or (len(value.text) > 1 and value not in self.sent)):
+                found.append((not agrees, is_link, expression.count("."), source, name, expression))
+        if not found:
+            return None
+        *_, source, name, expression = min(found, key=lambda one: (*one[:2], one[2] > 1))
+        return self._keep(source, name, expression)
+
+    def _repeated(self, draft: Draft, value: Value) -> str | None:
+        """A value that can't be equal by accident, or a version that goes back under its name."""
+        text, found = value.text, []
+        for source, expression in self.answered.get(text, ()):
+            kind, _, rest = expression.partition(":")
+            is_json = kind not in ("input", "meta", "header", "cookie", "url", "regex")
+            name = field_name(expression) if is_json else value.name if kind in ("url", "regex") else rest
+            is_secret = SECRET_FIELD.search(f"{name} {value.name}") or CSRF.search(value.name)
+            is_token = len(text) >= LONG and " " not in text and (is_secret or value.where == "header")
+            is_version = (
+                draft.writes
+                and re.search(r"\d", text)
+                and (
+                    (is_json and name == value.name and "[" not in expression and value not in self.sent)
+                    or (kind == "header" and value.name.lower().startswith("if-"))
+                )
+            )
+            if is_random(text) or is_token or is_version:
+                is_listed = is_json and "[" in expression
+                is_id = value.where == "path" and kind in ("url", "regex")
+                found.append((kind == "regex" or is_listed, source, "id" if is_id else name, expression))
+        if not found:
+            return None
+        _, source, name, expression = min(found, key=lambda one: one[0])
+        return self._keep(source, name, _own_entry(source, expression))
+
+    def _of_cookie(self, draft: Draft, value: Value) -> str | None:
+        """A value that a script copied from a cookie."""
+        if not (self.earlier and self.login and (is_random(value.text) or CSRF.search(value.name))):
+            return None
+        cookies = cookie_values(draft.call.header("cookie"))
+        name = next((name for name, text in cookies.items() if value.text in (text, unquote(text))), None)
+        return name and self._keep(self.earlier[-1], "csrf" if CSRF.search(name) else name, f"cookie:{name}")
+
     def _csrf(self, draft: Draft, value: Value) -> str | None:
-        if not _CSRF.search(value.name) or not self.earlier or value.where == "path":
+        """Where the answers or their cookies were not recorded, its place is a guess."""
+        if not CSRF.search(value.name) or not self.earlier or value.where == "path":
             return None
         pages = [other for other in self.earlier if other.call.method == "GET"]
         if value.where == "body" and pages:
-            return self._keep(
-                pages[-1], "csrf", rf'regex:name="{re.escape(value.name)}"[^>]*?value="([^"]+)"'
-            )
-        cookies = [name for name in cookie_values(draft.call.header("cookie")) if _CSRF.search(name)]
-        return self._keep(self.earlier[-1], "csrf", f"cookie:{cookies[0]}") if cookies else None
+            return self._keep(pages[-1], "csrf", f"input:{value.name}")
+        cookies = [name for name in cookie_values(draft.call.header("cookie")) if CSRF.search(name)]
+        if value.where != "header" or (cookies and not self.login):
+            return None
+        usual = "csrftoken" if value.name.lower() == "x-csrftoken" else "XSRF-TOKEN"
+        return self._keep(self.earlier[-1], "csrf", f"cookie:{next(iter(cookies), usual)}")
 
-    def _usual(self, draft: Draft, value: Value, text: str) -> str | None:
+    def _usual(self, draft: Draft, value: Value) -> str | None:
         """Without answers: the token after a login, and the id in `/orders/17` after `POST /orders`."""
-        own = self.login and (draft.service, draft.to) == (self.login.service, self.login.to)
+        text, login = value.text, self.login
         if value.where == "header" and _LOGIN_HEADER.fullmatch(value.name) and " " not in text:
-            return self._guess(self.login, "token") if self.login and own and self.logged_in else None
-        if value.where == "path" and _ID.fullmatch(text) and (maker := self._maker(value)):
-            return None if maker.call.answer and maker.call.answer.fields else self._guess(maker, "id")
-        return None
+            own = login and (draft.service, draft.to) in ((login.service, login.to), ("", ""))
+            has_none = login and login.call.answer and not path_of("token", login.call.answer.fields)
+            is_recorded = self.paste.kind == "har"
+            return (
+                self._guess(login, "token")
+                if login and own and self.logged_in and not (has_none and is_recorded)
+                else None
+            )
+        if self.paste.kind == "har" or not (_ID.fullmatch(text) or is_random(text)):
+            return None
+        if (maker := self._maker(value)) and not (maker.call.answer and maker.call.answer.fields):
+            self.ids[text] = self._guess(maker, "id")
+            return self.ids[text]
+        return self.ids.get(text) if len(text) > 1 and (value.where == "path" or _is_id(value.name)) else None
 
     def _maker(self, value: Value) -> Draft | None:
-        """The request that made what a part of the path names."""
+        """The request that made what a part of the path names, or a field such as `order_id`."""
         posts = (draft for draft in reversed(self.earlier) if draft.call.method == "POST")
+        if value.where == "path":
+            return next(
+                (one for one in posts if value.name and one.resource.endswith(f"/{value.name}")), None
+            )
+        noun = re.fullmatch(r"(.+?)[_-]?id", value.name.lower())
         return next(
-            (draft for draft in posts if value.name and draft.resource.endswith(f"/{value.name}")), None
+            (one for one in posts if noun and marking.noun(one) == noun[1] and one is not self.login), None
         )
 
     def _variable(self, draft: Draft, value: Value, written: str, name: str) -> str:
@@ -168,12 +270,12 @@ class _Linker:
             return self.variables[name]
         if value.where == "path" and (maker := self._maker(value)):
             return self._guess(maker, name.lower())
-        if name in draft.call.examples:
+        if draft.call.examples.get(name, FILLER) != FILLER:
             return draft.call.examples[name]
-        if kind_of(name) == "token" and self.login and self.logged_in:
+        if kind_of(name) == "token" and value.where != "path" and self.login and self.logged_in:
             return self._guess(self.login, "token")
         made = [other for other in self.earlier if other.call.changes_data and other is not self.login]
-        if name.lower().endswith("id") and made:
+        if name.lower().endswith("id") and made and name not in draft.call.examples:
             return self._guess(made[-1], name.lower())
         name = re.sub(r"\W", "_", name).lower()
         self.missing.append(name)
@@ -181,12 +283,19 @@ class _Linker:
         return f"{{{name}}}"
 
     def _drop_cookies(self, draft: Draft) -> None:
-        """With a login, the service sets them anew. Without one, they are the session."""
-        for name in [name for name in draft.headers if name.lower() == "cookie" and self.login]:
-            del draft.headers[name]
-            self.paste.note(
-                draft.call.place, "Its cookies are left out: each virtual user gets its own at the login."
-            )
+        """With a login, the service sets them anew. Without one, those that no answer has set are the session."""
+        given = {name for other in self.earlier if other.call.answer for name in other.call.answer.cookies}
+        for name in [name for name in draft.headers if name.lower() == "cookie"]:
+            pairs = [pair for pair in draft.headers[name].split("; ") if pair.partition("=")[0] not in given]
+            if pairs and not self.login:
+                draft.headers[name] = "; ".join(pairs)
+                self.paste.note(
+                    draft.call.place,
+                    "Its cookies are sent as recorded. Add the login, since they may expire.",
+                )
+            else:
+                del draft.headers[name]
+                self.paste.note(draft.call.place, "Its cookies are left out: each virtual user gets its own.")
 
     def _add_token(self, draft: Draft) -> None:
         """Chrome removes the header Authorization from the HAR files that it saves."""
@@ -200,10 +309,21 @@ class _Linker:
             or draft.service
         ):
             return
-        if path_of("token", login.call.answer.fields) and not any(
-            map(_LOGIN_HEADER.fullmatch, draft.headers)
-        ):
+        path = path_of("token", login.call.answer.fields)
+        is_sent = path in login.call.answer.offers or any(map(_LOGIN_HEADER.fullmatch, draft.headers))
+        if path and not is_sent and not CSRF.search(path):
             draft.headers["Authorization"] = f"Bearer {self._guess(login, 'token')}"
             self.paste.note(
                 draft.call.place, "The header Authorization is added, with the token of the login."
             )
+
+
+def _own_entry(source: Draft, expression: str) -> str:
+    """For `items[3].id`, the entry that shows what the user typed: other passes add theirs to the list."""
+    answer, entry = source.call.answer, re.fullmatch(r"([\w.]*)(\[\d+\])\.([\w.]+)", expression)
+    if not (answer and entry):
+        return expression
+    for path, text in answer.fields.items():
+        if text in answer.shows and path.startswith(f"{entry[1]}{entry[2]}.") and "'" not in text:
+            return f"{entry[1]}[?{path.removeprefix(f'{entry[1]}{entry[2]}.')}=='{text}'].{entry[3]} | [0]"
+    return expression

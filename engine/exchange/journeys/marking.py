@@ -4,9 +4,11 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from engine.credentials import REFERENCES
+from engine.exchange.journeys._reply import is_random
 from engine.exchange.journeys.calls import Paste, field_name
-from engine.exchange.journeys.draft import Draft, Value
-from engine.journeys.templates import SECRET_FIELD, names
+from engine.exchange.journeys.draft import Draft, Value, is_structured, spelling
+from engine.journeys.templates import PLACEHOLDER, is_secret_field
 
 MARK = "{mark}"
 CARRIERS = (  # names of fields that take any text, the best first
@@ -21,7 +23,13 @@ PAST_TENSES = {  # of what a list holds, for headlines such as "2 orders were ch
     "delivery": "delivered", "event": "published", "job": "queued",
 }  # fmt: skip
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
-_UNIQUE_HEADER = re.compile(r"(x-)?(idempotency-key|request-id|correlation-id)", re.IGNORECASE)
+_UNIQUE_HEADER = re.compile(r".*(idempoten\w+-(key|token)|request-id|correlation-id)", re.IGNORECASE)
+_UNIQUE_FIELD = re.compile(r"idempoten|(request|mutation|correlation).?id|nonce", re.IGNORECASE)
+_OF_THE_PROGRAM = re.compile(
+    r"_.*|operationName|method|jsonrpc|action|commit|submit|button|.*(type|format)", re.IGNORECASE
+)
+_VERBS = ("add", "new", "create", "edit", "update", "save", "submit", "confirm")
+_EMAIL = re.compile(r"[^\s@]+@[^\s@]+")
 
 
 class Marked(NamedTuple):
@@ -32,49 +40,134 @@ class Marked(NamedTuple):
 
 
 def mark(steps: Sequence[Draft], paste: Paste) -> Marked | None:
-    """Puts the mark into the best field of the requests that change data, and wherever a later one repeats that."""
-    for draft in steps:
-        draft.rewrite(
-            lambda v: "{uuid}" if v.where == "header" and _UNIQUE_HEADER.fullmatch(v.name) else None
-        )
+    """Puts the mark into the best field of the requests that change data, and into the name of what they create."""
+    _renew_keys(steps)
     found = [
         (rank, -i, Marked(draft, value))
         for i, draft in enumerate(steps)
+        if draft.writes
         for value in draft.values()
-        if draft.call.changes_data and (rank := _rank(value)) is not None
+        if (rank := _rank(value, draft, steps[i:])) is not None
     ]
-    if not found:
-        if any(draft.call.changes_data for draft in steps):
-            paste.note(
-                "",
-                f"No field seems to take any text. Put {MARK} into one to find lost and duplicated requests.",
-            )
-        return None
-    chosen = min(found, key=lambda one: one[:2])[2]
-    old = chosen.value
-    if "{uuid}" in old.text:
-        new = old.text.replace("{uuid}", MARK)
-    else:
-        new = f"{MARK}@{old.text.partition('@')[2]}" if re.fullmatch(r"\S+@\S+", old.text) else MARK
-    chosen.draft.replace(old, new)
-    for draft in steps[steps.index(chosen.draft) + 1 :] if old.text and not names(old.text) else ():
-        draft.rewrite(
-            lambda v: new if v.text == old.text and (v.name == old.name or v.where != "body") else None
+    created = [
+        Marked(draft, value)
+        for draft in steps
+        for value in draft.values()
+        if value.where in ("path", "query") and value.text in draft.call.creates
+    ]
+    chosen = created[:1] + [one[2] for one in sorted(found, key=lambda one: one[:2])[:1]]
+    for draft, value in chosen:
+        put(steps, draft, value, everywhere=paste.kind != "openapi")
+    if not chosen and any(draft.writes for draft in steps):
+        paste.note(
+            "", f"No field seems to take any text. Put {MARK} into one to find lost and duplicated requests."
         )
-    return chosen
+    return next(iter(chosen), None)
 
 
-def _rank(value: Value) -> int | None:
-    """A field that holds a UUID may take nothing else."""
-    if value.where not in ("body", "query") or not value.is_text or _UUID.fullmatch(value.text):
-        return None
-    if MARK in value.text or "{uuid}" in value.text:
-        return -1
-    if names(value.text) or SECRET_FIELD.search(value.name):
-        return None
-    return next(
-        (i for i, words in enumerate(CARRIERS) if re.fullmatch(words, value.name, re.IGNORECASE)), None
+def unique(value: Value) -> str:
+    """A value of the same form that differs in each pass."""
+    text = value.text
+    if "{uuid}" in text:
+        return text.replace("{uuid}", MARK)
+    if _UUID.fullmatch(text):
+        return "{uuid}"
+    if not value.is_text:
+        return "{mark_number}"
+    if number := re.fullmatch(r"(\+?)\d[\d ]*", text):  # the digit before it keeps it a text in JSON
+        return f"{number[1] or '1'}{{mark_number}}"
+    if text.startswith(("http://", "https://")):
+        return f"{text.rstrip('/')}/{MARK}"
+    if value.name == "filename" and "." in text:
+        return f"{MARK}.{text.rpartition('.')[2]}"
+    return f"{MARK}@{text.partition('@')[2]}" if _EMAIL.fullmatch(text) else text if MARK in text else MARK
+
+
+def put(drafts: Sequence[Draft], draft: Draft, old: Value, *, everywhere: bool = True) -> None:
+    """Makes a value of `draft` unique, and all that repeat it: in fields, in URLs in any spelling, in kept entries."""
+    new, is_name = unique(old), old.where != "body"
+    draft.replace(old, new)
+    if not spelling(old.text) or PLACEHOLDER.search(old.text):
+        return
+
+    def repeated(value: Value) -> str | None:
+        if value.where == "header" or spelling(value.text) != spelling(old.text):
+            return None
+        is_same = (value.name, value.text) == (old.name, old.text)
+        is_telling = everywhere and len(old.text) > 1 and (value.where != "body" or len(old.text) > 3)
+        is_route = value.where == "path" and not is_name and f"/{value.text}/" in f"{draft.resource}/"
+        return new if is_same or (is_telling and not is_route and not is_secret_field(value.name)) else None
+
+    for other in drafts:
+        if is_name or other.writes or drafts.index(other) > drafts.index(draft):
+            other.rewrite(repeated)
+        for name, expression in other.keep.items():
+            if expression.startswith("regex:") and r"[\s\S]{0," in expression:
+                other.keep[name] = expression.replace(re.escape(old.text), new)
+            else:
+                other.keep[name] = expression.replace(f"=='{old.text}']", f"=='{new}']")
+        for key in ("contains", "redirects_to"):
+            if spelling(old.text) in spelling(other.good.get(key, "")) and len(old.text) > 2:
+                parts = other.good.pop(key).split("/")
+                if key == "redirects_to":
+                    other.good[key] = "/".join("*" if spelling(p) == spelling(old.text) else p for p in parts)
+
+
+def _renew_keys(steps: Sequence[Draft]) -> None:
+    """A server that gets an idempotency key again repeats its first answer, and does nothing."""
+    for draft in steps:
+        for value in draft.values():
+            is_field = (
+                value.where == "body" and _UNIQUE_FIELD.search(value.name) and _UUID.fullmatch(value.text)
+            )
+            if is_field or (value.where == "header" and _UNIQUE_HEADER.fullmatch(value.name)):
+                is_second = "idempoten" in value.name.lower() and any(
+                    value._replace(text="{uuid}") in other.values() for other in steps
+                )
+                draft.replace(value, f"{{uuid}}-{steps.index(draft)}" if is_second else "{uuid}")
+
+
+def is_free(value: Value, draft: Draft) -> bool:
+    """Whether a person may have entered the value."""
+    return not (
+        value.where == "header"
+        or value.text.startswith(REFERENCES)
+        or PLACEHOLDER.search(value.text)
+        or is_structured(value.text)
+        or is_secret_field(value.name)
+        or _OF_THE_PROGRAM.fullmatch(value.name)
+        or draft.call.roles.get(value.name) in ("chosen", "password")
     )
+
+
+def _rank(value: Value, draft: Draft, later: Sequence[Draft]) -> tuple[int, float] | None:
+    """First what the user typed and an answer shows, last an empty field. A UUID's field may take nothing else."""
+    text = value.text
+    if value.where not in ("body", "query") or not value.is_text or _UUID.fullmatch(text):
+        return None
+    if MARK in text or ("{uuid}" in text and not _UNIQUE_FIELD.search(value.name)):
+        return -1, 0
+    if not is_free(value, draft) or (draft.kind == "body" and not value.name):
+        return None
+    words = re.findall(r"[A-Z]?[a-z]+|[A-Z]+", value.name)
+    names = (value.name, re.sub(r".*\[(\w+)\].*", r"\1", value.name), *words[-1:])
+    ranks = (
+        i + (j == 2) / 2
+        for i, carrier in enumerate(CARRIERS)
+        for j, name in enumerate(names)
+        if re.fullmatch(carrier, name, re.IGNORECASE)
+    )
+    named = min(ranks, default=len(CARRIERS))
+    is_typed = draft.call.roles.get(value.name) == "typed"
+    is_prose = bool(re.search(r"[^\W\d]{2} [^\W\d]", text))
+    is_shown = any(other.call.answer and text in other.call.answer.shows for other in later[1:]) or bool(
+        draft.call.answer and draft.call.answer.page and text in draft.call.answer.shows
+    )
+    if is_typed and is_shown and (named < len(CARRIERS) or not (is_random(text) or text.isupper())):
+        return 0, named
+    if named < len(CARRIERS):
+        return 3 if not text else 1 if value.where == "body" else 2, named
+    return (2, named) if is_prose and value.where == "body" else None
 
 
 def listing(draft: Draft, marked: Marked, kind: str) -> str | None:
@@ -107,7 +200,11 @@ def noun(draft: Draft) -> str:
     words = [
         part for part in draft.resource.split("/") if re.fullmatch(r"[A-Za-z][A-Za-z_-]+(\.json)?", part)
     ]
-    word = words[-1].lower().removesuffix(".json")[:40] if words else ""
+    words = [word for word in words if word not in _VERBS] or words
+    return singular(words[-1].lower().removesuffix(".json")[:40] if words else "")
+
+
+def singular(word: str) -> str:
     return re.sub(r"(?<![su])s$", "", re.sub("ies$", "y", re.sub("(?<=ss|ch|sh)es$", "", word)))
 
 

@@ -1,25 +1,80 @@
-"""Bodies of the type multipart/form-data, with text fields only."""
+"""Bodies of the type multipart/form-data."""
 
+import base64
+import mimetypes
 import re
 from collections.abc import Iterable
+from email import message_from_bytes, policy
+
+from engine.json_object import Json
 
 BOUNDARY = "chaosboard-form-boundary"
 CONTENT_TYPE = f"multipart/form-data; boundary={BOUNDARY}"
-_PART = re.compile(r'\r?\n[\w-]+: form-data; name="([^"]+)"\r?\n\r?\n(.*?)\r?\n', re.DOTALL)
+MAX_FILE = 200_000  # bytes of a file that a journey takes from a recording
+STAND_IN = "A file sent by chaosboard."
+PIXEL = (
+    "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mP8z8BQDwAEhQGAhKmMIQAAAABJRU5ErkJggg=="  # PNG
+)
 
 
-def body(fields: Iterable[tuple[str, str]]) -> str:
-    parts = (
-        f'--{BOUNDARY}\r\nContent-Disposition: form-data; name="{name}"\r\n\r\n{value}\r\n'
-        for name, value in fields
+def body(fields: Iterable[tuple[str, str]], files: Iterable[tuple[str, str]] = ()) -> str:
+    """`files` are the names of a field and of its file, whose content is unknown."""
+    parts = [(f'name="{name}"', value) for name, value in fields]
+    parts += [(f'name="{name}"; filename="{filename}"', "") for name, filename in files]
+    texts = (
+        f"--{BOUNDARY}\r\nContent-Disposition: form-data; {names}\r\n\r\n{value}\r\n"
+        for names, value in parts
     )
-    return f"{''.join(parts)}--{BOUNDARY}--\r\n"
+    return f"{''.join(texts)}--{BOUNDARY}--\r\n"
 
 
 def fields(text: str, content_type: str) -> dict[str, str] | None:
     """The fields of a body; None unless it is of this type, with texts only and each name once."""
-    if not (boundary := re.match(r'multipart/form-data;\s*boundary="?([^";]+)', content_type)):
+    found = parts(text.encode(errors="replace"), content_type)
+    return found if found and all(isinstance(part, str) for part in found.values()) else None
+
+
+def parts(data: bytes, content_type: str) -> Json | None:
+    """As the key `multipart` of a request has them, without unused file inputs; None for any other body."""
+    if not re.match(r"multipart/form-data;.*boundary=[^\r\n]+$", content_type, re.IGNORECASE):
         return None
-    parts = [_PART.fullmatch(part) for part in text.split(f"--{boundary[1]}")[1:-1]]
-    found = {part[1]: part[2] for part in parts if part}
-    return found if found and len(found) == len(parts) else None
+    head = f"Content-Type: {content_type}\r\n\r\n".encode(errors="replace")
+    found: dict[str, list[str | Json]] = {}
+    for part in message_from_bytes(head + data, policy=policy.HTTP).iter_parts():
+        name, content = part.get_param("name", header="content-disposition"), part.get_payload(decode=True)
+        if not isinstance(name, str) or not isinstance(content, bytes):
+            return None
+        filename, kind, text = (
+            part.get_filename(),
+            str(part.get("content-type", "")),
+            content.decode(errors="replace"),
+        )
+        if filename:
+            found.setdefault(name, []).append(_file(filename, kind, content))
+        elif filename is None:
+            found.setdefault(name, []).append({"type": kind, "text": text} if kind else text)
+    return {name: listed if len(listed) > 1 else listed[0] for name, listed in found.items()} or None
+
+
+def _file(filename: str, kind: str, content: bytes) -> Json:
+    """Browsers leave the content out of their recordings, or damage it. A small file then stands in."""
+    kind = kind or mimetypes.guess_type(filename)[0] or "application/octet-stream"
+    if not content or len(content) > MAX_FILE or "\ufffd".encode() in content:
+        if kind.startswith("image/"):
+            return {
+                "filename": f"{filename.rpartition('.')[0] or filename}.png",
+                "type": "image/png",
+                "base64": PIXEL,
+            }
+        return {"filename": filename, "type": kind, "text": STAND_IN}
+    if re.fullmatch(rb"[\t\r\n -z|~]*", content):  # braces could be read as placeholders
+        return {"filename": filename, "type": kind, "text": content.decode()}
+    return {"filename": filename, "type": kind, "base64": base64.b64encode(content).decode()}
+
+
+def stand_ins(found: Json) -> list[str]:
+    """The names of the fields whose file is not the recorded one."""
+    listed = (
+        (name, part) for name, one in found.items() for part in (one if isinstance(one, list) else [one])
+    )
+    return [name for name, part in listed if isinstance(part, dict) and {PIXEL, STAND_IN} & {*part.values()}]

@@ -6,9 +6,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from engine.errors import Problem
-from engine.exchange.journeys import har, kept, marking
-from engine.exchange.journeys.calls import Call, Paste, fields_of, parsed
+from engine.exchange.journeys import _corrections, _likeness, _logins, _unique, har, kept, marking
+from engine.exchange.journeys._reply import is_random
+from engine.exchange.journeys._script import Script, Seen
+from engine.exchange.journeys.calls import Answer, Call, Paste
 from engine.exchange.journeys.draft import OF_THE_CLIENT, Draft
+from engine.experiment.journey_reader import MAX_REQUESTS
 from engine.journeys import BUILT_IN, METHODS, templates
 from engine.journeys.sites import Origin, split_url
 from engine.journeys.trial import Trial
@@ -17,12 +20,7 @@ from engine.target import Target
 from engine.text import count, join
 
 LOOPBACK = ("localhost", "127.0.0.1", "::1", "0.0.0.0")
-_LOGIN_PATH = re.compile(
-    r"/(log_?-?[io]n|sign_?-?in|sessions?|(access.?)?tokens?|auth|authenticate|auth-with-\w+)$", re.IGNORECASE
-)
 _LOGOUT_PATH = re.compile(r"/(log|sign)[_-]?(out|off)$", re.IGNORECASE)
-_PASSWORD = re.compile("pass(word|wd)?|pwd|client.?secret", re.IGNORECASE)
-_NEW_ACCOUNT = re.compile(r"/(users?|accounts?|customers?|register|sign_?-?up)$", re.IGNORECASE)
 
 
 @dataclass(frozen=True)
@@ -34,21 +32,21 @@ class Proposal:
 
 
 def is_login(call: Call) -> bool:
-    draft = Draft(call)
-    has_password = any(value.where == "body" and _PASSWORD.fullmatch(value.name) for value in draft.values())
-    gives_token = any(kept.kind_of(name) == "token" for name in call.gives)
-    named = _LOGIN_PATH.search(draft.resource) or (has_password and not _NEW_ACCOUNT.search(draft.resource))
-    return gives_token or (call.method == "POST" and bool(named))
+    return _logins.is_login(Draft(call))
 
 
 def for_service(paste: Paste, service: Target, others: Sequence[Target] = ()) -> Paste:
-    """The calls to offer. Of a recording, those to hosts that are no service are skipped."""
+    """The calls to offer. Of a recording, those to hosts that are no service are skipped, except for a login."""
     if paste.kind != "har":
         return paste
     places, found = _Places(paste.calls, service, others), replace(paste, calls=[], notes=[*paste.notes])
     foreign: dict[str, list[Call]] = {}
-    for call in paste.calls:
-        (foreign.setdefault(_shown(call.origin), []) if places.of(call)[1] else found.calls).append(call)
+    login = _logins.last_of_login(drafts := [Draft(call) for call in paste.calls])
+    setup = drafts[: drafts.index(login) + 1] if login else []
+    providers = {draft.call.origin for draft in setup if _logins.is_login(draft)}
+    for i, call in enumerate(paste.calls):
+        is_foreign = places.of(call)[1] and not (i < len(setup) and call.origin in providers)
+        (foreign.setdefault(_shown(call.origin), []) if is_foreign else found.calls).append(call)
     for origin, calls in foreign.items():
         found.note("", f"Skipped {count(len(calls), 'request')} to {origin}: {har.listed(calls)}.")
     return found
@@ -58,10 +56,14 @@ def propose(paste: Paste, service: Target, others: Sequence[Target] = ()) -> Pro
     """All calls of `paste` as a journey of `service`. Those to one of the `others` name that service."""
     paste = replace(paste, notes=[*paste.notes])
     drafts = _drafts(paste, service, others)
-    login = next((draft for draft in drafts if is_login(draft.call)), None)
+    login = _logins.last_of_login(drafts)
+    if login and login is not drafts[-1]:
+        _add_landing_page(drafts, login)
     missing = kept.link(drafts, login, paste)
     first = drafts.index(login) + 1 if login and login is not drafts[-1] else 0
-    setup, steps = drafts[:first], drafts[first:]
+    setup, steps = _within_limit(drafts[:first], paste), _within_limit(drafts[first:], paste)
+    for draft in drafts:
+        draft.good = _likeness.of_protocol(draft) | draft.good
     known = [*BUILT_IN, *(name for draft in drafts for name in draft.keep), *missing]
     marked = marking.mark(steps, paste)
     effects = _effects(steps, marked, known, paste) if marked else []
@@ -71,7 +73,7 @@ def propose(paste: Paste, service: Target, others: Sequence[Target] = ()) -> Pro
         else next((d for d in steps if d.call.changes_data), steps[0] if steps else None)
     )
     document = {
-        "name": (named and marking.noun(named)) or "browse",
+        "name": (named and marking.noun(named)) or ("submission" if named and named.writes else "browse"),
         "setup": [draft.document(known) for draft in setup],
         "steps": [draft.document(known) for draft in steps],
         "effects": effects,
@@ -89,8 +91,9 @@ def _drafts(paste: Paste, service: Target, others: Sequence[Target]) -> list[Dra
         elif _LOGOUT_PATH.search(draft.resource):
             paste.note(call.place, "Left out: a logout would end the session of the virtual user.")
         else:
-            if not any(other.call.method == "GET" for other in drafts) and (page := kept.form_page(draft)):
-                paste.note(call.place, "A GET of the same page is added, which has the CSRF token.")
+            if (page := kept.form_page(draft)) and _lacks(drafts, page, draft):
+                which = "the same page" if page.path == draft.path else page.resource or "/"
+                paste.note(call.place, f"A GET of {which} is added, which has the CSRF token.")
                 drafts.append(page)
             drafts.append(draft)
         if call.tls and not draft.to:
@@ -103,6 +106,38 @@ def _drafts(paste: Paste, service: Target, others: Sequence[Target]) -> list[Dra
     if dropped := sorted(filter(OF_THE_CLIENT.fullmatch, unsent)):
         paste.note("", f"Headers of the browser or its connection are left out: {', '.join(dropped)}.")
     return drafts
+
+
+def _lacks(drafts: Sequence[Draft], page: Draft, form: Draft) -> bool:
+    """Whether no earlier request can have given the form its token."""
+    texts = [value for value in form.values() if value.where == "body"]
+    if form.kind == "json" or not any(kept.CSRF.search(v.name) or is_random(v.text) for v in texts):
+        return not drafts and _logins.is_login(form)
+    return not any(other.call.method == "GET" for other in (drafts if form.call.answer else drafts[-1:]))
+
+
+def _add_landing_page(drafts: list[Draft], login: Draft) -> None:
+    """A form on the page after the login is fetched in each pass, since its token may be good only once."""
+    answer = login.call.answer
+    if answer and answer.page and any(one.startswith("input:") for one in answer.offers):
+        offers = {one: text for one, text in answer.offers.items() if one.startswith("input:")}
+        position = drafts.index(login) + 1
+        sent = {value.text for value in drafts[position].values()} if drafts[position].writes else set()
+        if sent.intersection(offers.values()):
+            call = Call(login.call.place, "GET", answer.page, answer=Answer(200, offers=offers))
+            drafts.insert(position, Draft(call, drafts[position].service, drafts[position].to))
+
+
+def _within_limit(drafts: list[Draft], paste: Paste) -> list[Draft]:
+    """Without the earliest requests that only read and give nothing, where there are too many."""
+    spare = [draft for draft in drafts if not draft.writes and not draft.keep][
+        : max(0, len(drafts) - MAX_REQUESTS)
+    ]
+    if spare:
+        paste.note(
+            "", f"Left out {count(len(spare), 'reading request')}: a journey has at most {MAX_REQUESTS}."
+        )
+    return [draft for draft in drafts if draft not in spare]
 
 
 def _turn(call: Call) -> tuple[bool, int, bool]:
@@ -120,11 +155,22 @@ def _effects(steps: list[Draft], marked: marking.Marked, known: list[str], paste
         used = templates.names([value.text for value in draft.values()])
         if find is not None and not draft.keep and of_a_pass.isdisjoint(used):
             name = marking.effect_name(draft, marked, [effect["name"] for effect in effects])
+            draft.good = {}
             effects.append(
                 {"name": name, **draft.document(known), **({"find": find} if find else {}), "times": "once"}
             )
             steps.remove(draft)
-    if not effects:
+    answers = ((draft, draft.call.answer) for draft in steps[steps.index(marked.draft) + 1 :])
+    pages = [
+        draft
+        for draft, answer in answers
+        if answer and marked.value.text in answer.shows and not draft.writes
+    ]
+    if not effects and pages:
+        paste.note(
+            pages[-1].call.place, f"{pages[-1].line} shows the typed text. Try looks there for an effect."
+        )
+    elif not effects:
         paste.note("", "Add an effect that lists the marks, to find lost and duplicated requests.")
     return effects
 
@@ -137,11 +183,16 @@ class _Places:
         self._own, self.assumed = service.name, ""
         origins = [call.origin for call in calls]
         if self._own not in map(self._service_at, origins):
-            logins = [call.origin for call in calls if is_login(call)]
+            providers = {call.origin for call in calls if _logins.asks_for_token(Draft(call))}
+            logins = [call.origin for call in calls if is_login(call) and call.origin not in providers]
             unknown = Counter(origin for origin in origins if self._service_at(origin) is None) or Counter(
                 origins
             )
-            self.assumed = max(unknown, key=lambda origin: unknown[origin] + (origin in logins), default="")
+            self.assumed = max(
+                unknown,
+                key=lambda origin: unknown[origin] + (origin in logins) - (origin in providers) / 2,
+                default="",
+            )
 
     def _service_at(self, written: str) -> str | None:
         if not written or "{{" in written:
@@ -182,18 +233,11 @@ def _merged(notes: Sequence[Problem]) -> tuple[Problem, ...]:
 
 
 def narrowed(document: Json, trial: Trial) -> Proposal:
-    """The journey with each guess of where an answer has a value replaced by what `trial` saw."""
-    parts = {
-        part: [dict(request) for request in document[part]] for part in ("setup", "steps") if part in document
-    }
-    notes = []
-    for exchange in trial.exchanges:
-        request = parts[exchange.part][exchange.number] if exchange.part in parts else {}
-        for name, expression in request.get("keep", {}).items():
-            fields = fields_of(parsed(exchange.body)) if expression in kept.GUESSES.values() else {}
-            good = exchange.status is not None and exchange.status < 300
-            guessed = next((path for path in expression.split(" || ") if path in fields), "")
-            if good and (path := guessed or kept.path_of(name, fields)):
-                request["keep"] = {**request["keep"], name: path}
-                notes += [] if guessed else [Problem(exchange.line, f"{{{name}}} is now kept from {path}.")]
-    return Proposal(document | parts, tuple(notes))
+    """The journey with the corrections that `trial` suggests: where values are, what to wait for, what must be unique."""
+    script, seen = Script(document), Seen.of_trial(trial)
+    notes = _corrections.kept_values(script, seen)
+    if not notes and seen.failed is not None:
+        notes = _corrections.waits(script, seen)
+    if not notes and (choice := next(_unique.choices(script, seen), None)):
+        notes = choice.apply(script)
+    return Proposal(script.document(), tuple(notes))

@@ -12,6 +12,7 @@ from engine.json_object import Json
 MAX_DEPTH = 8  # schemas within one another
 MAX_VALUES = 300  # of one example
 MAX_ITEMS = 10  # of a list
+FILLER = "text"  # for a text without an example
 BY_FORMAT = {
     "date": "2030-01-01",
     "date-time": "2030-01-01T00:00:00Z",
@@ -157,4 +158,4 @@ def _string(schema: Json, name: str) -> str:
     least, most = (
         int(min(_number(schema, key, usual), 1000)) for key, usual in (("minLength", 0), ("maxLength", 1000))
     )
-    return "text".ljust(least, "x")[:most]
+    return FILLER.ljust(least, "x")[:most]

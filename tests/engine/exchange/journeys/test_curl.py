@@ -83,13 +83,13 @@ def test_a_variable_is_read_from_an_answer() -> None:
 
 
 def test_what_is_left_out_is_named() -> None:
-    paste = read("sleep 1\ncurl -E me.pem --retry 3 --http3 https://shop.test/ -F a=1 -F photo=@me.png")
+    paste = read("sleep 1\ncurl -E me.pem --retry 3 --http3 https://shop.test/ -F a=1 -F 'photo=<me.txt'")
     assert list(map(str, paste.notes)) == [
         "Line 1: Left out: not a curl command.",
         "Line 2: --cert is left out: TLS is set in the service's connection.",
         "Line 2: --retry is left out.",
         "Line 2: --http3 is left out.",
-        "Line 2: The field photo is left out: a journey uploads no files.",
+        "Line 2: The field photo is left out: its text is in a file.",
     ]
 
 

@@ -49,6 +49,8 @@ RECORDED = json.dumps({"log": {"entries": [
 def test_a_recording_becomes_a_journey_and_says_what_it_skipped(encoding: str) -> None:
     journey, notes = proposed(for_service(read(RECORDED.encode(encoding)), SHOP, [PAYMENTS]))
     bearer = {"Authorization": "Bearer {token}"}
+    checks = [request.pop("check", "") for request in (*journey["setup"], *journey["steps"])]
+    assert checks[1:] == ["order != null && !error && !errors", "", "type(@) == 'array'"]
     assert journey["setup"] == [
         {"post": "/api/session", "json": {"password": "<hunter2>"}, "keep": {"token": "auth.accessToken"}}
     ]

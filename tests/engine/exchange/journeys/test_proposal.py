@@ -76,13 +76,12 @@ def test_a_login_by_a_form_gets_its_own_cookies_and_csrf_token() -> None:
     page, login = journey["setup"]
     assert page == {
         "get": "/accounts/login/",
-        "keep": {"csrf": 'regex:name="csrfmiddlewaretoken"[^>]*?value="([^"]+)"'},
+        "keep": {"csrf": "input:csrfmiddlewaretoken"},
     }
     assert (login["form"]["csrfmiddlewaretoken"], login["keep"]) == ("{csrf}", {"csrf2": "cookie:csrftoken"})
     (note,) = journey["steps"]
     assert (note["headers"]["X-CSRFToken"], "Cookie" in note["headers"]) == ("{csrf2}", False)
-    assert '"title"\r\n\r\n{mark}\r\n' in note["body"]
-    assert '"pin"\r\n\r\n{<1234>}\r\n' in note["body"]
+    assert note["multipart"] == {"title": "{mark}", "pin": "<1234>"}
     for said in (
         "A GET of the same page",
         "a logout",

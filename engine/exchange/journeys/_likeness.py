@@ -1,0 +1,186 @@
+"""What makes an answer like a good one, written as the keys of a request, and what shows a refusal with status 200."""
+
+import re
+from collections.abc import Collection, Iterator
+from typing import Any
+from urllib.parse import unquote, urljoin, urlsplit
+
+import orjson
+
+from engine.exchange.journeys._reply import Reply, varies
+from engine.exchange.journeys.calls import identifier
+from engine.exchange.journeys.draft import Draft, spelling
+from engine.json_object import Json
+
+KEYS = ("status", "redirects_to", "contains", "check")
+POLL = "30s"
+WAITING = ("pending", "queued", "running", "processing", "started", "waiting", "accepted", "in_progress")
+FAILED = ("error", "fail", "failed", "failure")
+_ERRORS = re.compile(r"(user_?)?errors?|fault|exception", re.IGNORECASE)
+_FLAG = re.compile(r"(is_?)?(ok|success(ful)?|succeeded)", re.IGNORECASE)
+_STATE = re.compile(r"status|state|phase|result|outcome|done|ready|finished|completed?", re.IGNORECASE)
+_CODE = re.compile(r"(err(or)?|status|ret|result)?_?code|errno|status", re.IGNORECASE)
+_OF_ANY_ANSWER = re.compile(
+    r"message|msg|detail|timestamp|path|warnings?|next.*|prev.*|.*cursor|jsonrpc|.*\d.*"
+)
+_ALERT = (
+    '[aria-invalid="true"], .error, .errors, .errorlist, .errornote, .is-invalid, .has-error, .alert-danger, '
+    ".alert-error, .field_with_errors, .field-validation-error, .validation-summary-errors, #errorExplanation"
+)
+
+
+def of_protocol(draft: Draft) -> Json:
+    """GraphQL and remote calls report errors with status 200."""
+    if draft.kind == "body" and "<methodCall" in draft.body:
+        return {"contains": "<params"}
+    is_batch = draft.kind == "json" and isinstance(draft.body, list)
+    first = next(iter(draft.body), None) if is_batch else draft.body
+    is_call = isinstance(first, dict) and "method" in first and "id" in first
+    if key := "errors" if draft.operation else "error" if is_call else "":
+        return {"check": f"!([?{key}])" if is_batch else f"!{key}"}
+    return {}
+
+
+def expected(draft: Draft, reply: Reply, typed: Collection[str], form: Reply | None) -> Json:
+    """`typed` are the texts that differ between passes, and `form` is the page before this request."""
+    if reply.redirect and draft.writes:
+        status = "2xx" if 200 <= reply.status < 300 else "3xx"
+        return {"status": status, "redirects_to": destination(reply.redirect, draft.path, typed)}
+    if not 200 <= reply.status < 300 or reply.status == 204 or draft.call.method == "HEAD":
+        return {}
+    if isinstance(reply.data, dict | list):
+        conditions = list(_signs(reply.data, good=True))
+        check = of_protocol(draft).get("check") or _shape(reply.data)
+        conditions = list(dict.fromkeys(filter(None, [check, *conditions])))
+        return {"check": " && ".join(conditions)} if conditions else {}
+    text = _phrase(reply, typed, form) if draft.writes else _title(reply, typed)
+    return {"contains": text} if text else {}
+
+
+def destination(location: str, base: str, typed: Collection[str]) -> str:
+    """The path of a redirect, with `*` for each part that differs between passes."""
+    try:
+        path = urlsplit(urljoin(base.partition("?")[0], location)).path or "/"
+    except ValueError:
+        return "*"
+    own = {spelling(text) for text in typed if len(text) > 2}
+
+    def part(written: str) -> str:
+        plain = unquote(written)
+        return (
+            "*" if varies(plain) or "{" in plain or any(text in spelling(plain) for text in own) else written
+        )
+
+    return "/".join(map(part, re.sub(r";[^/]*", "*", path).split("/")))
+
+
+def _shape(data: Any) -> str:
+    """One of the answer's first fields is there, and it reports no error."""
+    if isinstance(data, list):
+        return "type(@) == 'array'"
+    said = (_ERRORS, _FLAG, _CODE, _OF_ANY_ANSWER)
+    keys = [
+        key for key, value in data.items() if value is not None and not any(p.fullmatch(key) for p in said)
+    ]
+    names = sorted(map(identifier, keys), key=lambda name: name != "id")[:3]
+    present = f"not_null({', '.join(names)})" if len(names) > 1 else "".join(names)
+    errors = [f"!{key}" for key in ("error", "errors") if key not in data]
+    return " && ".join([f"{present} != null"] * bool(names) + errors)
+
+
+def _outer_fields(data: Any, depth: int = 3, path: str = "") -> Iterator[tuple[str, str, Any]]:
+    """Path, name and value of the fields at the top, and of those within a lone wrapper such as `data`."""
+    for name, value in data.items() if isinstance(data, dict) and depth else ():
+        yield f"{path}{identifier(name)}", name, value
+        if sum(isinstance(other, dict) for other in data.values()) == 1 and "id" not in data:
+            yield from _outer_fields(value, depth - 1, f"{path}{identifier(name)}.")
+
+
+def _signs(data: Any, *, good: bool) -> Iterator[str]:
+    """Conditions on the fields by which the answer says that all went well, or that it did not."""
+    for path, name, value in _outer_fields(data):
+        word, is_top = str(value).lower(), "." not in path
+        if _ERRORS.fullmatch(name) and type(value) not in (int, float):
+            is_good, condition = not value, f"!({path})" if "." in path else f"!{path}"
+        elif _FLAG.fullmatch(name) and value in (True, False):
+            is_good, condition = bool(value), f"{path} == `{orjson.dumps(value or type(value)(1)).decode()}`"
+        elif _STATE.fullmatch(name) and word in ("ok", "success", *FAILED) and (is_top or name == "result"):
+            is_good = word not in FAILED
+            condition = f"{path} {'==' if is_good else '!='} '{value}'"
+        elif _CODE.fullmatch(name) and is_top and type(value) is int and value in (0, 200):
+            is_good, condition = True, f"{path} == `{value}`"
+        else:
+            continue
+        if is_good == good:
+            yield condition
+
+
+def _title(reply: Reply, typed: Collection[str]) -> str:
+    """The start of the page's title, which a login page or an error page in its place would lack."""
+    found = re.search(r"<title>\s*([^<&\d]{3,60}?)\s*(?:</title>|\s[-|:–—·»]+\s)", reply.text[:20_000])
+    return found[1] if reply.page and found and _is_fixed(found[1], typed) else ""
+
+
+def _phrase(reply: Reply, typed: Collection[str], form: Reply | None) -> str:
+    """A text that the answer to a form has, and the form has not."""
+    if not reply.page or not reply.page.body:
+        return ""
+    nodes = (node for node in reply.page.body.traverse(include_text=True) if node.tag == "-text")
+    texts = (node.text() for node in nodes if node.parent and node.parent.tag not in ("script", "style"))
+    phrases = (
+        phrase.strip()
+        for text in texts
+        for phrase in re.findall(r"(?<!\w)[^\W\d]{2,}(?: [^\W\d]+\b){0,5}(?!\w)", text)
+    )
+    return next(
+        (
+            phrase
+            for phrase in phrases
+            if len(phrase) > 4 and phrase in reply.text and _is_fixed(phrase, typed)
+            if not (form and phrase in form.text)
+        ),
+        "",
+    )
+
+
+def _is_fixed(text: str, typed: Collection[str]) -> bool:
+    own = spelling(text)
+    return not any(spelling(one) in own or own in spelling(one) for one in typed if len(one) > 2)
+
+
+def state_of(reply: Reply) -> tuple[str, Any] | None:
+    """The path and value of the field in which a job says how far it is."""
+    fields = ((path, value) for path, name, value in _outer_fields(reply.data) if _STATE.fullmatch(name))
+    return next(((path, value) for path, value in fields if isinstance(value, str | bool)), None)
+
+
+def is_waiting(reply: Reply) -> bool:
+    state = state_of(reply)
+    return reply.status == 202 or bool(state and (state[1] is False or str(state[1]).lower() in WAITING))
+
+
+def until(earlier: Reply, last: Reply) -> Json:
+    """Polls until the answer is like `last`, or no longer like `earlier` where that is all that is known."""
+    state = state_of(last)
+    if state and not is_waiting(last):
+        return {"poll": POLL, "check": f"{state[0]} == `{orjson.dumps(state[1]).decode()}`"}
+    if state and state[1] is False:
+        return {"poll": POLL, "check": f"{state[0]} == `true`"}
+    if state:
+        words = [word.upper() if str(state[1]).isupper() else word for word in (*WAITING, *FAILED)]
+        listed = orjson.dumps(list(dict.fromkeys([state[1], *words]))).decode()
+        return {"poll": POLL, "check": f"{state[0]} != null && !contains(`{listed}`, {state[0]})"}
+    return {"poll": POLL} | ({"status": [200, 201, 204]} if earlier.status == 202 else {})
+
+
+def refusal(draft: Draft, reply: Reply) -> Json:
+    """For an answer that refuses the request with a good status, the keys that tell it from a good one."""
+    if conditions := list(_signs(reply.data, good=False)):
+        return {"check": " && ".join(conditions)}
+    if not draft.writes or not reply.page or reply.redirect:
+        return {}
+    sent = {value.name for value in draft.values() if value.where == "body"}
+    again = [field for field in reply.form_fields if field.name in sent and field.kind != "hidden"]
+    asks_password = draft.has_password and bool(reply.page.css_first('input[type="password"]'))
+    has_alert = any(node.text(strip=True) or node.tag == "input" for node in reply.page.css(_ALERT))
+    return {"redirects_to": "*"} if asks_password or (again and has_alert) else {}

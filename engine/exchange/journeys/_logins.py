@@ -1,0 +1,60 @@
+"""Finds the requests by which a user logs in."""
+
+import re
+from collections.abc import Sequence
+
+from engine.exchange.journeys.draft import Draft
+from engine.journeys import _secret_fields, templates
+
+_LOGIN_PATH = re.compile(r"/(log_?-?[io]n|sign_?-?in|authenticate|auth-with-\w+)(\.\w+)?$", re.IGNORECASE)
+_MAY_BE_LOGIN = re.compile(r"/(sessions?|(access.?)?tokens?|auth)$", re.IGNORECASE)
+_SECOND_STEP = re.compile(
+    r"otp|2fa|mfa|two.?factor|oauth|openid|saml|callback|log.?in|sign.?in", re.IGNORECASE
+)
+_NEW_ACCOUNT = re.compile(
+    r"/(users?|accounts?|customers?|members?|regist\w+|sign_?-?up|join)$", re.IGNORECASE
+)
+_SIGN_UP = re.compile(r"\{\s*(create|register|sign_?up|add)", re.IGNORECASE)  # in GraphQL
+_GIVES_TOKEN = re.compile("token|jwt|auth|key|session", re.IGNORECASE)
+
+
+def is_login(draft: Draft) -> bool:
+    """A login shows a credential or gives a token. A path such as `/sessions` alone is not enough."""
+    call, values = draft.call, draft.values()
+    texts = {value.name: value.text for value in values if value.where in ("body", "query")}
+    if any(map(_GIVES_TOKEN.search, call.gives)) or asks_for_token(draft):
+        return True
+    is_named = bool(
+        _LOGIN_PATH.search(draft.resource) or _secret_fields.LOGIN.search(texts.get("method", ""))
+    )
+    scheme = call.header("authorization").partition(" ")[0].lower()
+    if _MAY_BE_LOGIN.search(draft.resource) and scheme != "bearer":
+        is_bare = (
+            call.method == "POST"
+            and not texts
+            and draft.resource.count("/") <= 2
+            and "session" not in draft.resource
+        )
+        is_named |= is_bare or scheme == "basic" or any(map(templates.is_secret_field, texts))
+    if is_named:
+        return call.method == "POST" or draft.has_password or scheme == "basic"
+    passwords = {value.name for value in draft.passwords}
+    is_new = _NEW_ACCOUNT.search(draft.resource) or _SIGN_UP.search(texts.get("query", ""))
+    is_made = call.answer is not None and call.answer.status == 201
+    return call.method == "POST" and len(passwords) == 1 and not (is_new or is_made or scheme == "bearer")
+
+
+def asks_for_token(draft: Draft) -> bool:
+    """As OAuth 2.0 has it."""
+    return any(value.name == "grant_type" for value in draft.values())
+
+
+def last_of_login(drafts: Sequence[Draft]) -> Draft | None:
+    """The first login, or its last step if it has several: a password after the name, a code, a token."""
+    last = next((draft for draft in drafts if is_login(draft)), None)
+    for draft in drafts[drafts.index(last) + 1 :] if last else ():
+        if is_login(draft) or (draft.writes and _SECOND_STEP.search(draft.resource)):
+            last = draft
+        elif draft.writes:
+            break
+    return last

@@ -1,0 +1,77 @@
+"""A journey's document while a replay corrects it, and what one pass of it got."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+
+from engine.exchange.journeys._reply import REDIRECTS, Reply
+from engine.exchange.journeys.draft import Draft
+from engine.journeys import BUILT_IN, Journey, keeping
+from engine.journeys.sending import Sent
+from engine.journeys.trial import Trial
+from engine.json_object import Json
+
+PARTS = ("setup", "steps")
+
+
+class Script:
+    def __init__(self, document: Json) -> None:
+        self.rest = dict(document)
+        self.setup, self.steps = ([*map(Draft.from_document, document.get(part, ()))] for part in PARTS)
+
+    @property
+    def drafts(self) -> list[Draft]:
+        return [*self.setup, *self.steps]
+
+    def part_of(self, draft: Draft) -> list[Draft]:
+        return self.setup if draft in self.setup else self.steps
+
+    def document(self) -> Json:
+        known = [*BUILT_IN, *(name for draft in self.drafts for name in draft.keep)]
+        parts = zip(PARTS, (self.setup, self.steps), strict=True)
+        return self.rest | {
+            part: [draft.document(known) for draft in drafts] for part, drafts in parts if drafts
+        }
+
+
+@dataclass(frozen=True)
+class Seen:
+    """`replies` are by the position of their request in `Script.drafts`. `failed` is that of the `error`."""
+
+    replies: dict[int, Reply]
+    failed: int | None = None
+    error: str = ""
+
+    @property
+    def refusal(self) -> Reply | None:
+        return None if self.failed is None else self.replies.get(self.failed)
+
+    @classmethod
+    def of_trial(cls, trial: Trial) -> "Seen":
+        """Its answers are masked and cut, but still name their fields and cookies."""
+        exchanges = [one for one in trial.exchanges if one.part in PARTS]
+        first_step = 1 + max((one.number for one in exchanges if one.part == "setup"), default=-1)
+        placed = [(one.number + first_step * (one.part == "steps"), one) for one in exchanges]
+        replies = _joined((i, Reply(one.status, one.headers, one.body)) for i, one in placed if one.status)
+        failed = next(((i, one.error) for i, one in placed if one.error), (None, ""))
+        return cls(replies, *failed)
+
+    @classmethod
+    def of_sent(cls, journey: Journey, sent: Sequence[Sent], failed: int | None, error: str) -> "Seen":
+        places = {id(request): i for i, request in enumerate(journey.requests)}
+        replies = (
+            (places[id(one.request)], Reply(answer.status, tuple(keeping.headers(answer.head)), answer.text))
+            for one in sent
+            if (answer := one.answer) and id(one.request) in places
+        )
+        return cls(_joined(replies), failed, error)
+
+
+def _joined(replies: Iterable[tuple[int, Reply]]) -> dict[int, Reply]:
+    """The last answer to each request, with the redirects that led to it."""
+    found: dict[int, Reply] = {}
+    previous = None
+    for i, reply in replies:
+        earlier = found[i] if i == previous and found[i].status in REDIRECTS else None
+        found[i] = replace(reply, before=(*earlier.before, replace(earlier, before=()))) if earlier else reply
+        previous = i
+    return found

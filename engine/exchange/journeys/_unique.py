@@ -1,0 +1,101 @@
+"""Which values to make unique: those for which a request is refused, and those that could carry the mark."""
+
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from engine.errors import Problem
+from engine.exchange.journeys import _logins, marking
+from engine.exchange.journeys._reply import Reply, is_random
+from engine.exchange.journeys._script import Script, Seen
+from engine.exchange.journeys.draft import Draft, Value, spelling
+from engine.text import join
+
+CONFLICTS = (400, 409, 412, 422, 500)  # a database's unique index often ends in a 500
+REFUSED = "since the service refuses it a second time"
+CARRIES = "so that each pass can be found"
+_IDENTIFIES = re.compile(
+    r"(mail|name|login|user|slug|code|sku|key|identifier|number|no|title|handle|phone|isbn|^id)$"
+)
+
+
+class Choice(NamedTuple):
+    """Values of the request at `position` in a script."""
+
+    position: int
+    values: tuple[Value, ...]
+    why: str
+
+    def apply(self, script: Script) -> list[Problem]:
+        draft = script.drafts[self.position]
+        for value in self.values:
+            marking.put(script.part_of(draft), draft, value)
+        names = ["the end of the path" if value.where == "path" else value.name for value in self.values]
+        return [Problem(draft.line, f"Each pass now sends its own value for {join(names)}, {self.why}.")]
+
+
+def choices(script: Script, seen: Seen) -> Iterator[Choice]:
+    """For a refused request, the likeliest first: what the answer names, what identifies, all texts, then each."""
+    reply = seen.refusal
+    if seen.failed is None or not reply or not (reply.status in CONFLICTS or reply.status < 400):
+        return
+    draft = script.drafts[seen.failed]
+    if not draft.writes or _logins.is_login(draft) or "login" in seen.error.rpartition(": ")[2]:
+        return
+    values = [value for value in _open(draft) if value.where != "path"]
+    texts = [value for value in values if value.is_text and not re.fullmatch(r"[\d\s.,:TZ+-]+", value.text)]
+    said = f" {spelling(_complaint(reply))} "
+    named = [v for v in values if f" {_last_word(v.name)} " in said or f" {spelling(v.name)} " in said]
+    likely = [
+        value
+        for value in values
+        if "@" in value.text
+        or _IDENTIFIES.search(spelling(value.name))
+        or (value in texts and re.search(r"\d", value.text))
+    ]
+    groups = [named, likely, texts, *([value] for value in (*named, *likely, *_names_in_url(draft), *values))]
+    for group in dict.fromkeys(tuple(group) for group in groups if group):
+        yield Choice(seen.failed, group, REFUSED)
+
+
+def carriers(script: Script, *, in_url: bool = False) -> Iterator[Choice]:
+    """The texts that could take the mark, those of the last request first."""
+    for draft in reversed([draft for draft in script.steps if draft.writes]):
+        texts = [
+            value
+            for value in _open(draft)
+            if value.where == "body" and value.is_text and re.fullmatch(r"[^\W\d][\w .,!?'@-]+", value.text)
+            if not is_random(value.text) and not in_url
+        ]
+        for value in (*_names_in_url(draft), *sorted(texts, key=lambda value: " " not in value.text)):
+            yield Choice(script.drafts.index(draft), (value,), CARRIES)
+
+
+def _open(draft: Draft) -> list[Value]:
+    return [
+        value
+        for value in dict.fromkeys(draft.values())
+        if value.text and value.name and marking.is_free(value, draft)
+    ]
+
+
+def _names_in_url(draft: Draft) -> list[Value]:
+    """A PUT names what it makes at the end of its path. A query may, too."""
+    is_put = draft.call.method == "PUT" or Value("body", "_method", "put") in draft.values()
+    last = [value for value in draft.values() if value.where == "path" and value.text][-1:] if is_put else []
+    named = [
+        v for v in _open(draft) if v.where == "query" and re.fullmatch("title|name|page|slug|key|tag", v.name)
+    ]
+    return [value for value in (*last, *named) if value in _open(draft) and not value.text.isdecimal()]
+
+
+def _last_word(name: str) -> str:
+    return "".join(re.findall(r"[A-Z]?[a-z]+|[A-Z]+", name)[-1:]).lower() or name
+
+
+def _complaint(reply: Reply) -> str:
+    """Of a page, only its error messages: the form names all fields."""
+    if not reply.page or not reply.form_fields:
+        return reply.text[:2000]
+    nodes = reply.page.css('[class*="error"], [id*="error"], [class*="invalid"], [role="alert"]')
+    return " ".join(f"{node.text(separator=' ')} {node.attributes.get('id') or ''}"[:300] for node in nodes)
