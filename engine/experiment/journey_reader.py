@@ -12,6 +12,7 @@ from engine.experiment.reader import Reader, shown
 from engine.host.commands import CommandLine
 from engine.journeys import (
     BUILT_IN,
+    MARKS,
     METHODS,
     ONCE,
     PLACEHOLDERS,
@@ -87,7 +88,7 @@ class JourneyReader(Reader):
 
     def check_marks(self, journey: Journey, where: str) -> None:
         steps = journey.steps
-        marked = [step for step in steps if {"mark", "mark_number"} & {*templates.names(step.sent)}]
+        marked = [step for step in steps if {*MARKS} & {*templates.names(step.sent)}]
         if not marked and not all(effect.by for effect in journey.effects):
             self.bad(f"{where}.effects", 'No step sends {mark}. Add it to a request, as in ref: "{mark}".')
         first = next((step for step in marked or steps if step.changes_data), None)
@@ -98,6 +99,10 @@ class JourneyReader(Reader):
     def check_ids(self, effect: Effect, journey: Journey, where: str) -> None:
         if effect.by and effect.by not in journey.ids_of(effect):
             self.bad(f"{where}.by", f"No step keeps “{effect.by}”. Keep it, as in keep: {{id: order.id}}.")
+        if journey.has_own_pages(effect) and not (effect.find or effect.may_repeat):
+            self.bad(
+                f"{where}.times", "The page of one pass shows no duplicates. Use at-least-once, or find."
+            )
         if any(other.name == effect.requires and journey.ids_of(other) for other in journey.effects):
             why = f"Effect {effect.requires} needs a kept id, which a failed pass lacks. Require another one."
             self.bad(f"{where}.requires", why)

@@ -18,7 +18,8 @@ KIND = "journey"  # where a journey is listed among probes
 METHODS = ("get", "post", "put", "patch", "delete", "head", "options")
 SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
 ONCE, AT_LEAST_ONCE, AT_MOST_ONCE = TIMES = ("once", "at-least-once", "at-most-once")
-BUILT_IN = ("mark", "mark_number", "uuid")  # placeholders of every request
+MARKS = ("mark", "mark_number")
+BUILT_IN = (*MARKS, "uuid")  # placeholders of every request
 PLACEHOLDERS = ("prefix", "page", "offset", "next")  # of an effect, beside what the setup keeps
 REDIS_READS = (
     "GET", "HGET", "HGETALL", "HKEYS", "HMGET", "HVALS", "KEYS", "LRANGE", "MGET", "SMEMBERS", "SORT_RO", "XRANGE",
@@ -201,6 +202,11 @@ class Journey:
         used = {effect.by, *templates.names(effect.request.sent if effect.request else ())}
         used -= {*PLACEHOLDERS, *(name for request in self.setup for name in request.keep)} - {effect.by}
         return used & {name for step in self.steps for name in step.keep}
+
+    def has_own_pages(self, effect: Effect) -> bool:
+        """Whether the effect asks for one page for each pass, such as `/orders/{id}`."""
+        used = templates.names(effect.request.sent if effect.request else ())
+        return not {*MARKS, *self.ids_of(effect)}.isdisjoint(used)
 
     @property
     def acknowledging_step(self) -> int:

@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 from engine.journeys.marks import Marks
@@ -34,7 +34,7 @@ class Ids:
 
     def __init__(self, name: str, kept: Kept, marks: Marks) -> None:
         self._name, self._kept, self._marks = name, kept, marks
-        self._older: Counter[str] | None = None  # entries that no pass explained at the first reading
+        self._older: Counter[int | str] | None = None  # entries that no pass explained at the first reading
 
     def _passes(self) -> dict[str, list[int]]:
         passes = defaultdict(list)
@@ -43,23 +43,38 @@ class Ids:
                 passes[value] += self._marks.numbers_in(mark)
         return {value: sorted(numbers) for value, numbers in passes.items() if numbers}
 
+    def are_distinct(self) -> bool:
+        return all(map(is_distinct, self._passes()))
+
+    def has_any(self, values: Iterable[int | str]) -> bool:
+        return not self._passes().keys().isdisjoint(values)
+
+    def finder(self) -> Callable[[str], list[str]]:
+        """Returns a function that finds the long ids in a text, in upper or lower case."""
+        by_last_word = defaultdict(list)
+        for value in filter(is_distinct, self._passes()):
+            by_last_word[_WORD.findall(value.lower())[-1]].append(value)
+
+        def inside(text: str) -> list[str]:
+            lower = text.lower()
+            candidates = (value for word in set(_WORD.findall(lower)) for value in by_last_word.get(word, ()))
+            return [
+                v for v in candidates if re.search(rf"(?<![^\W_]){re.escape(v.lower())}(?![^\W_])", lower)
+            ]
+
+        return inside
+
     def within(self, entries: Iterable[Any]) -> list[str]:
         """Returns the id in each entry. A short one must be the whole entry: 7 may also be a price. Raises Failure."""
-        known, found = self._passes(), []
-        by_last_word = defaultdict(list)
-        for value in filter(is_distinct, known):
-            by_last_word[_WORD.findall(value.lower())[-1]].append(value)
+        inside, are_distinct, found = self.finder(), self.are_distinct(), []
         for entry in entries:
             parts = list(scalars(entry))
-            if len(parts) > 1 and known and not by_last_word:
+            if len(parts) > 1 and not are_distinct:
                 raise Failure(f"an entry has several values: select only the field with {{{self._name}}}")
-            text = " ".join(parts).lower()
-            candidates = (value for word in set(_WORD.findall(text)) for value in by_last_word.get(word, ()))
-            inside = [v for v in candidates if re.search(rf"(?<![^\W_]){re.escape(v.lower())}", text)]
-            found += inside or (parts if len(parts) == 1 else [])
+            found += inside(" ".join(parts)) or (parts if len(parts) == 1 else [])
         return found
 
-    def numbers(self, listed: Counter[str]) -> Iterator[int]:
+    def numbers(self, listed: Counter[int | str]) -> Iterator[int]:
         """Yields the number of a pass for each entry.
 
         A server that lost data gives an id twice. Its entries then count for the latest passes, and those from

@@ -4,20 +4,34 @@ import asyncio
 import re
 from array import array
 from collections import Counter
-from collections.abc import AsyncGenerator, AsyncIterator, Iterable
-from contextlib import aclosing, suppress
+from collections.abc import Callable, Collection, Iterable
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 import orjson
 
 from engine.errors import EngineError
-from engine.journeys import PLACEHOLDERS, Effect, Request, _paging, _rate_limits, keeping, stores, templates
-from engine.journeys._ids import Ids
-from engine.journeys.marks import Marks
+from engine.journeys import (
+    MARKS,
+    PLACEHOLDERS,
+    Effect,
+    Request,
+    _html,
+    _paging,
+    _rate_limits,
+    keeping,
+    stores,
+    templates,
+)
+from engine.journeys._html_rows import Mark, Rows
+from engine.journeys._ids import Ids, scalars
+from engine.journeys._own_pages import OwnPages
+from engine.journeys.marks import ANY_MARK, Marks, as_integer
 from engine.journeys.player import LoginFailure, Player
-from engine.journeys.sending import Failure, Sender
+from engine.journeys.sending import AtLoginPage, Failure, Sender
+from engine.journeys.templates import Values
 from engine.samples import Status
 from engine.wire.http_body import Response
 
@@ -25,8 +39,19 @@ READ_TIMEOUT = 60.0  # seconds for one reading, with all its pages
 MIN_REQUEST_TIMEOUT = 20.0  # seconds; a list of all entries takes longer than a step
 MAX_PAGES = 10_000
 MAX_FOREIGN_PAGES = 50  # after the last page with a mark, where the link to the next page is a guess
+MAX_FOREIGN_HTML_PAGES = 10  # the same for HTML, whose pages take longer
+GONE = (404, 410)
+PAST_THE_END = (400, 404, 416, 422)  # statuses for a page after the last one
 MAX_DEPTH = 3  # objects around the entries of an answer, without `find`
 _PROJECTION = re.compile(r"\[\s*[]*?]")  # where JMESPath begins to go through a list
+
+
+class _Page(NamedTuple):
+    marks: Counter[Mark]
+    rows: int  # as the server counts them
+    content: int  # the same for the same page
+    is_marked: bool
+    next: str  # the link that it seems to have to the next page
 
 
 class EffectReader:
@@ -42,6 +67,10 @@ class EffectReader:
         self._numbers_in = partial(marks.numbers_in, integers=player.journey.sends("mark_number"))
         ids = player.journey.ids_of(effect)
         self._ids = Ids(effect.by, player.remember(ids), marks) if effect.by else None
+        self._own_pages = None
+        if player.journey.has_own_pages(effect):
+            self._own_pages = OwnPages(player.remember(ids), ids, marks, self._count_on_own_page)
+        self._first_page: int | None = None  # the number at which `{page}` begins, once that is known
         self._find = keeping.json_path(effect.find) if effect.find else None
         self._listed = None  # finds the list from which `find` selects
         with suppress(ValueError):
@@ -68,76 +97,163 @@ class EffectReader:
             }
             request = replace(request, headers=login | request.headers)
         context = replace(player.context, timeout=max(player.context.timeout, MIN_REQUEST_TIMEOUT))
-        known = (*PLACEHOLDERS, *player.kept_by_setup)
-        return Sender(request, known, context, logged_in=bool(player.journey.setup))
+        known = (*PLACEHOLDERS, *player.kept_by_setup, *player.journey.ids_of(self.effect), *MARKS)
+        return Sender(request, known, context, logged_in=bool(player.journey.setup), past_login=True)
 
     async def read(self) -> "array[int]":
         """The number of a pass for each entry that has its mark. Raises Failure."""
-        found, ids = array("q"), Counter[str]()
         try:
-            async with asyncio.timeout(READ_TIMEOUT), aclosing(self._batches()) as batches:
-                async for entries in batches:
-                    if self._ids:
-                        ids.update(self._ids.within(entries))
-                        continue
-                    for entry in entries:
-                        found.extend(self._numbers_in(_as_text(entry)))
+            async with asyncio.timeout(READ_TIMEOUT):
+                if self._own_pages:
+                    return array("q", await self._own_pages.numbers(again=bool(self._find)))
+                listed = await self._listed_marks()
         except TimeoutError:
             raise Failure(f"not read within {READ_TIMEOUT:g} s", Status.TIMEOUT) from None
         except LoginFailure as failure:
             raise Failure(f"{self._player.journey.setup[failure.request].line}: {failure}") from None
         except EngineError as error:
             raise Failure(error.message) from None
-        return array("q", self._ids.numbers(ids)) if self._ids else found
+        if self._ids:
+            return array("q", self._ids.numbers(listed))
+        return array("q", (number for number in listed.elements() if isinstance(number, int)))
 
-    async def _batches(self) -> AsyncGenerator[list[Any], None]:
+    async def _listed_marks(self) -> Counter[Mark]:
         effect, prefix = self.effect, self._marks.prefix
         if self.sender:
-            async for page in self._pages(self.sender):
-                yield page
-        elif effect.command:
-            yield self._entries(await stores.output_of(effect.command, prefix))
-        else:
-            yield await stores.entries(effect, self._player.sites.service(self._service), prefix)
+            return await self._all_pages(self.sender)
+        if effect.command:
+            return self._marks_in(self._entries(await stores.output_of(effect.command, prefix)))
+        return self._marks_in(await stores.entries(effect, self._player.sites.service(self._service), prefix))
 
-    async def _pages(self, sender: Sender) -> AsyncIterator[list[Any]]:
-        """Follows the link to the next page, or counts `{page}` or `{offset}` up until a page is empty or comes again."""
-        user, used = self._player.users[0], templates.names(sender.request.sent)
+    def _marks_in(self, entries: list[Any]) -> Counter[Mark]:
+        if self._ids:
+            return Counter(self._ids.within(entries))
+        return Counter(number for entry in entries for number in self._numbers_in(_as_text(entry)))
+
+    def _in_html(self) -> Callable[[str], Collection[Mark]]:
+        """The marks of other runs also show where the rows of a page are."""
+        if self._ids:
+            return self._ids.finder()
+        prefix = self._marks.prefix
+        return lambda text: {
+            *self._numbers_in(text),
+            *(mark for mark in ANY_MARK.findall(text.lower()) if not mark.startswith(prefix)),
+        }
+
+    async def ask(self, values: Values, link: str = "") -> Response:
+        """One page, as the journey's first user. The answer is not checked yet. Raises Failure."""
+        assert self.sender
+        sender, user = self.sender, self._player.users[0]
         await self._player.log_in(user)
-        values = {"prefix": self._marks.prefix, "page": 1, "offset": 0, "next": "", **user.values}
-        counts, link = "page" in used or "offset" in used, ""
-        seen: set[int] = set()
-        last_marked = MAX_PAGES
-        for page in range(1, MAX_PAGES + 1):
-            logins = user.logins
+        logins = user.logins
+        values = {"prefix": self._marks.prefix, "page": 1, "offset": 0, "next": "", **values, **user.values}
+        try:
             answer = await sender.send(user, values, link)
             pauses = _rate_limits.pauses()
             while self.waits_for_limits and answer.status == 429 and (pause := next(pauses, 0.0)):
                 await asyncio.sleep(pause)
                 answer = await sender.send(user, values, link)
-            if self._player.journey.setup and sender.lacks_login(answer):
-                answer = await self._player.send_again(sender, user, values, logins, link)
-            if answer.status == 404 and counts and page > 1:
-                return
-            sender.check(answer, user, values)
-            entries = self._entries(answer.body)
-            rows = self._rows(answer.body, entries) if counts else entries
-            if rows:
-                if (content := self._content(entries or rows)) in seen:
-                    return  # some servers answer every later number with the first or the last page
-                seen.add(content)
-            yield entries
+            if not (self._player.journey.setup and sender.lacks_login(answer)):
+                return answer
+        except AtLoginPage:
+            if not self._player.journey.setup:
+                raise
+        return await self._player.send_again(sender, user, values, logins, link)
+
+    def _check(self, answer: Response, values: Values) -> None:
+        assert self.sender
+        self.sender.check(answer, self._player.users[0], dict(values))
+
+    async def _count_on_own_page(self, kept: Values, number: int) -> int:
+        values = {**kept, "mark_number": as_integer(self._marks.mark(number))}
+        answer = await self.ask(values)
+        if answer.status in GONE:
+            return 0
+        try:
+            self._check(answer, values)
+        except Failure:
+            if answer.status >= 300 or (self.sender and self.sender.lacks_login(answer)):
+                raise
+            return 0  # its `contains` or `check` does not hold yet
+        if self._find:
+            own = next(scalars(kept[self.effect.by]), "") if self._ids else number
+            return self._marks_in(self._entries(answer.body))[own]
+        return bool(self._ids or number in self._numbers_in(answer.text))
+
+    async def _all_pages(self, sender: Sender) -> Counter[Mark]:
+        """Some servers count `{page}` from 0. That shows in marks on page 0 which no later page has."""
+        if self._first_page is not None or "page" not in templates.names(sender.request.sent):
+            return await self._pages(sender, 1 if self._first_page is None else self._first_page)
+        try:
+            zero = await self._pages(sender, 0, alone=True)
+        except Failure:
+            return await self._pages(sender, 1)
+        rest = await self._pages(sender, 1, may_lack=True)
+        if zero:
+            self._first_page = 0 if zero.keys() - rest.keys() else 1
+        return zero + rest if self._first_page == 0 else rest
+
+    async def _pages(
+        self, sender: Sender, first: int, *, alone: bool = False, may_lack: bool = False
+    ) -> Counter[Mark]:
+        """Follows the link to the next page, or counts `{page}` or `{offset}` up until a page is empty or comes again."""
+        used = templates.names(sender.request.sent)
+        counts, link = "page" in used or "offset" in used, ""
+        values: dict[str, Any] = {"page": first, "offset": 0}
+        listed, html, seen = Counter[Mark](), Rows(self._in_html()), set[int]()
+        last_marked = MAX_PAGES
+        for page in range(1, MAX_PAGES + 1):
+            answer = await self.ask(values, link)
+            may_be_past_end = counts and (page > 1 or may_lack)
+            if may_be_past_end and answer.status in PAST_THE_END:
+                break
+            self._check(answer, values)
+            if not self._find and _html.is_page(answer):
+                read = self._html_page(answer, html, link or sender.request.url)
+            else:
+                read = self._data_page(answer, may_be_past_end=may_be_past_end)
+            if read.rows and read.content in seen:
+                break  # some servers answer every later number with the first or the last page
+            seen.add(read.content)
+            listed += read.marks
+            last_marked = page if read.is_marked else last_marked
             following = self._following(answer)
             if not (following or counts or self._next or "next" in used):
-                last_marked = page if self._numbers_in(_as_text(entries)) else last_marked
-                following = _paging.next_in_body(answer) if page < last_marked + MAX_FOREIGN_PAGES else ""
-                self.page = len(self._rows(answer.body, entries)) if page == 1 and not following else 0
+                following = read.next if page < last_marked + MAX_FOREIGN_PAGES else ""
+                self.page = read.rows if page == 1 and not following else 0
                 self.has_more = bool(self.page) and _paging.announces_more(answer, self.page)
-            if not (rows if counts and not self._next else following):
-                return
-            values |= {"page": page + 1, "offset": values["offset"] + len(rows), "next": following}
+            is_past_marks = html.marks and page >= last_marked + MAX_FOREIGN_HTML_PAGES
+            if alone or is_past_marks or not (read.rows if counts and not self._next else following):
+                break
+            values |= {"page": first + page, "offset": values["offset"] + read.rows, "next": following}
             link = "" if counts or "next" in used else templates.as_text(following)
-        raise Failure(f"more than {MAX_PAGES:,} pages")
+        else:
+            raise Failure(f"more than {MAX_PAGES:,} pages")
+        own = {mark: times for mark, times in html.counts().items() if self._ids or isinstance(mark, int)}
+        return listed + Counter(own)
+
+    def _html_page(self, answer: Response, html: Rows, url: str) -> _Page:
+        """Its marks go to `html`, which counts them when it has all pages."""
+        if self._ids and not self._ids.are_distinct():
+            raise Failure(f"{{{self.effect.by}}} is too short to be found in HTML: put it into the URL")
+        page, before = _html.parse(answer), set(html.marks)
+        html.add(page)
+        is_marked = any(self._ids or isinstance(mark, int) for mark in html.marks - before)
+        following = _paging.next_in_page(page, answer.redirects[-1].location if answer.redirects else url)
+        page.strip_tags(["script", "style"])  # these have tokens that differ in each answer
+        content = hash((page.text(), frozenset(self._numbers_in(answer.text))))
+        return _Page(Counter(), html.length or 1, content, is_marked, following)
+
+    def _data_page(self, answer: Response, *, may_be_past_end: bool) -> _Page:
+        body = answer.body
+        if may_be_past_end or (self._find and self._find(body) is None):
+            body = _paging.without_null_lists(body)
+        is_empty = may_be_past_end and body.strip() in (b"", b"{}", b"[]")
+        entries = [] if is_empty else self._entries(body)
+        rows, marks = self._rows(body, entries), self._marks_in(entries)
+        content = hash(tuple(map(_as_text, entries or rows)))
+        is_marked = self._ids.has_any(marks) if self._ids else bool(marks)
+        return _Page(marks, len(rows), content, is_marked, _paging.next_in_body(answer))
 
     def _rows(self, body: bytes, entries: list[Any]) -> list[Any]:
         """The elements of a page as the server counts them. `find` may select fewer, or several of each."""
@@ -146,13 +262,6 @@ class EffectReader:
         with suppress(orjson.JSONDecodeError):
             return max(_lists_in(orjson.loads(body)), key=len, default=entries)
         return entries
-
-    def _content(self, entries: list[Any]) -> int:
-        """The same for the same page. Of HTML only the marks count: its tokens and times differ in each answer."""
-        texts = list(map(_as_text, entries))
-        is_html = isinstance(entries[0], bytes) and "<" in "".join(texts[:5])
-        marks = self._numbers_in(" ".join(texts)) if is_html else set()
-        return hash(frozenset(marks) or tuple(texts))
 
     def _following(self, answer: Response) -> Any:
         if self._next:

@@ -13,6 +13,7 @@ from engine.clock import now_ns
 
 FIRST_INTEGER = 3 * 10**15  # above the time in microseconds; JavaScript is exact up to three times as much
 MAX_NUMBER = 16**10
+ANY_MARK = re.compile(r"cb[0-9a-f]{18}")  # of any run
 Whole = TypeVar("Whole", int, NDArray[np.int64])
 
 

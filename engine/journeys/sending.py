@@ -9,7 +9,7 @@ from urllib.parse import unquote, urljoin
 
 from engine.clock import now_ns
 from engine.errors import Refused
-from engine.journeys import Request, _multipart, _rate_limits, keeping, templates
+from engine.journeys import MARKS, Request, _multipart, _rate_limits, keeping, templates
 from engine.journeys._login_form import LoginForm
 from engine.journeys._redirects import Destination
 from engine.journeys._trail import TRAIL, Trail, header_secrets
@@ -384,9 +384,7 @@ class Sender:
 
 def _with_marks(expression: str, values: Values) -> str:
     """Only marks are filled in: other values could change the meaning of the expression."""
-    return templates.filled(
-        expression, {name: values[name] for name in ("mark", "mark_number") if name in values}
-    )
+    return templates.filled(expression, {name: values[name] for name in MARKS if name in values})
 
 
 def _on_one_line(text: str) -> bytes:

@@ -1,0 +1,177 @@
+"""Finds where the passes of a journey have arrived, and proposes each lasting place as an effect. It only reads."""
+
+import asyncio
+from collections.abc import AsyncIterator, Sequence
+from dataclasses import replace
+
+from engine import kinds
+from engine.errors import BadInput, EngineError
+from engine.experiment import journeys as documents
+from engine.experiment.journey_reader import MAX_EFFECTS, MAX_NAME
+from engine.journeys import AT_LEAST_ONCE, ONCE, Journey, Request
+from engine.journeys._page_search import PageSearch
+from engine.journeys._search_parts import Place, Trace, traces
+from engine.journeys.effects import EffectReader
+from engine.journeys.marks import Marks, as_integer
+from engine.journeys.player import Player
+from engine.journeys.sending import Failure
+from engine.journeys.stores import _search_mongodb, _search_redis, _search_sql
+from engine.journeys.templates import Values
+from engine.json_object import Json
+from engine.target import Target
+from engine.target.clients import refuse_forbidden
+
+SEARCH_TIMEOUT = 25.0  # seconds for the pages, and meanwhile for each store
+VERIFY_TIMEOUT = 12.0  # seconds for reading each place as an effect
+SETTLING = 1.5  # seconds in which a worker takes its job, or a late entry arrives
+
+
+async def search(
+    journey: Journey, services: Sequence[Target], passes: Sequence[Values], pages: Sequence[str | Json] = ()
+) -> tuple[list[Json], list[str]]:
+    """Returns the documents of effects that list each of the `passes`, and notes on the places that were left out.
+
+    A pass is given by its values: `mark` and what its steps kept. `pages` are further URLs or requests to look at.
+    All stores among the `services` are searched. The journey's own effects are not proposed again.
+    """
+    if not passes or not (looked_for := traces(journey, passes)):
+        return [], []
+    try:
+        player = Player(journey, services)
+    except EngineError as error:
+        return [], [f"No effects were searched. {error.message}"]
+    values = [{**one, "mark_number": as_integer(one["mark"])} for one in passes]
+    player.remember(()).update({one["mark"]: one for one in values})
+    try:
+        return await _Search(player, values, looked_for).run(_requests(journey, pages))
+    finally:
+        await player.close()
+
+
+class _Search:
+    def __init__(self, player: Player, passes: Sequence[Values], looked_for: Sequence[Trace]) -> None:
+        self._player, self._journey, self._passes, self._traces = player, player.journey, passes, looked_for
+        self._notes: list[str] = []
+
+    async def run(self, pages: Sequence[Request]) -> tuple[list[Json], list[str]]:
+        await asyncio.sleep(SETTLING)
+        sources = {
+            f"service {service.name}": places
+            for service in self._player.sites.services.values()
+            if (places := self._in_store(service))
+        }
+        sources["the pages"] = PageSearch(self._player, self._passes, self._traces).places(pages)
+        found = await asyncio.gather(*(self._collect(*source) for source in sources.items()))
+        places = [place for some in found for place in some]
+        if any("service" in place.effect for place in places):
+            await asyncio.sleep(SETTLING)
+        verified = [place for place in await asyncio.gather(*map(self._verified, places)) if place]
+        return self._documents(verified), self._notes
+
+    def _in_store(self, service: Target) -> AsyncIterator[Place] | None:
+        """Short ids are not looked for in stores, where each table has the numbers 1, 2 and 3."""
+        readers = kinds.of(service.kind).stores
+        distinct = [trace for trace in self._traces if trace.is_distinct]
+        if not distinct or service.kind == "tcp":
+            return None
+        try:
+            refuse_forbidden(service.nodes)
+        except EngineError:
+            return None
+        if "sql" in readers:
+            return _search_sql.places(service, distinct, is_postgres="postgres" in readers["sql"])
+        if "redis" in readers:
+            return _search_redis.places(service, distinct)
+        return _search_mongodb.places(service, distinct) if "mongodb" in readers else None
+
+    async def _collect(self, source: str, places: AsyncIterator[Place]) -> list[Place]:
+        found = []
+        try:
+            async with asyncio.timeout(SEARCH_TIMEOUT):
+                async for place in places:
+                    found.append(place)
+        except TimeoutError:
+            self._notes.append(f"The search for effects in {source} ended after {SEARCH_TIMEOUT:g} s.")
+        except (Failure, EngineError) as error:
+            why = error.message if isinstance(error, EngineError) else str(error)
+            self._notes.append(f"Can't search {source} for effects: {why.rstrip('.')}.")
+        return found
+
+    async def _verified(self, place: Place) -> Place | None:
+        """Reads the place as a run would. Returns it with its `times`, or with the reason to leave it out."""
+        if place.why_not:
+            return place
+        try:
+            counts = await asyncio.wait_for(self._counts(place.effect), VERIFY_TIMEOUT)
+        except TimeoutError:
+            self._notes.append(
+                f"Reading {place.label} takes more than {VERIFY_TIMEOUT:g} s, too long for an effect."
+            )
+            return None
+        except (Failure, EngineError, BadInput):
+            return None
+        if not all(counts):
+            return replace(place, why_not="it does not keep every pass") if any(counts) else None
+        times = ONCE if place.shows_duplicates and max(counts) == 1 else AT_LEAST_ONCE
+        return replace(place, effect=place.effect | {"times": times})
+
+    async def _counts(self, document: Json) -> list[int]:
+        """How often the effect lists each pass."""
+        effects = [{"name": "found", **document, "times": AT_LEAST_ONCE}]
+        (effect,) = documents.read(self._journey.to_dict() | {"effects": effects}).effects
+        marks = [str(values["mark"]) for values in self._passes]
+        listed = {
+            prefix: await EffectReader(effect, self._player, Marks(prefix, 0)).read()
+            for prefix in dict.fromkeys(mark[:10] for mark in marks)
+        }
+        return [listed[mark[:10]].count(int(mark[10:], 16)) for mark in marks]
+
+    def _documents(self, places: Sequence[Place]) -> list[Json]:
+        """Those that show duplicates come first."""
+        own = [effect.to_dict() for effect in self._journey.effects]
+        good = [place for place in places if not place.why_not]
+        good.sort(key=lambda place: (place.is_last_resort, place.effect["times"] != ONCE))
+        sure = [place for place in good if not place.is_last_resort and _is_own(place)]
+        spare = [place for place in good if place.is_last_resort and _is_own(place)][0 if sure else 1 :]
+        chosen = [
+            place for place in good if place not in spare and _source(place.effect) not in map(_source, own)
+        ]
+        room = MAX_EFFECTS - len(own)
+        self._notes += [
+            f"The passes are also in {p.label}. It is no effect: {p.why_not}." for p in places if p.why_not
+        ]
+        self._notes += [f"The passes are also in {p.label}. Another effect is more reliable." for p in spare]
+        self._notes += [
+            f"The passes are also in {p.label}. The journey has enough effects." for p in chosen[room:]
+        ]
+        taken, found = {effect["name"] for effect in own}, []
+        for place in chosen[:room]:
+            name = " ".join(place.name.replace(":", " ").split())[: MAX_NAME - 3] or "found"
+            names = [*(["stored"] if "get" not in place.effect else []), name]
+            names += [f"{name} {number}" for number in range(2, MAX_EFFECTS + 2)]
+            found.append({"name": next(name for name in names if name not in taken), **place.effect})
+            taken.add(found[-1]["name"])
+        return found
+
+
+def _is_own(place: Place) -> bool:
+    """Whether it is a store, or a page of the journey's service."""
+    effect = place.effect
+    return "get" not in effect or (effect["get"].startswith("/") and "service" not in effect)
+
+
+def _source(effect: Json) -> list[str]:
+    keys = ("service", "sql", "redis", "mongodb")
+    return [str(effect.get("get", "")).partition("?")[0], *(str(effect.get(key, "")) for key in keys)]
+
+
+def _requests(journey: Journey, pages: Sequence[str | Json]) -> list[Request]:
+    """Leaves out a page that would be no valid step of the journey."""
+    requests, document = [], replace(journey, effects=()).to_dict()
+    for page in pages:
+        steps = [*document["steps"], {"get": page} if isinstance(page, str) else page]
+        try:
+            requests.append(documents.read(document | {"steps": steps}).steps[-1])
+        except BadInput:
+            continue
+    return requests

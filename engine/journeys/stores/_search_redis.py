@@ -1,0 +1,117 @@
+"""Looks for passes in the names and values of the keys of Redis."""
+
+import re
+from collections.abc import AsyncIterator, Sequence
+from contextlib import suppress
+from typing import Any
+
+from engine.journeys._search_parts import FULL_SIZES, Place, Trace, why_not_lasting, words
+from engine.journeys.sending import Failure
+from engine.journeys.stores import SCAN_COUNT
+from engine.target import Target
+from engine.target.clients import redis_client
+from engine.wire import WireError, redis_role, without_arguments
+from engine.wire.redis import Redis, ServerError
+
+MAX_KEYS = 50_000  # of each database, whose names are read
+MAX_VALUES = 2000  # of these, whose values are read
+MAX_ELEMENTS = 5000  # of a key; a longer one is not read
+_READS = {  # by type: the command for the size, and the words of the one for all elements
+    b"list": ("LLEN", "lrange", "0", "-1"),
+    b"set": ("SCARD", "smembers"),
+    b"zset": ("ZCARD", "zrange", "0", "-1"),
+    b"hash": ("HLEN", "hgetall"),
+    b"stream": ("XLEN", "xrange", "-", "+"),
+}
+_VARYING = re.compile(r"[0-9a-f-]{16,}|\d+")
+
+
+async def places(service: Target, traces: Sequence[Trace]) -> AsyncIterator[Place]:
+    """Raises Failure where no primary can be read."""
+    why, is_read = "no node is the primary", False
+    for node in service.nodes:
+        client = redis_client(node)
+        try:
+            if (await redis_role.role(client)).name == "slave":
+                continue
+            info = b""
+            with suppress(ServerError):
+                info = await client.call("INFO")
+            for database in re.findall(r"(?m)^db(\d+):", info.decode(errors="replace")) or [client.database]:
+                await client.close()
+                client = redis_client(node)
+                client.database = database
+                search = _Search(client, service.name, traces, evicts=b"maxmemory_policy:allkeys" in info)
+                async for place in search.places():
+                    yield place
+            is_read = True
+        except (WireError, ServerError) as error:
+            why = without_arguments(error)
+        finally:
+            await client.close()
+    if not is_read:
+        raise Failure(why)
+
+
+class _Search:
+    """In one database."""
+
+    def __init__(self, client: Redis, service: str, traces: Sequence[Trace], *, evicts: bool) -> None:
+        self._client, self._service, self._traces, self._evicts = client, service, traces, evicts
+
+    async def places(self) -> AsyncIterator[Place]:
+        keys: set[str] = set()
+        cursor = b""
+        while cursor != b"0" and len(keys) < MAX_KEYS:
+            cursor, found = await self._client.call("SCAN", cursor or 0, "COUNT", SCAN_COUNT)
+            keys.update(key.decode() for key in found if key.isascii())
+        patterns = {self._pattern(key): key for key in keys}
+        for pattern, key in patterns.items():
+            if pattern:
+                yield await self._place(key, f"keys {pattern}", ["keys", pattern], self._traces[0])
+        unmarked = [key for key in keys if not self._pattern(key)]
+        for key in sorted(unmarked, key=lambda key: (bool(_VARYING.search(key)), len(key)))[:MAX_VALUES]:
+            with suppress(ServerError):
+                if place := await self._in_value(key):
+                    yield place
+
+    def _pattern(self, key: str) -> str:
+        """For all keys like this one, if its name has a mark."""
+        trace = self._traces[0]
+        mark = next((mark for mark in trace.values if mark in key), "")
+        if not mark or trace.by or trace.is_number:
+            return ""
+        before, _, after = (
+            _VARYING.sub("*", re.sub(r"[][*?\\]", r"\\\g<0>", p)) for p in key.partition(mark)
+        )
+        return f"{before}{{prefix}}{'?' * 10}{after}"
+
+    async def _in_value(self, key: str) -> Place | None:
+        kind = await self._client.call("TYPE", key)
+        if not (read := _READS.get(kind.encode() if isinstance(kind, str) else kind)):
+            return None
+        size_command, command, *rest = read
+        if (size := await self._client.call(size_command, key)) > MAX_ELEMENTS:
+            return None
+        elements: Any = await self._client.call(command, key, *rest)
+        for trace in self._traces:
+            if len(trace.within(elements)) == len(trace.values):
+                why_not = "it seems to keep only the newest entries" if size in FULL_SIZES - {5} else ""
+                if command == "lrange" and re.search(r"\b(jobs?|tasks?|wait|todo|work)$", words(key)):
+                    why_not = "it seems to be a queue"
+                return await self._place(key, f"key {key}", [command, key, *rest], trace, why_not)
+        return None
+
+    async def _place(self, key: str, what: str, command: list[str], trace: Trace, why_not: str = "") -> Place:
+        if await self._client.call("TTL", key) != -1:
+            why_not = "it expires"
+        elif self._evicts:
+            why_not = "the server evicts keys"
+        database = {"database": str(self._client.database)} if self._client.database else {}
+        return Place(
+            words(re.sub(r"\{prefix}|\\", "", command[1])),
+            f"{what} of {self._service}",
+            {"service": self._service, **database, "redis": command, **trace.keys},
+            why_not or why_not_lasting(key),
+            shows_duplicates=command[0] in ("lrange", "xrange", "hgetall") or "*" in command[1],
+        )
