@@ -9,8 +9,9 @@ from engine.experiment import journeys
 from engine.host.processes import is_local
 from engine.inspection.checks import unreachable
 from engine.inspection.protocols import HEALTH_PATHS
-from engine.journeys import trial
+from engine.journeys import templates, trial
 from engine.journeys.sites import split_url
+from engine.json_object import Json
 from engine.target import Target
 from engine.wire.words import without_secrets
 
@@ -19,9 +20,10 @@ TIMEOUT = "30s"  # the first request may start the application
 
 
 class FrontPage(NamedTuple):
-    """`service` has the page in its connection. `is_good` says that the page answers with 2xx."""
+    """`service` has the page in its connection. `request` gets it, and `is_good` says that it answers with 2xx."""
 
     service: Target
+    request: Json
     is_good: bool
     notes: tuple[str, ...] = ()
 
@@ -41,13 +43,19 @@ def find(service: Target, *, may_look_around: bool) -> FrontPage:
     if status >= 500:
         raise Unreachable(f"{answer.url} answers {status}.", "Fix the application, or enter another page.")
     if status < 300:  # a query, such as the way back from a login, may be valid only once
-        return FrontPage(with_connection(service, path=_plain(given if "?" in path else path)), True, notes)
+        checked = with_connection(service, path=_plain(given if "?" in path else path))
+        return FrontPage(checked, _request(path), True, notes)
     for health in HEALTH_PATHS if may_look_around else ():
         for below in dict.fromkeys((given.partition("?")[0].rstrip("/") + health, health)):
             if 200 <= (_get(service, below).status or 0) < 300:
-                return FrontPage(with_connection(service, path=below), True, notes)
+                return FrontPage(with_connection(service, path=below), _request(below), True, notes)
     note = f"{without_secrets(answer.url)} answers {status}, which counts as healthy. Set `path` to a better page."
-    return FrontPage(with_connection(service, path=_plain(path), status=[str(status)]), False, (*notes, note))
+    checked = with_connection(service, path=_plain(path), status=[str(status)])
+    return FrontPage(checked, _request(path) | {"status": status}, False, (*notes, note))
+
+
+def _request(path: str) -> Json:
+    return {"get": templates.sealed_url(path.replace("{", "%7B").replace("}", "%7D"))}
 
 
 def with_connection(service: Target, **values: object) -> Target:
@@ -88,7 +96,7 @@ def _redirected_path(answer: trial.Exchange) -> str:
 
 
 def _get(service: Target, path: str) -> trial.Exchange:
-    step = {"get": path.replace("{", "%7B").replace("}", "%7D"), "status": ["2xx", "3xx", "4xx", "5xx"]}
+    step = _request(path) | {"status": ["2xx", "3xx", "4xx", "5xx"]}
     journey = journeys.read({"name": "front page", "timeout": TIMEOUT, "steps": [step]})
     tried = trial.try_once(journey, [service])
     if not tried.exchanges:

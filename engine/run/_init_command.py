@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shlex
 import sys
 from argparse import Namespace
@@ -15,10 +16,10 @@ from engine.exchange.journeys import MAX_BYTES, Paste, proposal
 from engine.inspection import _serving, discovery
 from engine.inspection.checks import unreachable
 from engine.installation import ENGINE
-from engine.run import _survey, _survey_file
+from engine.run import _front_page, _survey, _survey_file
+from engine.run._front_page import FrontPage
 from engine.run._init_arguments import OUTPUT
-from engine.run._survey import Survey
-from engine.run.assess_file import Described
+from engine.run._survey import Behind, Played
 from engine.target import Target
 from engine.text import count, join
 
@@ -35,7 +36,9 @@ def init(arguments: Namespace) -> int:
         with arguments.source.open("rb") as file:
             source = file.read(MAX_BYTES + 1)
         paste = _survey.read(source, service, stores, dict(text.split("=", 1) for text in arguments.var))
-    return _write_survey(service, paste, stores, output, arguments)
+        _refuse_blanks(paste, service, stores)
+    page = _front_page.find(service, may_look_around=paste is not None)
+    return _write_file(page, paste, stores, output, arguments)
 
 
 def record(arguments: Namespace) -> int:
@@ -48,6 +51,7 @@ def record(arguments: Namespace) -> int:
         raise BadInput([Problem("--har", "Use another file than for -o.")])
     browser.find()
     service, stores = _services(arguments)
+    page = _front_page.find(service, may_look_around=True)
     _say(
         "Recording. Log in and do one thing, such as placing an order. Then close the window or press Ctrl-C."
     )
@@ -57,7 +61,15 @@ def record(arguments: Namespace) -> int:
         _say(f"Saved {har}. It has your passwords and cookies in clear text.")
     if not output:
         return READY
-    return _write_survey(service, _survey.read(recording, service, stores), stores, output, arguments)
+    return _write_file(page, _survey.read(recording, service, stores), stores, output, arguments)
+
+
+def _refuse_blanks(paste: Paste, service: Target, stores: Sequence[Target]) -> None:
+    """Before anything is sent."""
+    notes = proposal.propose(paste, service, stores).notes
+    if blanks := [found[1] for note in notes if (found := re.match(r"Replace \{(\w+)\} by", note.message))]:
+        remedy = "Add --var NAME=VALUE." if paste.kind == "postman" else "Write the value into the file."
+        raise Refused(f"The file has no value for {join(blanks)}.", remedy)
 
 
 def _services(arguments: Namespace) -> tuple[Target, list[Target]]:
@@ -86,25 +98,25 @@ def _store(url: str) -> Target:
     return store
 
 
-def _write_survey(
-    service: Target, paste: Paste | None, stores: Sequence[Target], output: Path, arguments: Namespace
+def _write_file(
+    page: FrontPage, paste: Paste | None, stores: Sequence[Target], output: Path, arguments: Namespace
 ) -> int:
-    if paste and not _is_allowed(paste, ask=not arguments.yes and sys.stdin.isatty()):
-        journey = proposal.propose(paste, service, stores).document
-        survey = replace(_survey.survey(service, None, stores), journey=journey, error="It was not played.")
-        status = NOT_PLAYED
-    else:
-        survey = _survey.survey(service, paste, stores, tell=lambda text: _say(f"{text} …"))
-        status = FAILED if survey.error else READY
-    _write(output, _survey_file.text_of(survey, shlex.quote(str(output))), force=arguments.force)
-    _report(survey)
-    Described.read(output)
-    if survey.error:
-        print(f"error: The journey is not proved. {survey.error}", file=sys.stderr)
-        _say(f"Wrote {output}. Correct its journey before you assess it.")
-    else:
-        _say(f"Wrote {output}. Next: {ENGINE} assess {shlex.quote(str(output))}")
-    return status
+    is_declined = bool(paste and not _is_allowed(paste, ask=not arguments.yes and sys.stdin.isatty()))
+    learning = _survey.learning(page.service, stores)
+    played, behind = _survey.play(
+        page, None if is_declined else paste, stores, learning, lambda text: _say(f"{text} …")
+    )
+    if paste and is_declined:
+        played = _survey.unplayed(paste, page.service, stores, "It was not played.")
+    file = shlex.quote(str(output))
+    _write(output, _survey_file.text_of(played, behind, file), force=arguments.force)
+    _report(played, behind)
+    if played.error:
+        _say(f"Wrote {file}. Check its journey before you assess it.")
+        print(f"error: The journey is not proved. {played.error}", file=sys.stderr)
+        return NOT_PLAYED if is_declined else FAILED
+    _say(f"Wrote {file}. Next: {ENGINE} assess {file}")
+    return READY
 
 
 def _is_allowed(paste: Paste, *, ask: bool) -> bool:
@@ -122,24 +134,26 @@ def _is_allowed(paste: Paste, *, ask: bool) -> bool:
         return False
 
 
-def _report(survey: Survey) -> None:
-    for service in survey.services:
+def _report(played: Played, behind: Behind) -> None:
+    for note in played.notes:
+        print(f"note: {note}", file=sys.stderr)
+    for service in behind.services:
         if service.depends_on:
             _say(f"{service.name} calls {join(service.depends_on)}")
-        for address in survey.outside.get(service.name, ()):
+        for address in behind.outside.get(service.name, ()):
             _say(
                 f"{service.name} calls {address} on another host, which gets no fault until you uncomment it"
             )
-    if len(survey.services) == 1 and not survey.outside and not survey.services[0].depends_on:
-        _say(f"No calls of {survey.services[0].name} were seen.")
-    if survey.journey and not survey.error:
-        effects = [effect["name"] for effect in survey.journey.get("effects", ())]
-        steps = count(len(survey.journey["steps"]), "step")
+    if not behind.outside and not behind.services[0].depends_on:
+        _say(f"No calls of {behind.services[0].name} were seen.")
+    if any(map(_survey.needs_login, behind.services)):
+        _say("To give a store its login, add --store URL or edit the file.")
+    if played.journey and not played.error:
+        effects = [effect["name"] for effect in played.journey.get("effects", ())]
+        steps = count(len(played.journey["steps"]), "step")
         _say(
-            f"Journey {survey.journey['name']} works: {steps}, effects: {join(effects) if effects else 'none'}"
+            f"Journey {played.journey['name']} works: {steps}, effects: {join(effects) if effects else 'none'}"
         )
-    for note in survey.notes:
-        print(f"note: {note}", file=sys.stderr)
 
 
 def _say(text: str) -> None:

@@ -1,4 +1,4 @@
-"""A survey as a file for `assess`, with the comments that help to change it."""
+"""The services and the journey of `init` as a file for `assess`, with the comments that help to change it."""
 
 import json
 import textwrap
@@ -9,40 +9,39 @@ import yaml
 
 from engine import credentials
 from engine.json_object import Json
-from engine.run._survey import Survey
+from engine.run._survey import Behind, Played, needs_login
 from engine.target import Target
 
 WIDTH = 110  # characters of a comment
 
 
-def text_of(survey: Survey, file: str) -> str:
-    return "".join(_lines(survey, file))
+def text_of(played: Played, behind: Behind, file: str) -> str:
+    return "".join(_lines(played, behind, file))
 
 
-def _lines(survey: Survey, file: str) -> Iterator[str]:
+def _lines(played: Played, behind: Behind, file: str) -> Iterator[str]:
+    entry = behind.services[0]
     yield _comment(f"Run: chaosboard assess {file}")
-    if credentials.SEALED in json.dumps([survey.journey, *(each.to_dict() for each in survey.services)]):
+    if credentials.SEALED in json.dumps([played.journey, *(each.to_dict() for each in behind.services)]):
         yield _comment(
             "A sealed: value opens only on this host, for this user. Elsewhere, write env:NAME instead."
         )
-    yield _block({"target": survey.services[0].name})
+    yield _block({"target": entry.name})
     yield "fail_on: defects  # risks, such as a single node, pass\n\ntargets:\n"
-    for service in survey.services:
-        yield from _service(
-            service, survey.outside.get(service.name, ()), is_entry=service is survey.services[0]
-        )
-    if survey.journey:
+    for service in behind.services:
+        yield from _service(service, behind.outside.get(service.name, []), is_entry=service is entry)
+    if played.journey:
         yield "\njourneys:\n"
-        if survey.error:
-            yield _comment(f"Not proved: {survey.error}", 2)
-        yield from _journey(survey.journey)
+        if played.error:
+            yield _comment(f"Not proved: {played.error}", 2)
+        yield from _journey(played.journey)
 
 
-def _service(service: Target, outside: tuple[str, ...], *, is_entry: bool) -> Iterator[str]:
+def _service(service: Target, outside: list[str], *, is_entry: bool) -> Iterator[str]:
     described: Json = dict(service.to_dict())
     yield f"  - {_block({'name': service.name})}"
     yield _block({"kind": service.kind}, 4)
-    if service.connection.port_only and service.kind != "http":
+    if needs_login(service):
         yield _comment(
             "Replace port_only by user, password and database for full checks, and to read effects.", 4
         )
