@@ -30,15 +30,15 @@ from engine.journeys import (
     stores,
     templates,
 )
+from engine.journeys import MAX_EFFECTS as MAX_EFFECTS
+from engine.journeys import MAX_NAME as MAX_NAME
 from engine.journeys.sites import split_url
 from engine.json_object import Json
 from engine.parameters import build
 from engine.text import join
 from engine.wire import expected
 
-MAX_NAME = 60  # characters
 MAX_REQUESTS = 50  # of the setup, and of the steps
-MAX_EFFECTS = 10
 MAX_PLACEHOLDERS = 1000  # of one request
 MAX_USERS = 1000
 MIN_RATE, MAX_RATE = 0.1, 10_000.0  # passes a second

@@ -25,6 +25,8 @@ REDIS_READS = (
     "GET", "HGET", "HGETALL", "HKEYS", "HMGET", "HVALS", "KEYS", "LRANGE", "MGET", "SMEMBERS", "SORT_RO", "XRANGE",
     "XREVRANGE", "ZRANGE", "ZRANGEBYSCORE", "ZREVRANGE",
 )  # fmt: skip
+MAX_NAME = 60  # characters
+MAX_EFFECTS = 10
 RATE = 5.0  # passes a second
 TIMEOUT = 5.0  # seconds for each request
 WITHIN = 10.0  # seconds that an effect may take

@@ -1,14 +1,13 @@
 """Finds where the passes of a journey have arrived, and proposes each lasting place as an effect. It only reads."""
 
 import asyncio
+import re
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import replace
 
 from engine import kinds
-from engine.errors import BadInput, EngineError
-from engine.experiment import journeys as documents
-from engine.experiment.journey_reader import MAX_EFFECTS, MAX_NAME
-from engine.journeys import AT_LEAST_ONCE, ONCE, Journey, Request
+from engine.errors import EngineError
+from engine.journeys import AT_LEAST_ONCE, MAX_EFFECTS, MAX_NAME, ONCE, Effect, Journey, Request, templates
 from engine.journeys._page_search import PageSearch
 from engine.journeys._search_parts import Place, Trace, traces
 from engine.journeys.effects import EffectReader
@@ -108,7 +107,7 @@ class _Search:
                 f"Reading {place.label} takes more than {VERIFY_TIMEOUT:g} s, too long for an effect."
             )
             return None
-        except (Failure, EngineError, BadInput):
+        except (Failure, EngineError):
             return None
         if not all(counts):
             return replace(place, why_not="it does not keep every pass") if any(counts) else None
@@ -117,8 +116,7 @@ class _Search:
 
     async def _counts(self, document: Json) -> list[int]:
         """How often the effect lists each pass."""
-        effects = [{"name": "found", **document, "times": AT_LEAST_ONCE}]
-        (effect,) = documents.read(self._journey.to_dict() | {"effects": effects}).effects
+        effect = _effect(document)
         marks = [str(values["mark"]) for values in self._passes]
         listed = {
             prefix: await EffectReader(effect, self._player, Marks(prefix, 0)).read()
@@ -165,13 +163,35 @@ def _source(effect: Json) -> list[str]:
     return [str(effect.get("get", "")).partition("?")[0], *(str(effect.get(key, "")) for key in keys)]
 
 
+def _request(page: Json) -> Request:
+    headers = {str(name): str(value) for name, value in page.get("headers", {}).items()}
+    others = {key: page[key] for key in ("service", "ca", "verify") if key in page}
+    return Request("GET", str(page["get"]), headers, **others)
+
+
+def _effect(document: Json) -> Effect:
+    return Effect(
+        "found",
+        request=_request(document) if "get" in document else None,
+        redis=tuple(document.get("redis", ())),
+        store="mongodb" if "mongodb" in document else "",
+        query=document.get("mongodb", ""),
+        **{
+            key: document[key]
+            for key in ("sql", "service", "database", "find", "next", "by")
+            if key in document
+        },
+    )
+
+
 def _requests(journey: Journey, pages: Sequence[str | Json]) -> list[Request]:
-    """Leaves out a page that would be no valid step of the journey."""
-    requests, document = [], replace(journey, effects=()).to_dict()
-    for page in pages:
-        steps = [*document["steps"], {"get": page} if isinstance(page, str) else page]
-        try:
-            requests.append(documents.read(document | {"steps": steps}).steps[-1])
-        except BadInput:
-            continue
-    return requests
+    """Leaves out a page that reads a secret of this host, unless the journey may read it already."""
+    documents = [{"get": page} if isinstance(page, str) else page for page in pages]
+    allowed = {*templates.references([request.sent for request in journey.requests])}
+    requests = (_request(document) for document in documents if "get" in document)
+    return [
+        request
+        for request in requests
+        if re.fullmatch(r"(/|https?://)\S*", request.url)
+        and allowed.issuperset(templates.references(request.sent))
+    ]

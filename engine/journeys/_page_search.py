@@ -8,6 +8,7 @@ from typing import Any
 
 import orjson
 
+from engine.errors import EngineError
 from engine.journeys import MARKS, Effect, Journey, Request, _html, _paging, templates
 from engine.journeys._html_rows import Rows
 from engine.journeys._paging_search import SIZES, PagingSearch, has_number, lists_in
@@ -41,7 +42,7 @@ class PageSearch:
                 requests.setdefault((usable.service, usable.url), usable)
         for request in list(requests.values())[:MAX_URLS]:
             is_of_pass = self._of_pass & {*templates.names(request.url)}
-            with suppress(Failure):  # most of these pages are guesses
+            with suppress(Failure, EngineError, ValueError):  # most of these pages are guesses
                 if place := await (self._page_of_pass(request) if is_of_pass else self._list(request)):
                     yield place
 
