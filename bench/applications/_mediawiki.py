@@ -90,4 +90,4 @@ def browse(page: Page) -> None:
     page.get_by_role("link", name="Lighthouse").first.wait_for()
 
 
-MEDIAWIKI = Application("mediawiki", URL, ("php-fpm.sock", ":3306"), up, count, browse=browse)
+MEDIAWIKI = Application("mediawiki", URL, ("php-fpm", ":3306"), up, count, browse=browse)
