@@ -14,7 +14,8 @@ PASSWORD = "tide-and-lantern-73"  # of logins that exist only in the namespace o
 class Application:
     """`up` starts it and returns its version. A user either browses it, or pastes the commands that `paste` has run.
 
-    The truth: `calls` has the port of each server behind `url`, or its program if it has none, and `count` asks the store how many things were created.
+    The truth: `calls` has the port of each server behind `url`, or its program if it has none.
+    `count` asks the store how many things were created.
     """
 
     name: str
