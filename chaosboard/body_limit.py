@@ -5,6 +5,7 @@ import io
 import shutil
 import tempfile
 from collections.abc import Awaitable, Callable
+from fnmatch import fnmatchcase
 from typing import Any
 
 from channels.db import database_sync_to_async
@@ -65,7 +66,8 @@ def _why_refused(path: str, length: str, chunked: bool) -> tuple[int, str] | Non
         return 411, "Say how long the request is: send Content-Length, not chunks."
     if length and not (length.isascii() and length.isdecimal() and len(length) < 20):
         return 400, "Content-Length is not a number."
-    size, limit = int(length or 0), settings.CHAOSBOARD_LARGE.get(path, settings.DATA_UPLOAD_MAX_MEMORY_SIZE)
+    larger = (most for pattern, most in settings.CHAOSBOARD_LARGE.items() if fnmatchcase(path, pattern))
+    size, limit = int(length or 0), next(larger, settings.DATA_UPLOAD_MAX_MEMORY_SIZE)
     if size > limit:
         return 413, (
             f"That is too large: {size / 1e6:.1f} MB were sent, and chaosboard takes"

@@ -222,6 +222,7 @@ CHAOSBOARD_ATTACHMENT_LIMIT = 10_000_000
 CHAOSBOARD_LARGE = {
     "/attachments/add/": CHAOSBOARD_ATTACHMENT_LIMIT + 100_000,  # the form around the file
     "/services/journeys/add/": 51_000_000,  # a HAR file, and the form around it
+    "/api/v1/services/*/journeys/read": 100_000_000,  # the same file, escaped as a text in JSON
     "/consistency/add/": CHAOSBOARD_HISTORY_LIMIT,
     "/histories/add/": CHAOSBOARD_HISTORY_LIMIT,  # leads to the one above
     "/api/v1/histories": CHAOSBOARD_HISTORY_LIMIT,

@@ -108,6 +108,16 @@ def load_json(text: str | bytes) -> Any:
     return data
 
 
+def check_depth(data: Any) -> None:
+    """Raises BadInput for a document that nests too deeply, as one that was joined from several may."""
+    level = [data]
+    for _ in range(MAX_DEPTH + 1):
+        nested = (value for value in level if isinstance(value, dict | list))
+        level = [part for value in nested for part in (value.values() if isinstance(value, dict) else value)]
+    if level:
+        raise _refusal(f"lists and mappings are nested more than {MAX_DEPTH} deep")
+
+
 def check_size(data: Any) -> None:
     """Raises BadInput for a document with too many parts, or too much text, wherever it comes from."""
     waiting, characters = [data], 0

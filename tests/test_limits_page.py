@@ -65,6 +65,7 @@ def limits() -> dict[str, list[float]]:
             value("apps.journeys.pasting.MAX_OFFERED"),
             value("engine.exchange.journeys.MAX_YAML_PARTS"),
         ],
+        "`poll`": [value(f"{journeys}.MAX_POLL")],
         "*Try*": [value("apps.journeys.services.MAX_TRY")],
         "monitoring interval": [
             value("apps.journeys.services.INTERVALS")[0],

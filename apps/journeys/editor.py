@@ -7,7 +7,7 @@ from typing import Any
 import orjson
 from django.http import QueryDict
 
-from apps.journeys.forms import PARTS, JourneyForm, RequestForm, RequestForms, YamlForm
+from apps.journeys.forms import KINDS, PARTS, JourneyForm, RequestForm, RequestForms, YamlForm
 from apps.targets.models import Target
 from engine import document
 from engine.credentials import SEALED
@@ -87,7 +87,7 @@ class Editor:
             number, _, key = rest.partition(".")
             key = key.partition(".")[0]
             if row := self._rows.get(f"{part}.{number}"):
-                named = {"json": "body", "form": "body", row.cleaned_data.get("source"): "address"}.get(
+                named = {**dict.fromkeys(KINDS, "body"), row.cleaned_data.get("source"): "address"}.get(
                     key, key
                 )
                 row.add_error(named if named in row.fields else None, problem.message)

@@ -20,7 +20,15 @@ SOURCES = {
     "command": "Command",
 }
 TIMES = {"once": "Exactly once", "at-least-once": "At least once", "at-most-once": "At most once"}
-OF_EFFECTS = ("name", "find", "times", "within", "requires", "next", "database")
+OF_EFFECTS = ("name", "find", "times", "within", "requires", "next", "database", "by")
+KINDS = {
+    "json": "JSON",
+    "form": "Form fields, written as JSON",
+    "multipart": "Fields and files, written as JSON",
+    "body": "Text",
+    "base64": "Bytes, written as Base64",
+}
+AS_TEXT = ("body", "base64")
 CODE = {"class": "mono", "spellcheck": "false", "autocapitalize": "off", "autocomplete": "off"}
 
 
@@ -91,8 +99,11 @@ class RequestForm(forms.Form):
     status = _text("Good status", example="2xx")
     headers = _text("Headers", "One on each line, as in Authorization: Bearer {token}.", rows=3)
     keep = _text("Keep from the answer", "One on each line, as in token: data.token.", rows=3)
-    kind = _choice("Body format", {"json": "JSON", "form": "Form fields, written as JSON", "body": "Text"})
+    kind = _choice("Body format", KINDS)
     body = _text("Body", "Write {mark} for a word that is unique in each pass.", rows=5, strip=False)
+    redirects_to = _text("Redirects to", "A path such as /orders/*.")
+    poll = _text("Poll for", "Repeats the request until its answer is good, for example 30s.")
+    by = _text("Kept id", "Stands for the mark, for example id.")
     name = _text("Effect name", "What happened to a pass, for example charged.")
     times = _choice("Each mark arrives", TIMES)
     find = _text("Entries in the answer", "JMESPath, for example items[].ref.", "The whole list")
@@ -115,7 +126,7 @@ class RequestForm(forms.Form):
         source = next((key for key in (*SOURCES, *store_labels()) if key in rest), "get")
         kind = next((key for key in BODIES if key in rest), "json")
         address, body, status = rest.pop(source, ""), rest.pop(kind, None), rest.pop("status", "")
-        if body is not None and kind != "body":
+        if body is not None and kind not in AS_TEXT:
             body = orjson.dumps(body, option=orjson.OPT_INDENT_2).decode()
         lines = {
             key: "\n".join(f"{n}: {v}" for n, v in rest.pop(key, {}).items()) for key in ("headers", "keep")
@@ -143,6 +154,8 @@ class RequestForm(forms.Form):
         body = data.get("body", "")
         if not body.strip() or not data.get("part"):
             data["body"] = None
+        elif data.get("kind") == "base64":
+            data["body"] = "".join(body.split())
         elif data.get("kind") == "body":  # browsers send each line break as CR LF, which only multipart needs
             data["body"] = body if "multipart/" in str(data.get("headers")) else body.replace("\r\n", "\n")
         else:
@@ -156,9 +169,9 @@ class RequestForm(forms.Form):
         """Without the fields that the page hides for this role and source."""
         data = dict(self.cleaned_data)
         part, source, address, kind, body = map(data.pop, ("part", "source", "address", "kind", "body"))
-        hidden = ["keep"] if part == "effects" else [*OF_EFFECTS]
+        hidden = ["keep", "poll"] if part == "effects" else [*OF_EFFECTS]
         hidden += (
-            ["headers", "status", *(["service"] if source == "command" else ["find"])]
+            ["headers", "status", "redirects_to", *(["service"] if source == "command" else ["find"])]
             if source not in METHODS
             else []
         )
@@ -181,11 +194,12 @@ def _joined(data: Json) -> Json:
 def _facts(request: Json) -> list[str]:
     """What a folded request does with marks and kept values."""
     sent = {key: value for key, value in request.items() if key in (*METHODS, "headers", *BODIES)}
-    fields = fields_of(request.get("json") or request.get("form"))
+    fields = fields_of(request.get("json") or request.get("form") or request.get("multipart"))
     carrier = next((f" in {path}" for path, text in fields.items() if "{mark}" in text), "")
     used = [name for name in dict.fromkeys(templates.names(sent)) if name != "uuid"]
     facts = [f"Sends {{{name}}}{carrier if name == 'mark' else ''}" for name in used]
     facts += [f"Keeps {{{name}}}" for name in request.get("keep", ())]
+    facts += [f"Polls for {request['poll']}"] if request.get("poll") else []
     if request.get("name"):
         facts.append(f"Each pass is {request['name']} {TIMES.get(request.get('times', 'once'), '').lower()}")
     return facts + ([f"On {request['service']}"] if request.get("service") else [])

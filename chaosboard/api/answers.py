@@ -19,10 +19,13 @@ from engine.json_object import Json
 UNAUTHORIZED = "Sign in, or send an API token in Authorization: Bearer."
 
 
-def body(request: HttpRequest) -> Json:
-    """The JSON object in the body. Raises BadInput, also for texts that no database stores."""
+def body(request: HttpRequest, *, large: bool = False) -> Json:
+    """The JSON object in the body. Raises BadInput, also for texts that no database stores.
+
+    `large` is for the paths in CHAOSBOARD_LARGE, whose size `body_limit` has checked.
+    """
     try:
-        data = document.load_json(request.body)
+        data = document.load_json(request.read() if large else request.body)
     except RawPostDataException:
         raise BadInput([Problem("", "the body is a form; send JSON as application/json")]) from None
     if not isinstance(data, dict):

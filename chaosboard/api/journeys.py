@@ -96,10 +96,10 @@ def create(request: HttpRequest, pk: int) -> Any:
     ),
 )
 def read(request: HttpRequest, pk: int) -> Any:
-    target, data = get_object_or_404(Target, pk=pk), body(request)
+    target, data = get_object_or_404(Target, pk=pk), body(request, large=True)
     if not isinstance(data.get("text", ""), str):
         raise BadInput([Problem("text", "must be a text")])
-    paste = pasting.read(data["text"], target) if "text" in data else pasting.fetch(target)
+    paste = pasting.read(data["text"].encode(), target) if "text" in data else pasting.fetch(target)
     numbered = dict(enumerate(paste.calls, 1))
     chosen = data.get("requests", [n for n, call in numbered.items() if pasting.is_preselected(call, paste)])
     if not isinstance(chosen, list) or not all(isinstance(n, int) and n in numbered for n in chosen):

@@ -25,6 +25,11 @@ def unfinished_wait(observation: Observation) -> float | None:
     return max(filter(None, (calls.waiting_for, calls.died_after)), default=None) if calls else None
 
 
+def polling(seen: Observation) -> list[str]:
+    """Returns the journeys whose passes last longer and make more calls by themselves while they wait."""
+    return [journey.name for journey in seen.plan.journeys if any(step.poll for step in journey.steps)]
+
+
 def endless_wait(seen: Observation) -> float | None:
     """How long a call had waited at the rollback, if that is too long. Where calls don't show it, a pass may."""
     calls = seen.calls
@@ -38,6 +43,7 @@ def endless_wait(seen: Observation) -> float | None:
         for journey in seen.journeys
         if journey.under.longest is not None
         and seen.chain(journey)
+        and (journey.under.timed_out or journey.name not in polling(seen))
         # A pass that began later may only have queued behind passes that did give up.
         and journey.under.longest
         >= max(NO_TIMEOUT, seen.duration - FIRST_CALL - 1 / rates.get(journey.name, 1))

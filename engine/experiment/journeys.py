@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from engine.document import Lines
+from engine.document import Lines, check_depth
 from engine.errors import BadInput, Problem
 from engine.experiment import Expect, Experiment, dependents
 from engine.experiment.from_document import MAX_JOURNEYS, ExperimentReader
@@ -47,6 +47,7 @@ def states(experiment: Experiment) -> tuple[JourneyState, ...]:
 
 def read(document: object, lines: Lines | None = None) -> Journey:
     """One journey, with its secrets sealed. Raises BadInput with every problem, at places such as `steps.0.post`."""
+    check_depth(document)
     reader = ExperimentReader({f".{place}".rstrip("."): line for place, line in (lines or {}).items()})
     journey = reader.journey(document, "")
     if reader.problems:

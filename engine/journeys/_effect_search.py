@@ -55,9 +55,9 @@ class _Search:
     async def run(self, pages: Sequence[Request]) -> tuple[list[Json], list[str]]:
         await asyncio.sleep(SETTLING)
         sources = {
-            f"service {service.name}": places
+            f"service {service.name}": in_store
             for service in self._player.sites.services.values()
-            if (places := self._in_store(service))
+            if (in_store := self._in_store(service))
         }
         sources["the pages"] = PageSearch(self._player, self._passes, self._traces).places(pages)
         found = await asyncio.gather(*(self._collect(*source) for source in sources.items()))

@@ -37,7 +37,7 @@ class Ids:
         self._older: Counter[int | str] | None = None  # entries that no pass explained at the first reading
 
     def _passes(self) -> dict[str, list[int]]:
-        passes = defaultdict(list)
+        passes: dict[str, list[int]] = defaultdict(list)
         for mark, values in self._kept.items():
             for value in scalars(values.get(self._name)):
                 passes[value] += self._marks.numbers_in(mark)

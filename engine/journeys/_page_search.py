@@ -101,7 +101,7 @@ class PageSearch:
             lists = {}
         if not any(lists.values()):
             trace = next((t for t in self._traces if t.is_distinct and t.within(answer.text)), None)
-            return trace and _place(request, trace.keys)
+            return _place(request, trace.keys) if trace else None
         marks = [trace for trace in self._traces if trace.is_distinct]
         path = max(lists, key=lambda path: (any(t.within(lists[path]) for t in marks), len(lists[path])))
         paging = PagingSearch(lambda url: self._get(replace(request, url=url)), request.url, answer, path)

@@ -1,7 +1,7 @@
 from typing import NamedTuple
 
 from engine.assessment import kinds, paths
-from engine.assessment.call_signs import calls_of, spread
+from engine.assessment.call_signs import calls_of, polling, spread
 from engine.assessment.observations import Observation, Seen, latest_of
 from engine.assessment.plan_parts import DOWN
 from engine.assessment.questions import RETRY_AFTER, Trait
@@ -9,6 +9,7 @@ from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome,
 from engine.judge.call_result import CallsUnderFault
 
 MAX_ATTEMPTS, MAX_HASTY_ATTEMPTS = 5.5, 4.5  # times the usual calls of a pass, with backoff and without
+QUICK_POLLS = 5  # of a step, beyond one a second
 LOOP_FACTOR = 10  # times the usual calls, where no pass waits for them
 LOOP_RATE, WORKER_LOOP_RATE = 50, 150  # calls per second; a worker retries all of its jobs side by side
 
@@ -28,6 +29,12 @@ class RetryStorm(Rule):
         if not (calls := observation.calls) or calls.calls_per_pass is None:
             return _uncounted(observation, history)
         storms = _storms(observation)
+        polled = [
+            storm for storm in storms if _polls_explain(observation, storm.journey, storm.calls, storm.usual)
+        ]
+        storms = [storm for storm in storms if storm not in polled]
+        if not storms and (polled or _is_loop_of_polls(observation, calls)):
+            return NotMeasured("Retries: they can't be told from the polls of a journey")
         if storms:
             first = storms[0]
             instead = f" instead of {first.usual:,g}" if first.usual else ""
@@ -67,6 +74,20 @@ def _storms(observation: Observation) -> list[_Storm]:
         if (own := calls_of(observation, journey)) and own.calls and own.calls > most * max(own.usual or 0, 1)
     ]
     return sorted(storms, key=lambda storm: -storm.calls)
+
+
+def _polls_explain(observation: Observation, journey: Seen, calls: float, usual: float | None) -> bool:
+    """Whether the polls of the longest pass could have made that many calls without a retry."""
+    if journey.name not in polling(observation):
+        return False
+    return calls <= (MAX_ATTEMPTS + (journey.under.longest or 0.0) + QUICK_POLLS) * max(usual or 0.0, 1.0)
+
+
+def _is_loop_of_polls(observation: Observation, calls: CallsUnderFault) -> bool:
+    return bool(_loop(observation, calls)) and any(
+        _polls_explain(observation, journey, calls.calls_per_pass or 0.0, calls.usual_calls_per_pass)
+        for journey in observation.journeys
+    )
 
 
 def _is_hasty(observation: Observation, calls: CallsUnderFault, storms: list[_Storm]) -> bool:

@@ -106,11 +106,13 @@ def test_nothing_is_lost_between_the_form_and_yaml(admin_client: Client, shop: T
         },
         {"put": "/b", "body": "\n<a>\n {mark}</a>\n", "keep": {"n": "regex:(a: \\d)"}, "service": "db"},
         {"patch": "https://a.test/", "json": [0, None], "verify": False, "headers": {"Cookie": "a=b"}},
+        {"post": "/d", "multipart": {"f": {"filename": "a", "base64": "AAE="}}, "redirects_to": "/d/*"},
+        {"put": "/e", "base64": "AAE=", "poll": "30s"},
     ]
     effects = [
         {"name": "a", "service": "db", "sql": "select ref -- all\nfrom t", "database": "x", "within": "20s"},
         {"name": "b", "command": ["grep", "a b", "log"], "times": "at-least-once", "find": "[]"},
-        {"name": "c", "get": "/c", "next": "next"},
+        {"name": "c", "get": "/c", "next": "next", "by": "n"},
         {"name": "d", "service": "db", "mongodb": 'orders {"state": "paid"}', "database": "x"},
     ]
     more = {
