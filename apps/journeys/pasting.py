@@ -4,11 +4,15 @@ import asyncio
 from dataclasses import replace
 from itertools import count
 
+from apps.journeys import services
 from apps.journeys.models import Journey
+from apps.rights import By
 from apps.targets.models import Target
 from apps.targets.services import complete
 from engine.exchange import journeys
 from engine.exchange.journeys import Call, Paste, finding, proposal
+from engine.exchange.journeys._replay import Proof, with_notes
+from engine.exchange.journeys.draft import OF_THE_CLIENT
 from engine.exchange.journeys.proposal import Proposal
 from engine.target import Target as EngineTarget
 from engine.wire.words import without_secrets
@@ -31,7 +35,17 @@ def fetch(target: Target) -> Paste:
 
 def is_preselected(call: Call, paste: Paste) -> bool:
     """Who pastes a command has chosen it. Of a recording, what changes data waits for a person's choice."""
-    return paste.kind == "curl" or (paste.kind == "har" and not call.changes_data)
+    return paste.kind == "curl" or (paste.kind != "openapi" and not call.changes_data)
+
+
+def lean(call: Call) -> Call:
+    """Without the values of the headers that a journey never sends, so that a page can hold many calls."""
+    needed = ("origin", "referer", "accept-language")
+    headers = {
+        name: "" if OF_THE_CLIENT.fullmatch(name) and name.lower() not in needed else text
+        for name, text in call.headers.items()
+    }
+    return replace(call, headers=headers)
 
 
 def shown(call: Call) -> str:
@@ -49,6 +63,13 @@ def propose(paste: Paste, target: Target) -> Proposal:
     )
     free = next(one for i in count(1) if (one := f"{name} {i}".removesuffix(" 1")) not in taken)
     return replace(proposed, document=proposed.document | {"name": free})
+
+
+def prove(paste: Paste, target: Target, by: By) -> Proof:
+    """Sends all calls several times, so ask for consent first. `services.save` takes the document. Raises an EngineError."""
+    proposed = propose(paste, target)
+    checked = services.check(proposed.document, target, by)
+    return with_notes(services.prove(checked, target, is_proposed=True), proposed.notes)
 
 
 def _others(target: Target) -> list[EngineTarget]:

@@ -11,12 +11,14 @@ from apps import rights
 from apps.accounts.visibility import all_that_is_seen
 from apps.journeys.models import Journey
 from apps.rights import By
+from apps.targets.dependencies import dependent_keys, needed_by
 from apps.targets.hidden import neutral
 from apps.targets.models import Target
 from apps.targets.services import complete
-from engine import units
+from engine import kinds, units
 from engine.document import Lines, check_size, line_of
 from engine.errors import BadInput, Problem, Unreachable
+from engine.exchange.journeys._replay import Proof, prove_document
 from engine.experiment import journeys
 from engine.experiment.from_document import MAX_JOURNEYS
 from engine.journeys import Effect, Request, trial
@@ -27,6 +29,8 @@ from engine.target import Target as EngineTarget
 MONITOR = "monitor"  # the key of a journey that only the board knows
 INTERVALS = (5.0, 86400.0)  # seconds between two passes of the monitor: the shortest and the longest
 MAX_TRY = 60.0  # seconds
+MAX_PROOF = 240.0  # seconds
+MAX_STORES = 8  # in which effects are searched
 
 
 class Checked(NamedTuple):
@@ -190,3 +194,23 @@ def try_once(checked: Checked, target: Target) -> trial.Trial:
         return asyncio.run(asyncio.wait_for(trial.perform(checked.definition, services), MAX_TRY))
     except TimeoutError:
         raise Unreachable(f"The journey did not end within {MAX_TRY:g} s.", "Lower its timeout.") from None
+
+
+def prove(checked: Checked, target: Target, *, is_proposed: bool = False) -> Proof:
+    """Sends several passes, corrects the journey and searches its effects. Raises an EngineError as `try_once` does."""
+    others = {other.pk: other.to_engine() for other in (*checked.others, *_stores(target)) if other != target}
+    document = checked.definition.to_dict()
+    proving = prove_document(document, target.to_engine(), [*others.values()], is_proposed=is_proposed)
+    try:
+        proof = asyncio.run(asyncio.wait_for(proving, MAX_PROOF))
+    except TimeoutError:
+        raise Unreachable(f"The passes did not end within {MAX_PROOF:g} s.", "Use fewer requests.") from None
+    return replace(proof, document=proof.document | _monitoring(checked.every))
+
+
+def _stores(target: Target) -> list[Target]:
+    """Those that the service depends on, or else those of its environment. Only such as the caller may change."""
+    stores = [row for row in complete() if kinds.of(row.kind).stores]
+    arrows = needed_by()
+    needed = [row for row in stores if target.pk in dependent_keys(row.pk, arrows)]
+    return (needed or [row for row in stores if row.environment == target.environment])[:MAX_STORES]

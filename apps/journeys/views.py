@@ -1,5 +1,6 @@
 from collections.abc import Sequence
 from dataclasses import asdict
+from typing import Any
 
 import orjson
 from django.contrib import messages
@@ -13,11 +14,12 @@ from apps.journeys.forms import PasteForm
 from apps.journeys.models import Journey
 from apps.targets.models import Target
 from apps.targets.services import complete
-from engine import credentials
+from engine import credentials, document
 from engine.errors import BadInput, EngineError, Problem
 from engine.exchange.journeys import Call, Paste
-from engine.exchange.journeys.proposal import is_login, narrowed
-from engine.journeys.trial import Trial
+from engine.exchange.journeys._replay import Proof
+from engine.exchange.journeys.proposal import is_login
+from engine.journeys import store_labels, templates
 from engine.json_object import Json
 
 page = require_http_methods(["GET", "HEAD", "POST"])
@@ -56,7 +58,7 @@ def _offer(request: HttpRequest, target: Target, paste: Paste) -> HttpResponse:
             "path": pasting.shown(call),
             "login": is_login(call),
             "chosen": pasting.is_preselected(call, paste),
-            "sealed": credentials.seal(orjson.dumps(asdict(call)).decode()),
+            "sealed": credentials.seal(orjson.dumps(asdict(pasting.lean(call))).decode()),
         }
         for call in paste.calls
     ]
@@ -71,12 +73,13 @@ def _chosen(request: HttpRequest) -> Paste:
         calls = []
     if not calls:
         raise BadInput([Problem("", "No request was selected. Go back and select at least one.")])
-    return Paste("har" if request.POST.get("kind") == "har" else "openapi", calls)
+    kind = request.POST.get("kind")
+    return Paste(kind if kind in ("har", "postman") else "openapi", calls)
 
 
 def _propose(request: HttpRequest, target: Target, paste: Paste) -> HttpResponse:
     proposal = pasting.propose(paste, target)
-    return _show(request, target, None, Editor(target, proposal.document), proposal.notes)
+    return _show(request, target, None, Editor(target, proposal.document), proposal.notes, is_proposed=True)
 
 
 @page
@@ -94,20 +97,28 @@ def edit(request: HttpRequest, pk: int) -> HttpResponse:
         return _show(request, row.target, row, Editor(row.target, services.documents([row])[0]))
     if "mode" in request.POST:
         return _act(request, row.target, row)
-    editor = Editor(row.target, stored := services.documents([row])[0])  # Try on the page of the service
-    return _act(request, row.target, row, editor, stored)
+    return _try_stored(request, row)
 
 
-def _act(
-    request: HttpRequest,
-    target: Target,
-    row: Journey | None,
-    editor: Editor | None = None,
-    stored: Json | None = None,
-) -> HttpResponse:
-    editor, action = editor or Editor(target, sent=request.POST), request.POST.get("do", "")
+def _try_stored(request: HttpRequest, row: Journey) -> HttpResponse:
+    """Try on the page of the service sends one pass, and corrects nothing."""
+    editor = Editor(row.target, stored := services.documents([row])[0])
     try:
-        data = stored or editor.journey(up=action.removeprefix("up "))
+        tried = services.try_once(services.check(stored, row.target, request.user), row.target)
+    except EngineError as error:
+        editor.problems += str(error).splitlines()
+        return _show(request, row.target, row, editor, status=400)
+    return _show(request, row.target, row, editor, tried=tried)
+
+
+def _act(request: HttpRequest, target: Target, row: Journey | None) -> HttpResponse:
+    editor, action = Editor(target, sent=request.POST), request.POST.get("do", "")
+    found: list[Json] = []
+    try:
+        found = _ticked(request)
+        data = editor.journey(up=action.removeprefix("up "))
+        if found and isinstance(data, dict) and isinstance(own := data.get("effects") or [], list):
+            data["effects"] = [*own, *found]
         if action == "save":
             saved = services.save(data, target, request.user, row, editor.lines)
             messages.success(request, f"Journey {saved.name} {'saved' if row else 'added'}.")
@@ -118,26 +129,52 @@ def _act(
         checked = services.check(data, target, request.user, editor.lines)
         if action != "try":
             return _show(request, target, row, Editor(target, checked.document()))
-        tried, journey, notes = _tried(checked, target, request)
-        return _show(request, target, row, Editor(target, journey, as_yaml=editor.as_yaml), notes, tried)
+        proof = services.prove(checked, target, is_proposed="proposed" in request.POST)
+        return _show_proof(request, target, row, proof, as_yaml=editor.as_yaml)
     except BadInput as error:
         editor.blame(error.problems)
     except EngineError as error:
         editor.problems.append(str(error))
-    return _show(request, target, row, editor, status=400)
+    return _show(request, target, row, editor, status=400, found=_offered(found, ticked=True))
 
 
-def _tried(
-    checked: services.Checked, target: Target, request: HttpRequest
-) -> tuple[Trial, Json, Sequence[Problem]]:
-    """If only a guess about the login's answer was wrong, no step has been sent: it is tried again, corrected."""
-    tried = services.try_once(checked, target)
-    first = narrowed(checked.document(), tried)
-    if not first.notes or any(exchange.part != "setup" for exchange in tried.exchanges):
-        return tried, first.document, first.notes
-    tried = services.try_once(services.check(first.document, target, request.user), target)
-    second = narrowed(first.document, tried)
-    return tried, second.document, (*first.notes, *second.notes)
+def _ticked(request: HttpRequest) -> list[Json]:
+    """The found effects that are selected. `services.check` checks them with the journey."""
+    effects = [document.load_json(text) for text in request.POST.getlist("effect")]
+    return [effect for effect in effects if isinstance(effect, dict)]
+
+
+def _offered(effects: Sequence[Json], *, ticked: bool) -> list[Json]:
+    sources = ("get", *store_labels())
+    return [
+        {
+            "effect": effect,
+            "value": orjson.dumps(effect).decode(),
+            "line": templates.shown(str(next((effect[key] for key in sources if key in effect), ""))),
+            "ticked": ticked,
+        }
+        for effect in effects
+    ]
+
+
+def _show_proof(
+    request: HttpRequest, target: Target, row: Journey | None, proof: Proof, *, as_yaml: bool
+) -> HttpResponse:
+    """Found effects stand beside the editor. They are ticked, unless a person has chosen effects before."""
+    own = [effect for effect in proof.document.get("effects", ()) if effect not in proof.found]
+    journey = {key: value for key, value in (proof.document | {"effects": own}).items() if value}
+    is_proposed = "proposed" in request.POST
+    return _show(
+        request,
+        target,
+        row,
+        Editor(target, journey, as_yaml=as_yaml),
+        proof.notes,
+        tried=proof.trials[-1],
+        proof=proof,
+        found=_offered(proof.found, ticked=is_proposed or not own),
+        is_proposed=is_proposed and not proof.ok,
+    )
 
 
 def _show(
@@ -146,10 +183,11 @@ def _show(
     row: Journey | None,
     editor: Editor,
     notes: Sequence[Problem] = (),
-    tried: Trial | None = None,
     status: int = 200,
+    **more: Any,
 ) -> HttpResponse:
-    context = {"target": target, "journey": row, "editor": editor, "notes": notes, "tried": tried}
+    context = {"target": target, "journey": row, "editor": editor, "notes": notes}
+    context |= {"is_proposed": "proposed" in request.POST, **more}
     return render(request, "journeys/edit.html", context, status=status)
 
 

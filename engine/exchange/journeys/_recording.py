@@ -15,7 +15,7 @@ from engine.exchange.journeys.calls import Answer, Call
 from engine.exchange.journeys.draft import Value, is_structured, spelling
 
 LOOK_BACK = 20  # answers in which a value is searched as text
-MAX_FIELDS = 200  # of an answer, that no request repeats
+MAX_FIELDS = 200  # of an answer, whose names are kept though no request repeats them
 TOKEN = re.compile(r"[\w-]{16,}")  # within a longer value
 _TYPED = ("text", "textarea", "email", "search", "url", "tel")
 _NAME_IN_URL = re.compile(r"title|name|page|slug|key|tag", re.IGNORECASE)
@@ -35,8 +35,8 @@ def calls(recorded: Sequence[Recorded]) -> list[Call]:
         typed |= dict.fromkeys([*creates, *(v.text for v in one.values if roles.get(v.name) == "typed")])
         reply = one.reply
         offers = {o.expression: o.value for o in reply.offers if last_sent.get(o.value, 0) > i}
-        outer = [path for path in reply.fields if "[" not in path and len(reply.fields[path]) < 5000]
-        fields = {path: reply.fields[path] for path in outer[:MAX_FIELDS]}
+        outer = [path for path in reply.fields if "[" not in path and one.call.changes_data]
+        fields = dict.fromkeys(outer[:MAX_FIELDS], "")
         fields |= {path: text for path, text in reply.fields.items() if text in typed or path in offers}
         shows = [text for text in typed if _has(reply, text)]
         form = next((other.reply for other in reversed(earlier) if other.reply.page), None)

@@ -124,6 +124,10 @@ def _call(entry: Json, place: str) -> Call:
         headers = {name: v for name, v in headers.items() if name.lower() != "content-type"} | {
             "Content-Type": kind
         }
+    if body and len(str(body)) > multipart.MAX_FILE and kind.startswith("multipart/"):
+        raw = base64.b64decode(body) if is_base64 else str(body).encode(errors="replace")
+        if smaller := multipart.without_contents(raw, kind):
+            body, is_base64, headers["Content-Type"] = smaller, False, multipart.CONTENT_TYPE
     url = request["url"].partition("#")[0]
     return Call(place, request["method"].upper(), url, headers, body and str(body), is_base64=is_base64)
 

@@ -5,6 +5,7 @@ import mimetypes
 import re
 from collections.abc import Iterable
 from email import message_from_bytes, policy
+from typing import Any
 
 from engine.json_object import Json
 
@@ -56,6 +57,24 @@ def parts(data: bytes, content_type: str) -> Json | None:
     return {name: listed if len(listed) > 1 else listed[0] for name, listed in found.items()} or None
 
 
+def without_contents(data: bytes, content_type: str) -> str:
+    """The same body with only the names of its files; "" if it can't be read."""
+    listed = _listed(parts(data, content_type) or {})
+    files = [
+        (name, part["filename"]) for name, part in listed if isinstance(part, dict) and "filename" in part
+    ]
+    texts = [
+        (name, part if isinstance(part, str) else part["text"])
+        for name, part in listed
+        if isinstance(part, str) or "filename" not in part
+    ]
+    return body(texts, files) if files else ""
+
+
+def _listed(found: Json) -> list[tuple[str, Any]]:
+    return [(name, part) for name, one in found.items() for part in (one if isinstance(one, list) else [one])]
+
+
 def _file(filename: str, kind: str, content: bytes) -> Json:
     """Browsers leave the content out of their recordings, or damage it. A small file then stands in."""
     kind = kind or mimetypes.guess_type(filename)[0] or "application/octet-stream"
@@ -74,7 +93,5 @@ def _file(filename: str, kind: str, content: bytes) -> Json:
 
 def stand_ins(found: Json) -> list[str]:
     """The names of the fields whose file is not the recorded one."""
-    listed = (
-        (name, part) for name, one in found.items() for part in (one if isinstance(one, list) else [one])
-    )
-    return [name for name, part in listed if isinstance(part, dict) and {PIXEL, STAND_IN} & {*part.values()}]
+    files = ((name, part) for name, part in _listed(found) if isinstance(part, dict))
+    return [name for name, part in files if {PIXEL, STAND_IN} & {*part.values()}]

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from engine.errors import Problem
-from engine.exchange.journeys import _corrections, _likeness, _logins, _unique, har, kept, marking
+from engine.exchange.journeys import _corrections, _likeness, _logins, _unique, har, kept, marking, multipart
 from engine.exchange.journeys._reply import is_random
 from engine.exchange.journeys._script import Script, Seen
 from engine.exchange.journeys.calls import Answer, Call, Paste
@@ -96,6 +96,8 @@ def _drafts(paste: Paste, service: Target, others: Sequence[Target]) -> list[Dra
                 paste.note(call.place, f"A GET of {which} is added, which has the CSRF token.")
                 drafts.append(page)
             drafts.append(draft)
+        for name in multipart.stand_ins(draft.body) if draft.kind == "multipart" else ():
+            paste.note(call.place, f"A small file stands in for that of the field {name}.")
         if call.tls and not draft.to:
             paste.note(call.place, "Its TLS options are left out: the service's connection applies.")
         if "@" in call.origin:

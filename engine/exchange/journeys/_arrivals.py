@@ -1,0 +1,102 @@
+"""Finds where the good passes of a replay have arrived, and joins those places with the journey's own effects."""
+
+import re
+from collections.abc import Sequence
+from typing import NamedTuple
+from urllib.parse import urljoin
+
+from engine.errors import Problem
+from engine.exchange.journeys import kept
+from engine.exchange.journeys._passes import Played
+from engine.exchange.journeys._reply import Offer, Reply, varies
+from engine.exchange.journeys._script import Script
+from engine.exchange.journeys.draft import Draft
+from engine.experiment import journeys
+from engine.experiment.journey_reader import MAX_EFFECTS
+from engine.journeys import _effect_search, templates
+from engine.json_object import Json
+from engine.target import Target
+
+_OF_A_PAGE = ("get", "headers", "service", "ca", "verify")
+
+
+class Arrivals(NamedTuple):
+    """`document` keeps the ids that the `effects` need."""
+
+    document: Json
+    effects: list[Json]
+    notes: list[Problem]
+
+    @property
+    def shows_marks(self) -> bool:
+        return any("by" not in effect for effect in self.effects)
+
+
+async def search(document: Json, services: Sequence[Target], good: Sequence[Played]) -> Arrivals:
+    """Also looks at the pages to which the changes have led, and for the ids that they made."""
+    script, passes = Script(document), [dict(played.values) for played in good]
+    writing = [draft for draft in script.steps if draft.writes]
+    if not writing:
+        return Arrivals(document, [], [])
+    pages: list[str | Json] = [
+        {key: effect[key] for key in _OF_A_PAGE if key in effect}
+        for effect in document.get("effects", ())
+        if "get" in effect
+    ]
+    last, name = writing[-1], ""
+    replies = [played.seen.replies[script.drafts.index(last)] for played in good]
+    made = [offer for reply in replies if (offer := _id_in(reply, passes))]
+    is_own = len({offer.value for offer in made}) == len(good) and len({o.expression for o in made}) == 1
+    if is_own and made[0].expression not in last.keep.values():
+        name = kept.keep(last, "id", made[0].expression, script.drafts).strip("{}")
+        for values, offer in zip(passes, made, strict=True):
+            values[name] = offer.value
+    pages += _led_to(last, replies[0], passes[0])
+    journey = journeys.read(script.document() | {"effects": []})
+    effects, notes = await _effect_search.search(journey, services, passes, pages)
+    is_needed = any(effect.get("by") == name or name in templates.names(effect) for effect in effects)
+    return Arrivals(
+        script.document() if is_needed else document, effects, [Problem("", note) for note in notes]
+    )
+
+
+def _id_in(reply: Reply, passes: Sequence[templates.Values]) -> Offer | None:
+    outer = {path: text for path, text in reply.fields.items() if "[" not in path}
+    if path := kept.path_of("id", outer):
+        return Offer("id", path, outer[path])
+    marks = [values["mark"] for values in passes]
+    in_url = (offer for offer in reply.offers if offer.expression.startswith("url:") and varies(offer.value))
+    return next((offer for offer in in_url if not any(mark in offer.value.lower() for mark in marks)), None)
+
+
+def _led_to(draft: Draft, reply: Reply, values: templates.Values) -> list[str]:
+    """The path in the last Location, with placeholders for the values of the pass."""
+    if not reply.locations or draft.service or draft.to:
+        return []
+    path = re.sub(r"^\w+://[^/]*", "", urljoin(draft.path, reply.locations[-1]))
+    for name in ("mark", *draft.keep):
+        if text := str(values.get(name) or ""):
+            path = re.sub(rf"(?i)(?<=[/=]){re.escape(text)}(?![\w-])", f"{{{name}}}", path)
+    return [path]
+
+
+def joined(own: Sequence[Json], found: Sequence[Json], *, are_guesses: bool) -> tuple[list[Json], list[Json]]:
+    """The journey's effects that stay, and the new ones. A guess yields to what was found, and lends it its name."""
+    names = {_source(effect): effect["name"] for effect in own}
+    if not are_guesses:
+        stay, new = [*own], [effect for effect in found if _source(effect) not in names]
+    else:
+        unseen = [effect for effect in own if _source(effect) not in map(_source, found)]
+        stay = [e for e in unseen if not found or "service" in e or not e.get("get", "").startswith("/")]
+        new = [effect | {"name": names.get(_source(effect), effect["name"])} for effect in found]
+    taken = [effect["name"] for effect in stay]
+    for i, effect in sorted(enumerate(new), key=lambda one: _source(one[1]) not in names):
+        free = (effect["name"], *(f"{effect['name']} {number}" for number in range(2, 2 * MAX_EFFECTS + 2)))
+        taken.append(next(name for name in free if name not in taken))
+        new[i] = effect | {"name": taken[-1]}
+    return stay, new[: MAX_EFFECTS - len(stay)]
+
+
+def _source(effect: Json) -> tuple[str, ...]:
+    stores = (str(effect.get(key, "")) for key in ("service", "sql", "redis", "mongodb"))
+    return str(effect.get("get", "")).partition("?")[0], *stores
