@@ -6,7 +6,10 @@ from typing import Any, NamedTuple, Self
 
 from engine.wire import NO_TLS, WANTS_PASSWORD, WANTS_TLS, WRONG_PASSWORD, Lost, Options, _handshakes, reason
 
-ACCESS_DENIED, INSECURE_TRANSPORT = 1045, (3159, 4151)  # of MySQL and MariaDB
+ACCESS_DENIED, INSECURE_TRANSPORT = 1045, (3159,)
+# Refusals that another account mends: no access to the database (1044) or from this host (1130), a plug-in that does
+# not fit (1251, 1524, 1698), an expired password (1820, 1862), and a locked or blocked account (the others).
+LOGIN_REFUSED = (1044, 1130, 1251, 1524, 1698, 1820, 1862, 3118, 3955, 4150, 4151)
 CLIENT_ERRORS = range(2000, 3000)  # the client's own: the connection
 Rows = list[tuple[Any, ...]]
 
@@ -89,7 +92,9 @@ def why(error: BaseException) -> str:
     code, text = (error.args[0] if error.args else 0), str(error.args[-1] if error.args else "")
     if code == ACCESS_DENIED:
         return (WANTS_PASSWORD if "using password: NO" in text else WRONG_PASSWORD).quoting(text)
-    if code in INSECURE_TRANSPORT:
+    if code in LOGIN_REFUSED:
+        return WRONG_PASSWORD.quoting(text)
+    if code in INSECURE_TRANSPORT or "insecure transport" in text:
         return WANTS_TLS.quoting(text)
     if "doesn't support SSL" in text:
         return NO_TLS
