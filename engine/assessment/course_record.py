@@ -5,6 +5,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import zip_longest
 
+from engine.assessment import paths
 from engine.assessment._pace import RAISE_LIMIT, Pacing
 from engine.assessment._stopped import first_stop
 from engine.assessment.plan_parts import CHECK, Plan, Step, Try
@@ -116,8 +117,17 @@ class Record:
             return self.pacing.obstacle
         if failures := self.of(step, question).failures:
             if failures[-1].startswith(NO_EFFECT):
-                return failures[-1], f"Add a journey that uses {step.dependency}."
+                return failures[-1], self._remedy_for_no_call(step)
             return failures[-1], RAISE_LIMIT if failures[-1].startswith(RATE_LIMIT) else ""
         if self.breaks(step):
             return f"The application stays broken after a fault of {step.dependency}.", "Fix that first."
         return None
+
+    def _remedy_for_no_call(self, step: Step) -> str:
+        remedy = f"Add a journey that uses {step.dependency}."
+        is_used = any(self.of(step, question).is_answered for question in step.asked)
+        if is_used or not paths.service(self.pacing.plan, step.dependency).has_socket:
+            return remedy
+        return (
+            f"{remedy} If one does, its calls likely take a Unix socket. Try that journey, and assess again."
+        )

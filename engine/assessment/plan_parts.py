@@ -18,6 +18,7 @@ TIPPING_POINT = "tipping-point"
 FINDINGS, DEFECTS = "findings", "defects"
 FAIL_ON = (FINDINGS, DEFECTS)
 PART = "#"  # in the key of a part of a step, before its questions
+ALL_CALLS = "all -> "  # begins the key of a step that asks about calls at the dependency's own nodes
 CHECK = "(check)"  # the key of the step that tells whether the application works
 ENDS_NODES = {
     "kill": "kills",
@@ -119,6 +120,13 @@ class Step(JsonObject):
             for verb in filter(None, map(_ending, fault))
         ]
 
+    @property
+    def reach(self) -> str:
+        """Says that a step about calls pauses or stops the dependency, which hits all its callers; "" otherwise."""
+        kinds = {kind for fault in self.document.get("faults", ()) for kind in fault}
+        verbs = [f"{kind}s" for kind in ("pause", "stop") if kind in kinds and self.key.startswith(ALL_CALLS)]
+        return f"{capitalize(join(verbs))} {self.dependency} itself, for all its callers." if verbs else ""
+
     def with_warning(self) -> "Step":
         """The step with the `warning` that is true of its faults."""
         verbs: dict[str, dict[str, None]] = {}  # by service, in order
@@ -154,6 +162,7 @@ class Service(JsonObject):
     failover: Annotated[float, "how long one may take by its settings; 0 where that is not known"] = 0.0
     failover_setting: Annotated[str, "the setting that shortens it"] = ""
     has_driver: Annotated[bool, "whether a driver controls its nodes, and so sees their exits"] = True
+    has_socket: Annotated[bool, "whether it also listens on a Unix socket"] = False
 
 
 @dataclass(frozen=True)
@@ -186,6 +195,9 @@ class Plan(JsonObject):
     shortest: Annotated[float, "that the assessment takes"] = 0.0
     longest: Annotated[float, "that it takes with a weak application, without waiting for a person"] = 0.0
     time_limit: Annotated[float, "of a quick one: with a defect, no run begins that would end later"] = 0.0
+    unlisted: Annotated[
+        tuple[NotTested, ...], "those of `not_tested` that were seen in traffic, but are not on the map"
+    ] = ()
 
     def step(self, key: str) -> Step:
         """The step or the part of a step with this key. Raises KeyError."""

@@ -1,8 +1,9 @@
 """The services that an assessment covers, and what all its experiments have in common."""
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from contextlib import suppress
+from dataclasses import replace
 
 from engine import units
 from engine.assessment.plan_parts import Journey
@@ -10,6 +11,7 @@ from engine.experiment import Experiment, destinations, journeys
 from engine.experiment.reader import shown
 from engine.experiment.templates.aims import Application
 from engine.host import _snapshot
+from engine.journeys import Journey as Definition
 from engine.json_object import Json
 from engine.probes import usual_for
 from engine.target import WORKER, Node, Target, split_address
@@ -30,11 +32,17 @@ MAX_NAME = 200  # characters, of an experiment
 class Scope:
     """The entry service, all that it depends on, and the workers of these. `own` are journeys that are not stored.
 
-    Raises BadInput where a journey has a mistake.
+    `on_sockets` are the services that are called over a Unix socket. Without a port, such as PHP-FPM, they are
+    described as workers, but users wait for them. Raises BadInput where a journey has a mistake.
     """
 
-    def __init__(self, entry: Target, services: Sequence[Target], own: Sequence[Json]) -> None:
+    def __init__(
+        self, entry: Target, services: Sequence[Target], own: Sequence[Json], on_sockets: Container[str] = ()
+    ) -> None:
         self.entry = entry
+        services = [
+            replace(s, kind="tcp") if s.kind == WORKER and s.name in on_sockets else s for s in services
+        ]
         self.known = {service.name: service for service in (*services, entry)}
         called = {name for service in self.known.values() for name in service.depends_on} - self.known.keys()
         self.known |= {name: found for name in sorted(called) if (found := _at_address(name))}
@@ -52,8 +60,12 @@ class Scope:
         self.journeys = self._journeys()
         self.rate = min((journey.rate for journey in self.journeys), default=math.inf)
 
+    @property
+    def played(self) -> Sequence[Definition]:
+        """The journeys that each run performs."""
+        return self.experiment(self.document("Journeys", self.entry, [])).journeys
+
     def _journeys(self) -> list[Journey]:
-        experiment = self.experiment(self.document("Journeys", self.entry, []))
         return [
             Journey(
                 j.name,
@@ -63,7 +75,7 @@ class Scope:
                 tuple(effect.name for effect in j.effects),
                 bool(j.setup),
             )
-            for j in experiment.journeys
+            for j in self.played
         ]
 
     @property
@@ -81,8 +93,7 @@ class Scope:
 
     def is_called_directly(self, service: Target) -> bool:
         """Whether a journey sends requests to the service's nodes, with no balancer between."""
-        every = self.experiment(self.document("Journeys", self.entry, [])).journeys
-        called = {step.service or journey.service for journey in every for step in journey.steps}
+        called = {step.service or journey.service for journey in self.played for step in journey.steps}
         return service.name in called and not service.entry
 
     def callers_of(self, service: Target) -> list[Target]:

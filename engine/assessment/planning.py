@@ -6,8 +6,17 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
 
-from engine.assessment import _duration, _quick, plan_choice, questions
-from engine.assessment.plan_parts import CHECK, NotTested, Options, Plan, Service, Step, active_limit
+from engine.assessment import _duration, _quick, _seen_calls, plan_choice, questions
+from engine.assessment.plan_parts import (
+    ALL_CALLS,
+    CHECK,
+    NotTested,
+    Options,
+    Plan,
+    Service,
+    Step,
+    active_limit,
+)
 from engine.assessment.plan_scope import Scope
 from engine.assessment.questions import (
     NO_EFFECTS,
@@ -26,6 +35,7 @@ from engine.experiment.from_document import ExperimentReader
 from engine.experiment.plan import problems_of
 from engine.experiment.templates.promises import CLUSTER, shape_of
 from engine.host import _snapshot
+from engine.inspection._calls import Dependency
 from engine.inspection._failover import Failover, failover_of
 from engine.json_object import Json
 from engine.target import WORKER, Target
@@ -43,18 +53,20 @@ def plan(
     *,
     allow: Allow = lambda document: None,
     rehearse: bool = True,
+    calls: Sequence[Dependency] = (),
 ) -> Plan:
     """The steps for `entry`, among all known `services`. `journeys` are those beside the stored ones.
 
     `allow` may refuse an experiment by an EngineError. `rehearse` also looks at the nodes themselves, and changes
-    nothing there. Raises BadInput for a mistake in a journey or in `options.only`.
+    nothing there. `calls` were seen in traffic. Raises BadInput for a mistake in a journey or in `options.only`.
     """
     if options.quick and options.tipping_point:
         raise BadInput(
             [Problem("quick", "The tipping point takes longer than 3 minutes. Choose one of the two.")]
         )
-    scope = Scope(entry, services, journeys)
-    planner = _Planner(scope, options, allow, rehearse)
+    sockets = _seen_calls.over_sockets(calls)
+    scope = Scope(entry, services, journeys, {name for _, name in sockets})
+    planner = _Planner(scope, options, allow, rehearse, sockets)
     for service in scope.services:
         planner.add_calls_to(service)
         planner.add_nodes_of(service)
@@ -62,7 +74,9 @@ def plan(
     steps += [
         step for search in questions.searches() for step in search.steps(steps, scope.journeys, options)
     ]
-    chosen, not_tested = plan_choice.chosen(steps, [*_lacking(scope), *planner.not_tested], options.only)
+    unlisted = list(_seen_calls.unlisted(calls, scope))
+    gaps = [*unlisted, *_lacking(scope, has_calls=bool(unlisted)), *planner.not_tested]
+    chosen, not_tested = plan_choice.chosen(steps, gaps, options.only)
     if options.quick:
         chosen, not_tested = _quick.chosen(chosen, not_tested, entry.name)
     return Plan(
@@ -80,6 +94,7 @@ def plan(
                 s.connection.path,
                 *planner.failovers[s.name],
                 has_driver=any(node.control for node in s.nodes),
+                has_socket=rehearse and s is not entry and _seen_calls.has_socket(s),
             )
             for s in scope.services
         ),
@@ -88,10 +103,11 @@ def plan(
         options.fail_on,
         *_duration.bounds(chosen),
         time_limit=_quick.TIME_LIMIT if options.quick else 0.0,
+        unlisted=tuple(gap for gap in unlisted if gap in not_tested),
     )
 
 
-def _lacking(scope: Scope) -> list[NotTested]:
+def _lacking(scope: Scope, *, has_calls: bool) -> list[NotTested]:
     """What the description of the application lacks."""
     name, found = scope.entry.name, []
     if not scope.journeys:
@@ -101,7 +117,7 @@ def _lacking(scope: Scope) -> list[NotTested]:
         found.append(
             NotTested(name, name, "", "No journey has an effect, so lost data stays unseen.", NO_EFFECTS)
         )
-    if not scope.entry.depends_on:
+    if not (scope.entry.depends_on or has_calls):
         found.append(
             NotTested(name, name, "", f"{name} has no dependencies.", "List what it calls in depends_on.")
         )
@@ -151,7 +167,10 @@ def _clearest(errors: Sequence[EngineError]) -> EngineError:
 
 
 class _Planner:
-    def __init__(self, scope: Scope, options: Options, allow: Allow, rehearse: bool) -> None:
+    def __init__(
+        self, scope: Scope, options: Options, allow: Allow, rehearse: bool, sockets: _seen_calls.Sockets
+    ) -> None:
+        self._sockets = sockets
         self.steps: list[Step] = []
         self.not_tested: list[NotTested] = []
         self._scope, self._options, self._allow, self._rehearse = scope, options, allow, rehearse
@@ -188,7 +207,7 @@ class _Planner:
         callers = dict.fromkeys(caller for name in instead if instead[name] for caller in refused[name])
         ordered = {question: instead[question] for question in self._of_calls if question in instead}
         name = dependency.name
-        self._add(f"all -> {name}", f"All calls to {name}", dependency, dependency, ordered, list(callers))
+        self._add(ALL_CALLS + name, f"All calls to {name}", dependency, dependency, ordered, list(callers))
 
     def _scenario(self, question: str, service: Target, caller: Target | None) -> Scenario:
         """Returns no faults where the question does not apply. Raises an EngineError where it can't be asked."""
@@ -205,7 +224,8 @@ class _Planner:
             is_called_directly=scope.is_called_directly(service),
         )
         scenarios = questions.named(question).scenarios(subject)
-        return self._first_possible(caller or service, scenarios) if scenarios else ()
+        of_calls = question in self._of_calls
+        return self._first_possible(caller or service, scenarios, of_calls=of_calls) if scenarios else ()
 
     def _add_arrow(self, caller: Target, dependency: Target, asked: dict[str, Scenario]) -> None:
         """Without a link, a run that loses responses resets connections before its baseline.
@@ -237,13 +257,14 @@ class _Planner:
                 self.not_tested.append(_why(service.name, service.name, question, error))
         self._add(service.name, f"Nodes of {service.name}", service, service, asked, callers)
 
-    def _first_possible(self, target: Target, scenarios: Sequence[Scenario]) -> Scenario:
+    def _first_possible(self, target: Target, scenarios: Sequence[Scenario], *, of_calls: bool) -> Scenario:
         """Raises the clearest reason where none is."""
         errors = []
         for scenario in scenarios:
             try:
                 turn: list[Json] = []
                 for way in scenario:
+                    _seen_calls.refuse_unreached(way, target.name, self._sockets, of_calls=of_calls)
                     turn = [*(turn if way.during else ()), self._entry(way, target)]
                     self._refuse_impossible(target, self._scope.document("Assessment", target, turn))
             except EngineError as error:

@@ -65,7 +65,7 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
 
 def _misses_all_calls(plan: Plan) -> bool:
     """Whether calls were to be tested, and only the nodes of the entry service can be."""
-    has_calls = any(gap.service != gap.dependency for gap in plan.not_tested)
+    has_calls = any(gap.service != gap.dependency for gap in plan.not_tested if gap not in plan.unlisted)
     return has_calls and all(step.dependency == plan.entry for step in plan.steps)
 
 

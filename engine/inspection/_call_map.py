@@ -5,6 +5,8 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from ipaddress import ip_address
+from itertools import product
 from typing import NamedTuple
 
 import psutil
@@ -70,11 +72,11 @@ class CallMap:
     """`listed` are the service and those that it is known to need. `others` are all known services."""
 
     def __init__(self, record: Record, listed: Sequence[Target], others: Sequence[Target]) -> None:
-        self.is_root = os.geteuid() == 0
+        self._record = record
         self.parties: list[Party] = []
         self._known = list({each.name: each for each in (*listed, *others)}.values())
         self._places, self._called = Places(record), dict[tuple[object, ...], Party | None]()
-        self._connects = [each for each in record.connects if each.port != DNS]
+        self._connects = [each for each in record.connects if not _is_of_host(each)]
         for service in listed:
             self._of_known(service)
         self._connects += [self._places.as_seen(each) for each in self._connects if not each.lineage]
@@ -97,6 +99,27 @@ class CallMap:
         lost = (each for each in self._connects if not each.lineage and not self._places.is_refused(each))
         entry = {node.port for node in self._known[0].nodes_and_entry}
         return len({(each.host, each.port) for each in lost if each.port not in entry} - found)
+
+    def unheard(self) -> Iterator[tuple[Party, Party]]:
+        """Yields each caller and listed dependency without a call, where a short one over a Unix socket could explain that."""
+        on_sockets = {pid for each in self._record.listeners if each.path for pid in each.pids}
+        seen = {(call.caller, call.called) for call in self.calls}
+        for caller, called in product(
+            self.parties if not (self._record.is_sampled or self.missed) else (), self.parties
+        ):
+            is_listed = caller.service and caller.pids and called.name in caller.service.depends_on
+            is_direct = (
+                called.service
+                and called.kind != WORKER
+                and not any(node.upstream for node in called.service.nodes)
+            )
+            if (
+                is_listed
+                and is_direct
+                and (caller, called) not in seen
+                and on_sockets.intersection(called.pids)
+            ):
+                yield caller, called
 
     def _follow(self) -> list[Call]:
         """Repeats until no new party turns up. A process belongs to the smallest family that has it."""
@@ -199,6 +222,11 @@ class CallMap:
                         else connect[2:4] in ways
                     ):
                         yield connect, users
+
+
+def _is_of_host(connect: Connect) -> bool:
+    """Whether it goes to a name server, or to a link-local address such as a cloud's metadata service."""
+    return connect.port == DNS or bool(connect.port and ip_address(connect.host).is_link_local)
 
 
 def _caller(connect: Connect, owners: dict[int, Party]) -> Party | None:

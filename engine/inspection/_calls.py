@@ -10,7 +10,7 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from engine.host import _snapshot
+from engine.host import _snapshot, standing
 from engine.host._call_record import Record, Watcher
 from engine.inspection import discovery
 from engine.inspection._call_map import CallMap, Party, family_of
@@ -18,7 +18,9 @@ from engine.inspection.discovery import Discovered
 from engine.target import Target
 from engine.text import count, join
 
+NET_RAW = 13  # the capability
 SAMPLED = "Short connections can have been missed. Run chaosboard as root to see them."
+UNSEEN = "The calls of "
 BUSY = "Short connections can have been missed: the host was busy, or allows no real-time priority."
 
 
@@ -42,12 +44,14 @@ class Learnt:
     notes: tuple[str, ...] = ()
     services: tuple[Target, ...] = ()
     found: tuple[Discovered, ...] = ()
+    unheard: tuple[Dependency, ...] = ()  # listed, with a Unix socket, and surely not called over TCP
 
 
 @dataclass
 class Watch:
     service: Target
     others: Sequence[Target]
+    is_on: bool = False  # some of their processes are on this host
     record: Record | None = None  # after the block; None if nothing could be watched
 
 
@@ -60,6 +64,7 @@ def watching(service: Target, others: Sequence[Target] = ()) -> Iterator[Watch]:
         with suppress(OSError), _snapshot.taken():
             if pids := [pid for each in _listed(watch) for pid in family_of(each)]:
                 watcher = stack.enter_context(closing(Watcher(pids)))
+        watch.is_on = watcher is not None
         yield watch
         watch.record = watcher.end() if watcher else None
 
@@ -109,6 +114,7 @@ def learn(watch: Watch, *, ask: bool = True) -> Learnt:
         tuple(_notes(watch, calls)),
         tuple(services.values()),
         tuple(new.values()),
+        tuple(Dependency(a.name, b.name, "", over_socket=True, is_listed=True) for a, b in calls.unheard()),
     )
 
 
@@ -136,10 +142,10 @@ def _discovered(parties: Sequence[Party], taken: set[str], *, ask: bool) -> dict
 
 def _notes(watch: Watch, calls: CallMap) -> Iterator[str]:
     if unseen := calls.unseen:
-        yield f"The calls of {join(unseen)} were not watched: no driver shows their processes on this host."
+        yield f"{UNSEEN}{join(unseen)} were not watched: no driver shows their processes on this host."
     elif watch.record is None:
         yield "The calls were not watched: the kernel does not list its sockets."
     if watch.record and watch.record.is_sampled:
-        yield BUSY if calls.is_root else SAMPLED
+        yield BUSY if standing.holds(NET_RAW) else SAMPLED
     elif calls.missed:
         yield f"Short connections can have been missed: the caller of {count(calls.missed, 'address')} was not found."

@@ -4,6 +4,7 @@ import json
 import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from engine import kinds
@@ -113,6 +114,8 @@ def service_name(
 
     `folder` is the working directory of the process.
     """
+    if name := _name_in_pm2(environment or {}):
+        return name
     program = program.partition(" ")[0].rstrip(":")  # `next-server (v15)`, `gunicorn: master`
     if not (INTERPRETERS.fullmatch(program) or RUNNERS.fullmatch(program) or program in UNTELLING):
         return plain_name(program)
@@ -130,6 +133,15 @@ def service_name(
         _telling(Path(folder).parts[1:]),
     )
     return next((name for name in names if name), program or "service")
+
+
+def _name_in_pm2(environment: Mapping[str, str]) -> str:
+    """In cluster mode, pm2's variables are one JSON text. Its default name is that of the script, such as `index`."""
+    with suppress(ValueError, LookupError, TypeError, RecursionError):
+        own = json.loads(environment["pm2_env"]) if "pm2_env" in environment else environment
+        if "pm_id" in own and not RUNNERS.fullmatch(name := str(own["name"])):
+            return _telling([name])
+    return ""
 
 
 def plain_name(program: str) -> str:

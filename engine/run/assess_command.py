@@ -6,6 +6,7 @@ import sys
 import time
 from contextlib import closing, suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -14,9 +15,11 @@ from engine import text, units
 from engine.assessment import Options, Plan, Step, Try, baseline, course, formats, planning, reporting
 from engine.assessment._sarif import Checkout
 from engine.assessment.plan_parts import FINDINGS
+from engine.assessment.plan_scope import Scope
 from engine.assessment.result import Report
 from engine.errors import BadInput, EngineError, Problem
 from engine.host import _snapshot
+from engine.inspection import _call_traffic, _calls
 from engine.judge.result import Result, not_started
 from engine.run.assess_aborts import refuse_unknown_journeys
 from engine.run.assess_arguments import add_arguments as add_arguments
@@ -104,7 +107,7 @@ def assess(arguments: Any) -> int:
                     f"Resuming the assessment of {plan.entry} after {text.count(len(journal.tries), 'run')}"
                 )
         else:
-            journal.begin(plan := _plan(described, options))
+            journal.begin(plan := _plan(described, options, writes=not files.halted(state)))
             print_plan(plan)
         is_done = False
         with suppress(KeyboardInterrupt):
@@ -119,15 +122,25 @@ def assess(arguments: Any) -> int:
 
 
 @_snapshot.taken()
-def _plan(described: Described, options: Options, *, is_dry: bool = False) -> Plan:
-    """A dry run starts no node, so it can't look at those that have a `command`."""
+def _plan(described: Described, options: Options, *, is_dry: bool = False, writes: bool = False) -> Plan:
+    """A dry run starts no node, so it can't look at those that have a `command`.
+
+    The first plan refuses bad input before any request. With `writes`, the traffic has one whole pass of each journey.
+    """
     described = described.found()
     entry = described.service(described.entry)
     nodes = (node for service in described.services for node in service.nodes)
     is_up = not (is_dry and any(node.control_params.get("command") for node in nodes))
-    plan = planning.plan(entry, described.services, described.journeys, options, rehearse=is_up)
-    refuse_unknown_journeys(described.file, plan)
-    return plan
+    planned = partial(planning.plan, entry, described.services, described.journeys, options, rehearse=is_up)
+    refuse_unknown_journeys(described.file, plan := planned())
+    scope = Scope(entry, described.services, described.journeys)
+    with _calls.watching(entry, described.services) as watch:
+        is_whole = watch.is_on and _call_traffic.send(entry, scope.played, described.services, writes=writes)
+    learnt = _calls.learn(watch, ask=False)
+    for note in learnt.notes:
+        print(f"note: {note}", file=sys.stderr)
+    calls = (*learnt.dependencies, *(learnt.unheard if is_whole else ()))
+    return planned(calls=calls) if any(call.over_socket or not call.is_listed for call in calls) else plan
 
 
 def _drive(plan: Plan, journal: Journal, described: Described, state: Path, wait: float) -> bool:

@@ -23,8 +23,8 @@ def print_plan(plan: Plan) -> None:
     width = max((len(step.key) for step in plan.steps), default=0)
     for number, step in enumerate(plan.steps, 1):
         print(f"{number:>3}  {step.key:<{width}}  {step.duration:>4.0f} s  {', '.join(step.asked)}")
-        if step.warning:
-            print(f"{'':>7}{step.warning}")
+        for line in filter(None, (step.reach, step.warning)):
+            print(f"{'':>7}{line}")
     if restarted := [step.service for step in plan.repairs if step.warning and not step.only_after]:
         print(f"Restarted if the application stays broken: {', '.join(restarted)}")
     reasons: dict[str, dict[str, list[str]]] = {}

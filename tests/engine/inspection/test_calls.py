@@ -1,0 +1,196 @@
+"""Dependencies are learnt from real connections, in network namespaces of the test's own."""
+
+import json
+import socketserver
+import subprocess
+import threading
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import Any
+
+import psutil
+import pytest
+
+from engine import ROOT
+from engine.errors import BadInput
+from engine.host import networks as host_networks
+from engine.host import ports, processes
+from engine.host._first_packets import server_name
+from engine.inspection import _backends, _calls, discover
+from engine.inspection._serving import serving
+from engine.inspection.programs import plain_name, service_name
+from engine.target import Node, Target
+from tests.support import calling_stack as stack
+from tests.support import name_server, networks
+from tests.support.calling_stack import MAIL, PROVIDER, STORE, WEB
+from tests.support.deadline import until
+
+
+def learnt(*command: str) -> Any:
+    networks.need_networks()
+    return json.loads(subprocess.check_output(command, cwd=ROOT, timeout=60))
+
+
+@pytest.mark.systems
+def test_short_calls_are_followed_through_a_unix_socket_and_those_of_others_are_not_counted() -> None:
+    seen = learnt("unshare", "--net", *stack.command("scene"))
+    assert seen["calls"] == [[0, STORE, False, False], [WEB, 0, True, False]]
+
+
+@pytest.mark.systems
+def test_without_root_the_result_says_that_short_calls_can_have_been_missed() -> None:
+    seen = learnt("unshare", "--net", "setpriv", "--bounding-set=-net_raw,-sys_nice", *stack.command("scene"))
+    assert seen["notes"] == [_calls.SAMPLED]
+    assert [WEB, 0, True, False] in seen["calls"]
+
+
+@contextmanager
+def answering(space: networks.Space, port: int) -> Iterator[None]:
+    """A server of this process, which is never offered as a service."""
+
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            self.request.recv(4096)
+            stack.work("store")
+
+    with host_networks.inside(
+        space.path, lambda: socketserver.TCPServer((space.address, port), Handler)
+    ) as server:
+        threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
+        try:
+            yield
+        finally:
+            server.shutdown()
+
+
+@pytest.mark.systems
+def test_other_hosts_are_named_by_sni_and_by_dns() -> None:
+    networks.need_networks()
+    with networks.network(3) as network, ExitStack() as servers:
+        provider, mail, own = network.spaces
+        assert (provider.address, mail.address) == (PROVIDER, MAIL)
+        servers.enter_context(answering(provider, 443))
+        servers.enter_context(answering(mail, 25))
+        servers.enter_context(name_server.serving(MAIL, {"mail.example.test.": MAIL}, mail.path))
+        seen = learnt(*networks.entering(own.path, *stack.command("outward")))
+    assert [row[1] for row in seen["calls"]] == ["mail.example.test:25", "pay.example.test:443"]
+
+
+@pytest.mark.systems
+def test_nothing_of_a_watch_outlasts_kill_9() -> None:
+    networks.need_networks()
+    with networks.network(0) as network:
+        pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "cwd": ROOT}
+        web = network.start(network.hub, *stack.command("web", WEB), **pipes)
+        assert web.stdout
+        assert web.stdout.readline()
+        watching = network.start(network.hub, *stack.command("killed"), **pipes)
+        assert watching.stdout
+        assert watching.stdout.readline()
+        (watcher,) = map(processes.identity, processes.children(watching.pid))
+        packet_sockets = Path(f"/proc/{web.pid}/net/packet")
+        assert len(packet_sockets.read_text().splitlines()) == 2
+        assert not networks.tables(network.hub)
+        watching.communicate(b"\n")
+        until(
+            lambda: processes.status(watcher) == "gone" and len(packet_sockets.read_text().splitlines()) == 1
+        )
+        web.kill()
+        web.communicate()
+
+
+def test_a_service_out_of_sight_is_said_to_be_unwatched() -> None:
+    with _calls.watching(Target("shop", (Node("n1", "shop.example.test:80"),))) as watch:
+        assert not watch.is_on
+    assert _calls.learn(watch).notes == (
+        "The calls of shop were not watched: no driver shows their processes on this host.",
+    )
+
+
+def test_the_name_in_a_client_hello_is_read_and_never_a_part_of_it() -> None:
+    hello = stack.hello("Pay.example.test")
+    assert {server_name(hello[:size]) for size in range(len(hello) + 1)} == {"", "pay.example.test"}
+
+
+def test_a_url_leads_to_its_process_and_any_other_to_a_plain_address() -> None:
+    (port,) = ports.choose(1)
+    with stack.started("store", port) as process:
+        found = serving(f"http://localhost:{port}/health")
+        assert str(process.pid) in found.about
+    (node,) = found.service.nodes
+    assert (node.address, node.control, node.control_params) == (
+        f"localhost:{port}",
+        "process",
+        {"port": port},
+    )
+    assert (found.service.kind, found.service.connection.path) == ("http", "/health")
+    assert serving(f"http://127.0.0.1:{port}").service.nodes[0].control == ""
+    with pytest.raises(BadInput, match="whole URL"):
+        serving("localhost:80")
+
+
+@pytest.mark.parametrize(
+    ("configuration", "expected"),
+    [
+        ("location ~ \\.php$ { fastcgi_pass unix:/run/php.sock; }", ["unix:/run/php.sock"]),
+        (
+            "upstream php { server unix:/a.sock; server b:9000 backup; } fastcgi_pass php;",
+            ["unix:/a.sock", "b:9000"],
+        ),
+        ("proxy_pass http://unix:/run/app.sock:/uri/; proxy_pass http://$host;", ["unix:/run/app.sock"]),
+        ('SetHandler "proxy:unix:/run/php.sock|fcgi://localhost"', ["unix:/run/php.sock"]),
+        ("ProxyPassMatch ^/(.*)$ fcgi://127.0.0.1:9000/var/www/$1", ["127.0.0.1:9000"]),
+    ],
+)
+def test_the_backends_of_a_web_server_are_read(configuration: str, expected: list[str]) -> None:
+    assert _backends.backends(configuration) == expected
+
+
+@pytest.mark.systems
+def test_discovery_finds_the_server_behind_an_included_fastcgi_pass(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (port,) = ports.choose(1)
+    (tmp_path / "sites").mkdir()
+    (tmp_path / "link.sock").symlink_to("app.sock")
+    (tmp_path / "sites/wiki").write_text(
+        f"upstream php {{ server unix:{tmp_path}/link.sock; }}  # server unix:{tmp_path}/other.sock;\n"
+        f"server {{ listen 127.0.0.1:{port}; location /wiki {{ fastcgi_pass php; }} }}"
+    )
+    (tmp_path / "nginx.conf").write_text(
+        f"daemon off; pid {tmp_path}/pid; events {{}} http {{ access_log off; include sites/*; }}"
+    )
+    monkeypatch.setenv("CHAOSBOARD_DISCOVERY_PORTS", str(port))
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none")
+    with (
+        stack.started("store", tmp_path / "app.sock") as app,
+        stack.started("store", tmp_path / "other.sock"),
+    ):
+        nginx = psutil.Popen(["nginx", "-e", "stderr", "-c", str(tmp_path / "nginx.conf")])
+        try:
+            until(lambda: processes.listeners(port))
+            behind, front = (one for one in discover().services if one.source == "Processes")
+        finally:
+            nginx.terminate()
+            nginx.wait()
+    assert front.service.depends_on == (behind.service.name,)
+    assert behind.about.endswith(f"pid {app.pid}")
+
+
+@pytest.mark.parametrize(
+    ("environment", "name"),
+    [
+        ({"pm_id": "0", "name": "checkout"}, "checkout"),
+        ({"pm2_env": '{"pm_id": 1, "name": "mailer"}'}, "mailer"),
+        ({"pm_id": "0", "name": "index"}, "api"),
+        ({"name": "checkout"}, "api"),
+        ({"pm2_env": "["}, "api"),
+    ],
+)
+def test_an_app_of_pm2_has_the_name_of_its_list(environment: dict[str, str], name: str) -> None:
+    assert service_name("node", ["node", "api.js"], "/srv", environment) == name
+
+
+def test_php_fpm_is_named_without_its_version() -> None:
+    assert {plain_name(name) for name in ("php-fpm8.2", "php8.2-fpm", "php-fpm")} == {"php-fpm"}
