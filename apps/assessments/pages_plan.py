@@ -18,6 +18,7 @@ class Choice(NamedTuple):
     duration: float
     killed: str
     selected: bool
+    reach: str = ""
 
 
 def choices(plan: Plan, unselected: Collection[str] = ()) -> list[Choice]:
@@ -42,6 +43,7 @@ def _choice(steps: list[Step], unselected: Collection[str]) -> Choice:
         sum(step.duration for step in steps),
         last.service if last.warning and not is_tipping(last) else "",
         last.key not in unselected,
+        last.reach,
     )
 
 

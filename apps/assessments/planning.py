@@ -1,7 +1,7 @@
 """The plan for a stored service: with the services that a person may use, and within the guard rails."""
 
 import json
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -11,7 +11,7 @@ from apps.accounts.roles import Role, sight
 from apps.journeys.services import with_journeys
 from apps.rights import By
 from apps.runs.involved import Involved, of_services
-from apps.targets import guard_rails, hidden
+from apps.targets import _seen, guard_rails, hidden
 from apps.targets.models import Target
 from apps.targets.services import complete, needed_by
 from engine.assessment import NotTested, Options, Plan, planning
@@ -38,13 +38,18 @@ def planned(
 
     In a `preview`, a viewer of the service gets the plan of an operator.
     """
-    with visibility.seeing(visibility.current() if isinstance(by, str) else sight(by, Role.OPERATOR)):
+    reader = visibility.current() if isinstance(by, str) else sight(by, Role.OPERATOR)
+    with visibility.seeing(reader):
         seen, operated = hidden.known().seen, set(Target.objects.values_list("pk", flat=True))
     with visibility.everything():
         scope = _Scope(
             target, seen | {target.pk}, seen if preview and target.pk not in operated else operated
         )
-        plan = scope.plan(options, rehearse)
+    with visibility.seeing(reader):
+        calls = _seen.of_all(scope.rows)
+    with visibility.everything():
+        plan = scope.plan(options, rehearse, calls)
+    scope.names += [end.name for call in calls for end in (call.caller, call.called) if end.row]
     text = json.dumps(plan.to_dict(), ensure_ascii=False)
     named = [name for name in scope.names if json.dumps(name, ensure_ascii=False) in text]
     return Planned(plan, of_services(list(dict.fromkeys([plan.entry, *named]))), operator_of(by))
@@ -62,9 +67,10 @@ class _Scope:
         rows = complete().in_bulk(_connected(entry.pk, seen))
         self._entry, self._seen, self._operated = rows[entry.pk], seen, operated
         self._rows = {row.name: row for row in rows.values()}
+        self.rows = list(rows.values())
         self.names = [*self._rows, *(other.name for row in rows.values() for other in row.depends_on.all())]
 
-    def plan(self, options: Options, rehearse: bool) -> Plan:
+    def plan(self, options: Options, rehearse: bool, calls: Sequence[_seen.Call]) -> Plan:
         rows = self._rows.values()
         services = {service.name: service for service in with_journeys(map(self._described, rows))}
         limits = {row.name: row.environment.max_duration for row in rows if row.environment.max_duration}
@@ -74,6 +80,7 @@ class _Scope:
             options=replace(options, max_durations=limits),
             allow=self._allow,
             rehearse=rehearse and all(row.site in sites.here() or not row.local for row in rows),
+            calls=[call.to_engine() for call in calls if self._belongs(call)],
         )
         callers = [
             service.name for service in plan.services if not options.only or service.name in options.only
@@ -85,6 +92,15 @@ class _Scope:
             if other.pk not in self._seen
         ]
         return replace(plan, not_tested=(*plan.not_tested, *foreign))
+
+    def _belongs(self, call: _seen.Call) -> bool:
+        """A listed service of another team has its own row under *Not tested*."""
+        caller = self._rows.get(call.caller.name)
+        return not (
+            call.called.is_foreign
+            and caller
+            and any(str(o.pk) == call.called.id for o in caller.depends_on.all())
+        )
 
     def _described(self, row: Target) -> EngineTarget:
         service = row.to_engine()

@@ -7,7 +7,7 @@ from django.utils import timezone
 
 from apps import sites
 from apps.accounts.visibility import everything
-from apps.assessments import _kills, consent, course, findings, planning, veiled
+from apps.assessments import _kills, _watching, consent, course, findings, planning, veiled
 from apps.assessments.course import tick
 from apps.assessments.findings import accept, reopen
 from apps.assessments.models import Assessment, Finding
@@ -46,12 +46,15 @@ State = Assessment.State
 
 def preview(target: Target, options: Options = USUAL, *, by: By, rehearse: bool = True) -> Plan:
     """The plan that `begin` would store. `rehearse` also asks the nodes. Raises BadInput."""
+    if rehearse and isinstance(by, str):  # a page watches by a request of its own, which needs a role
+        _watching.watch(target)
     plan, involved, _ = planning.planned(target, options, by, rehearse=rehearse, preview=True)
     return Plan.from_dict(veiled.shown(plan.to_dict(), involved))
 
 
 def prepare(target: Target, options: Options, by: By) -> Planned:
     """Asks the nodes, so it belongs before a transaction. The plan has the restarts that a person may choose later."""
+    _watching.watch(target)
     return planning.planned(target, replace(options, restart=True), by)
 
 

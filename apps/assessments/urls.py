@@ -5,6 +5,7 @@ from apps.assessments import views
 app_name = "assessments"
 urlpatterns = [
     path("services/<int:pk>/assess/", views.plan, name="plan"),
+    path("services/<int:pk>/assess/watch/", views.watch, name="watch"),
     path("assessments/", views.index, name="list"),
     path("assessments/<int:pk>/", views.detail, name="detail"),
     path("assessments/<int:pk>/progress/", views.progress, name="progress"),

@@ -9,14 +9,15 @@ from django.utils.http import url_has_allowed_host_and_scheme
 from django.views.decorators.http import require_http_methods, require_POST, require_safe
 
 from apps import paging
-from apps.assessments import pages, pages_charts, pages_plan, paper, services
+from apps.assessments import _watching, pages, pages_charts, pages_plan, paper, services
 from apps.assessments.models import Assessment, Finding
 from apps.runs.filters import number
 from apps.runs.models import Run
+from apps.targets import _call_views, calls
 from apps.targets.models import Target
 from engine.assessment import formats
 from engine.assessment.plan_parts import DEFECTS, FINDINGS, PART, Options
-from engine.errors import EngineError
+from engine.errors import EngineError, Refused
 
 FILES: dict[str, tuple[str, str, Callable[[Assessment], str | bytes]]] = {
     "pdf": (".pdf", "application/pdf", paper.as_pdf),
@@ -51,13 +52,23 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
     selected = _keys(given, "step")
     unselected = set(_keys(given, "offered")) - set(selected)
     context: dict[str, object] = {"target": target, "options": options, "latest": services.latest(target)}
+    context["is_watched"] = calls.is_fresh(target)
     try:
         if starts and unselected and not selected:
             context["error"] = "Select at least one step."
         elif starts:
             chosen = replace(options, only=tuple(key + PART for key in selected)) if unselected else options
+            prepared, offered = services.prepare(target, chosen, request.user), _keys(given, "offered")
+            if offered and any(
+                step.reach and step.whole not in {*offered, *(key.partition(PART)[0] for key in offered)}
+                for step in prepared.plan.steps
+            ):
+                raise Refused(
+                    "Assessment not started: the plan has a new step.", "Check the plan, and start again."
+                )
+            typed = given.get("confirm", "")
             return redirect(
-                services.begin(target, chosen, by=request.user, confirmation=given.get("confirm", ""))
+                services.begin(target, chosen, by=request.user, confirmation=typed, prepared=prepared)
             )
     except EngineError as error:
         context["error"] = str(error)
@@ -66,6 +77,14 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
     except EngineError as error:
         context["error"] = str(error)
     return render(request, "assessments/plan.html", context, status=400 if starts else 200)
+
+
+@require_POST
+def watch(request: HttpRequest, pk: int) -> HttpResponse:
+    """The plan's page asks for this once it is shown, since watching takes a moment."""
+    target = get_object_or_404(Target.objects.select_related("environment"), pk=pk)
+    _watching.watch(target)
+    return _call_views.part(request, target, has_changed=bool(target.seen_calls.get("calls")))
 
 
 def _keys(given: QueryDict, field: str) -> tuple[str, ...]:

@@ -10,6 +10,7 @@ from apps.targets.models import Node, Target
 from apps.targets.services import save_target
 from engine.errors import BadInput, EngineError
 from engine.inspection import Discovered
+from engine.inspection.discovery import free_name
 from engine.json_object import Json
 from engine.target import Node as EngineNode
 from engine.target import Target as EngineTarget
@@ -56,7 +57,7 @@ def offers(discovered: Sequence[Discovered]) -> list[Offer]:
         owner = seen.get(key)
         if owner:
             registered[service.name] = owner
-        names[service.name] = owner.name if owner else _free(service.name, taken)
+        names[service.name] = owner.name if owner else free_name(service.name, taken)
         taken.add(names[service.name])
     return [
         Offer(_renamed(item, names, called), registered.get(item.service.name))
@@ -87,14 +88,6 @@ def _keys(service: EngineTarget) -> list[str]:
         named = {name: value for name, value in params.items() if value != "default"}
         keys.append(json.dumps({driver: named}, sort_keys=True))
     return keys
-
-
-def _free(name: str, taken: set[str]) -> str:
-    number, free = 1, name
-    while free in taken:
-        number += 1
-        free = f"{name}-{number}"
-    return free
 
 
 def _renamed(discovered: Discovered, names: Mapping[str, str], called: Mapping[str, str]) -> Discovered:

@@ -107,6 +107,12 @@ class Target(models.Model):
     )
     collects_logs = models.BooleanField(default=True, db_default=True)
     log_files = models.JSONField(default=list, db_default=models.Value([], models.JSONField()), blank=True)
+    seen_calls = models.JSONField(
+        default=dict,
+        db_default=models.Value({}, models.JSONField()),
+        editable=False,
+        help_text="see apps.targets._seen",
+    )
     look_every = models.FloatField(default=LOOK_EVERY, help_text="seconds between two looks of the monitor")
     incident_checks = models.PositiveSmallIntegerField(
         default=3, db_default=3, help_text="checks in a row that open or close an incident"

@@ -1,0 +1,120 @@
+"""Learns what a service calls from its traffic, and adds that to the map."""
+
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+
+from apps import rights, sites
+from apps.accounts.visibility import everything
+from apps.rights import By
+from apps.targets import _seen
+from apps.targets._seen import Call, End
+from apps.targets.dependencies import complete
+from apps.targets.models import Target
+from apps.targets.services import save_target
+from engine.errors import BadInput, EngineError, Refused
+from engine.inspection import _calls
+from engine.json_object import Json
+from engine.target import Target as EngineTarget
+
+FRESH = 300.0  # seconds in which a plan does not watch again
+NOT_WATCHED = "Some calls were not watched: no driver shows their processes on this host."
+
+
+@contextmanager
+def watching(target: Target, by: By = "") -> Iterator[_calls.Watch]:
+    """Stores the calls that the traffic of this block causes. It knows all services, so that none is offered twice."""
+    with everything():
+        known = {row.pk: _watchable(row) for row in complete() if row.pk == target.pk or _is_here(row)}
+    with _calls.watching(known.pop(target.pk), list(known.values())) as watch:
+        yield watch
+    learnt = _calls.learn(watch)
+    notes = (NOT_WATCHED if note.startswith(_calls.UNSEEN) else note for note in learnt.notes)  # it has names
+    _seen.store(target, replace(learnt, notes=tuple(notes)))
+
+
+def _is_here(row: Target) -> bool:
+    return row.site in sites.here() or not row.local
+
+
+def _watchable(row: Target) -> EngineTarget:
+    """Returns it without nodes if they are another host's, or if the settings forbid its driver."""
+    service = row.to_engine()
+    try:
+        return (
+            service
+            if _is_here(row) and not rights.problems(row.privileges(), "")
+            else replace(service, nodes=())
+        )
+    except BadInput:
+        return replace(service, nodes=())
+
+
+def is_fresh(target: Target) -> bool:
+    return bool(target.seen_calls.get("at", 0) > time.time() - FRESH)
+
+
+def offers(target: Target) -> list[Call]:
+    """Returns the seen calls that are not on the map."""
+    return [call for call in _seen.calls(target) if not call.is_listed and not call.called.is_foreign]
+
+
+def add(target: Target, id: str, by: By, login: Json | None = None) -> None:
+    """Adds the call with this id, and the calls that lead to it. Raises BadInput or Refused.
+
+    `login` is for a new service that needs one. An empty one adds it with a check of its port.
+    """
+    every = offers(target)
+    if not (wanted := [call for call in every if call.id == id]):
+        raise Refused("This call is no longer offered.", "Reload the page.")
+    for call in wanted:
+        start = call.called if call.is_worker and not call.caller.row else call.caller
+        wanted += [
+            other for other in every if other.called == start and not other.is_worker and other not in wanted
+        ][:1]
+    rows: dict[str, Target] = {}
+    for call in reversed(wanted):
+        for end in (call.caller, call.called):
+            if end.row and not Target.objects.filter(pk=end.row.pk).exists():
+                raise Refused(f"You may not change {end.name}.", "Ask an owner of that service.")
+        for end in (call.called, call.caller):
+            if end.id not in rows:
+                rows[end.id] = end.row or _save(end, target, by, login if end == wanted[0].called else {})
+        rows[call.caller.id].depends_on.add(rows[call.called.id])
+
+
+def add_all(target: Target, by: By) -> dict[str, EngineError]:
+    """A service that needs a login gets a check of its port. Returns what is wrong with the rest, by their names."""
+    problems: dict[str, EngineError] = {}
+    failed: set[str] = set()
+    while call := next((call for call in offers(target) if call.id not in failed), None):
+        failed.add(call.id)
+        try:
+            add(target, call.id, by, {})
+        except EngineError as error:
+            problems[call.called.name] = error
+    return problems
+
+
+def _save(end: End, beside: Target, by: By, login: Json | None) -> Target:
+    assert end.document
+    document = {
+        **end.document,
+        "environment": beside.environment.name,
+        "team": beside.team.name if beside.team else "",
+    }
+    if login:
+        document["connection"] = {**document.get("connection", {}), **login}
+    try:
+        return save_target(document, by=by, force=not any("driver" in node for node in document["nodes"]))
+    except BadInput as error:
+        if login != {} or not needs_login(error):
+            raise
+    return save_target(
+        {**document, "connection": {**document.get("connection", {}), "port_only": True}}, by=by
+    )
+
+
+def needs_login(error: EngineError) -> bool:
+    return isinstance(error, BadInput) and any(p.where.startswith("connection.") for p in error.problems)
