@@ -222,6 +222,7 @@ CHAOSBOARD_ATTACHMENT_LIMIT = 10_000_000
 CHAOSBOARD_LARGE = {
     "/attachments/add/": CHAOSBOARD_ATTACHMENT_LIMIT + 100_000,  # the form around the file
     "/services/journeys/add/": 51_000_000,  # a HAR file, and the form around it
+    "/services/address/add/": 51_000_000,  # likewise
     "/api/v1/services/*/journeys/read": 100_000_000,  # the same file, escaped as a text in JSON
     "/consistency/add/": CHAOSBOARD_HISTORY_LIMIT,
     "/histories/add/": CHAOSBOARD_HISTORY_LIMIT,  # leads to the one above
@@ -273,6 +274,7 @@ CELERY_TASK_ROUTES = {
     "runs.execute": {"queue": "runs"},
     "runs.judge_again": {"queue": "runs"},
     "histories.judge": {"queue": "runs"},
+    "dashboard.set_up": {"queue": "runs"},
 }
 CELERY_IMPORTS = ("apps.reports.tasks", "apps.runs.site_faults", "apps.uploads")  # what other sites ask for
 CELERY_TIMEZONE = "UTC"

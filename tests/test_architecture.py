@@ -33,6 +33,8 @@ BARE = {"kinds", "target", "host", "drivers", "faults", "undo"}
 APPS = {  # what each app may import of the other apps
     "dashboard": {
         "assessments",
+        "audit",
+        "journeys",
         "targets",
         "runs",
         "experiments",

@@ -23,6 +23,7 @@ PAGES = {  # title: the name of its address
     "Status pages": "status:list",
     "Notifications": "notifications:list",
     "Add service": "targets:add",
+    "Start from an address": "add_address",
     "Experiments": "experiments:list",
     "New experiment": "experiments:add",
     "Import experiment": "experiments:import",
@@ -44,7 +45,14 @@ PAGES = {  # title: the name of its address
     "Board status": "board",
     "Documentation": "docs",
 }
-FOR_OWNERS = {"targets:add", "experiments:add", "experiments:import", "schedules:add", "histories:add"}
+FOR_OWNERS = {
+    "targets:add",
+    "add_address",
+    "experiments:add",
+    "experiments:import",
+    "schedules:add",
+    "histories:add",
+}
 
 
 @dataclass(frozen=True)

@@ -7,6 +7,7 @@ from django.views.decorators.http import require_POST, require_safe
 from apps import deletions
 from apps.accounts.roles import Role, role_of
 from apps.dashboard import parts
+from apps.dashboard._setup_views import AddressForm
 from apps.dashboard.home import TREND_DAYS
 from apps.dashboard.search import search as find
 from apps.targets.models import Target
@@ -19,6 +20,7 @@ def home(request: HttpRequest) -> HttpResponse:
         "any_service": Target.objects.exists(),
         "asked": request.GET.urlencode(),
         "trend_days": TREND_DAYS,
+        "form": AddressForm(),
     }
     return render(request, "dashboard/home.html", context)
 

@@ -37,7 +37,7 @@ def addresses(
         "shared:report": shared,
         "audit:list": "/audit/", "weekly:settings": "/weekly/", "weekly:preview": "/weekly/preview/",
         "targets:list": "/services/", "targets:add": "/services/add/", "targets:discovery": "/services/discovery/",
-        "targets:environments": "/services/environments/",
+        "add_address": "/services/address/add/", "targets:environments": "/services/environments/",
         "targets:detail": f"/services/{service}/",
         "targets:edit": f"/services/{service}/edit/", "targets:delete": f"/services/{service}/delete/",
         "journeys:add": f"/services/journeys/add/?service={service}", "journeys:write": f"/services/{service}/journeys/add/",

@@ -1,0 +1,232 @@
+"""From an address to a service with its dependencies and a journey, as `chaosboard init` does it for a file.
+
+A page adds the service, and a worker plays the recording. Nothing is ever played again by itself: it changes data.
+"""
+
+import base64
+import logging
+import threading
+import zlib
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+from datetime import timedelta
+
+from celery import current_app
+from django.conf import settings
+from django.contrib.auth.models import User
+from django.db import DatabaseError, connection
+from django.db.models import QuerySet
+from django.utils import timezone
+
+from apps import rights, sites
+from apps.accounts.roles import Role, sight
+from apps.accounts.visibility import Sight, everything, seeing
+from apps.audit.log import difference, record
+from apps.audit.models import Entry
+from apps.audit.origin import acting
+from apps.dashboard.models import LOST_AFTER, Setup
+from apps.journeys import services as journeys
+from apps.live.answers import BROKER_ERRORS
+from apps.targets import calls, discovery
+from apps.targets.models import Target
+from apps.targets.services import complete, save_target
+from engine import credentials
+from engine.errors import BadInput, EngineError, Problem, Refused
+from engine.exchange.journeys import Paste, proposal
+from engine.inspection import Discovered
+from engine.inspection.discovery import free_name
+from engine.parameters import privileges
+from engine.run import _front_page, _survey
+from engine.target import Target as EngineTarget
+
+MAX_REQUESTS = 2000  # of a recording
+KEPT = timedelta(days=1)
+HEARTBEAT = 5.0  # seconds
+NO_WORKER = "No worker took the job. Check Board status, and try again."
+WORKER_LOST = "The worker stopped responding. Some requests may have been sent. Check Board status."
+State = Setup.State
+
+log = logging.getLogger(__name__)
+
+
+def begin(url: str, source: bytes | None, by: User) -> Setup:
+    """Adds the service unless it is known, after a GET of the address. Raises EngineError."""
+    offered = discovery.offers([_survey.find(url)])
+    if not offered:
+        raise Refused("This address belongs to a service that you may not change.", "Ask one of its owners.")
+    found, target = offered[0].discovered, offered[0].registered
+    if problems := rights.problems(privileges(found.service.connection, "url"), by):
+        raise BadInput(problems)
+    service = target.to_engine() if target else found.service
+    paste = _read(source, service) if source else None
+    if target is None:
+        page = _front_page.find(service, may_look_around=paste is not None)
+        target = _add(replace(found, service=page.service), by)
+    if (earlier := latest(target, by)) and earlier.is_busy:
+        raise Refused(f"A recording of {target.name} is being played.", "Wait until that ends.")
+    with everything():
+        Setup.objects.filter(heard_at__lt=timezone.now() - KEPT).delete()
+    Setup.objects.filter(target=target, requested_by=by.username).delete()
+    requests = [
+        {"line": _survey.line_of(call), "changes_data": call.changes_data, "chosen": True}
+        for call in (paste.calls if paste else ())
+    ]
+    recording = credentials.seal(base64.b64encode(zlib.compress(source, 1)).decode()) if source else ""
+    setup: Setup = Setup.objects.create(
+        target=target, requested_by=by.username, recording=recording, requests=requests
+    )
+    if not any(request["changes_data"] for request in requests):
+        start(setup, range(len(requests)))
+    return setup
+
+
+def _others(service: EngineTarget) -> list[EngineTarget]:
+    return [other.to_engine() for other in complete().exclude(name=service.name)]
+
+
+def _read(source: bytes, service: EngineTarget) -> Paste:
+    try:
+        paste = _survey.read(source, service, _others(service))
+    except BadInput as error:
+        raise BadInput(Problem("recording", str(problem)) for problem in error.problems) from None
+    if len(paste.calls) > MAX_REQUESTS:
+        raise BadInput([Problem("recording", f"It has more than {MAX_REQUESTS:,} requests. Record fewer.")])
+    return paste
+
+
+def _add(found: Discovered, by: User) -> Target:
+    """Without its driver where that is refused, as for a process of another user."""
+    document = found.document()
+    with suppress(BadInput):
+        return save_target(document, by=by, force=True)
+    nodes = [{"name": node["name"], "address": node["address"]} for node in document["nodes"]]
+    return save_target({**document, "nodes": nodes, "selector": {}}, by=by, force=True)
+
+
+def latest(target: Target, by: User) -> Setup | None:
+    """One whose worker is silent goes back to the choice, with the reason."""
+    own = Setup.objects.filter(target=target, requested_by=by.username)
+    found: Setup | None = own.defer("recording").last()
+    if found and found.is_busy and found.heard_at < timezone.now() - LOST_AFTER:
+        error = NO_WORKER if found.state == State.WAITING else WORKER_LOST
+        own.filter(heard_at=found.heard_at).update(state=State.CHOOSING, error=error)
+        found.refresh_from_db()
+    return found
+
+
+def start(setup: Setup, chosen: Collection[int]) -> None:
+    """`chosen` are the numbers of the requests to send. A second click starts nothing."""
+    if setup.requests and not chosen:
+        raise Refused("Select at least one request.")
+    requests = [request | {"chosen": i in chosen} for i, request in enumerate(setup.requests)]
+    row = Setup.objects.filter(pk=setup.pk)
+    fresh = {
+        "state": State.WAITING,
+        "requests": requests,
+        "error": "",
+        "progress": "",
+        "heard_at": timezone.now(),
+    }
+    if not row.filter(state=State.CHOOSING).update(**fresh):
+        return
+    if changing := [request["line"] for request in requests if request["chosen"] and request["changes_data"]]:
+        record(Entry.Action.STARTED, "recording", setup.target.name, difference({}, {"requests": changing}))
+    try:
+        queue = sites.queue("runs", settings.CHAOSBOARD_SITE)
+        current_app.send_task("dashboard.set_up", args=[setup.pk], queue=queue, retry=False)
+    except BROKER_ERRORS:
+        row.update(state=State.CHOOSING, error=NO_WORKER)
+
+
+def perform(pk: int) -> None:
+    """With the rights that its person has now. A message that comes twice or late does nothing."""
+    now, row = timezone.now(), Setup.objects.filter(pk=pk)
+    if not row.filter(state=State.WAITING, heard_at__gt=now - LOST_AFTER).update(
+        state=State.PLAYING, heard_at=now
+    ):
+        return
+    setup, held = row.get(), row.filter(state=State.PLAYING)
+    try:
+        by = User.objects.filter(username=setup.requested_by, is_active=True).first()
+        with (
+            _beating(held),
+            acting(setup.requested_by, "page"),
+            seeing(sight(by, Role.OWNER) if by else Sight()),
+        ):
+            if not (by and (target := complete().filter(pk=setup.target_id).first())):
+                raise Refused("You may no longer change this service.")
+            result = _play(setup, target, by, held)
+        held.update(state=State.DONE, recording="", **result)
+    except EngineError as error:
+        held.update(state=State.CHOOSING, error=str(error))
+    except Exception:
+        log.exception("setup %s failed", pk)
+        held.update(state=State.CHOOSING, error="chaosboard crashed. Report this with the worker's log.")
+
+
+@contextmanager
+def _beating(held: QuerySet[Setup]) -> Iterator[None]:
+    ended = threading.Event()
+
+    def beat() -> None:
+        while not ended.wait(HEARTBEAT):
+            with suppress(DatabaseError):
+                held.update(heard_at=timezone.now())
+        connection.close()
+
+    threading.Thread(target=beat, name="setup", daemon=True).start()
+    try:
+        yield
+    finally:
+        ended.set()
+
+
+def _play(setup: Setup, target: Target, by: User, held: QuerySet[Setup]) -> dict[str, object]:
+    service, paste = target.to_engine(), None
+    others = _others(service)
+    if setup.recording:
+        paste = _read(zlib.decompress(base64.b64decode(credentials.reveal(setup.recording))), service)
+        if list(map(_survey.line_of, paste.calls)) != [request["line"] for request in setup.requests]:
+            raise Refused("The services have changed meanwhile.", "Start from the address again.")
+        paste.calls = [
+            call for call, request in zip(paste.calls, setup.requests, strict=True) if request["chosen"]
+        ]
+        journeys.check(
+            proposal.propose(paste, service, others).document, target, by
+        )  # it may name secrets of the host
+    page = _front_page.find(service, may_look_around=False)._replace(service=service)
+    played, _ = _survey.play(
+        page, paste, others, _learning(target, by), lambda text: held.update(progress=text)
+    )
+    journey, taken = None, set(target.journeys.values_list("name", flat=True))
+    if played.journey and (paste or not taken):
+        journey = journeys.save(
+            played.journey | {"name": free_name(played.journey["name"], taken)}, target, by
+        )
+    return {"journey": journey, "error": played.error, "notes": played.notes}
+
+
+@contextmanager
+def _learning(target: Target, by: User) -> Iterator[_survey.Behind]:
+    """Adds what the service calls on this host. The other calls stay offers."""
+    behind, tried = _survey.Behind(), set()
+    with calls.watching(target, by):
+        yield behind
+    while call := next((each for each in calls.offers(target) if each.id not in tried), None):
+        tried.add(call.id)
+        is_found = call.called.document and any("driver" in node for node in call.called.document["nodes"])
+        if is_found or call.over_socket or call.is_worker or not _survey.is_outside(call.address):
+            try:
+                calls.add(target, call.id, by, {})
+            except EngineError as error:
+                behind.notes.append(f"{call.called.name} is not added: {error}")
+    behind.services += [each.to_engine() for each in reached(target)]
+
+
+def reached(target: Target) -> list[Target]:
+    """The service, and all that it depends on directly or through others."""
+    found = [target]
+    for service in found:
+        found += [other for other in complete().filter(needed_by=service) if other not in found]
+    return found

@@ -1,0 +1,38 @@
+from datetime import timedelta
+
+from django.db import models
+from django.utils import timezone
+
+from apps.accounts.visibility import VisibleManager
+
+LOST_AFTER = timedelta(seconds=60)  # without a sign of a worker
+
+
+class Setup(models.Model):
+    """The way from a service's address to its dependencies and its first journey. Only its person sees it."""
+
+    class State(models.TextChoices):
+        CHOOSING = "choosing"
+        WAITING = "waiting"
+        PLAYING = "playing"
+        DONE = "done"
+
+    target = models.ForeignKey("targets.Target", models.CASCADE, related_name="+")
+    requested_by = models.CharField(max_length=150)
+    state = models.CharField(max_length=10, choices=State, default=State.CHOOSING)
+    recording = models.TextField(blank=True, help_text="compressed and sealed; removed once it is a journey")
+    requests = models.JSONField(default=list, help_text="of the recording: line, changes_data and chosen")
+    progress = models.CharField(max_length=120, blank=True)
+    error = models.TextField(blank=True)
+    notes = models.JSONField(default=list)
+    journey = models.ForeignKey("journeys.Journey", models.SET_NULL, null=True, related_name="+")
+    heard_at = models.DateTimeField(default=timezone.now)
+
+    objects = VisibleManager()
+
+    def __str__(self) -> str:
+        return str(self.target)
+
+    @property
+    def is_busy(self) -> bool:
+        return self.state in (self.State.WAITING, self.State.PLAYING)
