@@ -25,16 +25,16 @@ from apps.accounts.visibility import Sight, everything, seeing
 from apps.audit.log import difference, record
 from apps.audit.models import Entry
 from apps.audit.origin import acting
+from apps.dashboard import _dependencies
 from apps.dashboard.models import LOST_AFTER, Setup
 from apps.journeys import services as journeys
 from apps.live.answers import BROKER_ERRORS
-from apps.targets import calls, discovery
+from apps.targets import discovery
 from apps.targets.models import Target
-from apps.targets.services import complete, save_target
+from apps.targets.services import complete
 from engine import credentials
 from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.exchange.journeys import Paste, proposal
-from engine.inspection import Discovered
 from engine.inspection.discovery import free_name
 from engine.parameters import privileges
 from engine.run import _front_page, _survey
@@ -62,7 +62,7 @@ def begin(url: str, source: bytes | None, by: User) -> Setup:
     paste = _read(source, service) if source else None
     if target is None:
         page = _front_page.find(service, may_look_around=paste is not None)
-        target = _add(replace(found, service=page.service), by)
+        target = _dependencies.add(replace(found, service=page.service).document(), by)
     if (earlier := latest(target, by)) and earlier.is_busy:
         raise Refused(f"A recording of {target.name} is being played.", "Wait until that ends.")
     with everything():
@@ -93,15 +93,6 @@ def _read(source: bytes, service: EngineTarget) -> Paste:
     if len(paste.calls) > MAX_REQUESTS:
         raise BadInput([Problem("recording", f"It has more than {MAX_REQUESTS:,} requests. Record fewer.")])
     return paste
-
-
-def _add(found: Discovered, by: User) -> Target:
-    """Without its driver where that is refused, as for a process of another user."""
-    document = found.document()
-    with suppress(BadInput):
-        return save_target(document, by=by, force=True)
-    nodes = [{"name": node["name"], "address": node["address"]} for node in document["nodes"]]
-    return save_target({**document, "nodes": nodes, "selector": {}}, by=by, force=True)
 
 
 def latest(target: Target, by: User) -> Setup | None:
@@ -197,7 +188,7 @@ def _play(setup: Setup, target: Target, by: User, held: QuerySet[Setup]) -> dict
         )  # it may name secrets of the host
     page = _front_page.find(service, may_look_around=False)._replace(service=service)
     played, _ = _survey.play(
-        page, paste, others, _learning(target, by), lambda text: held.update(progress=text)
+        page, paste, others, _dependencies.learning(target, by), lambda text: held.update(progress=text)
     )
     journey, taken = None, set(target.journeys.values_list("name", flat=True))
     if played.journey and (paste or not taken):
@@ -205,28 +196,3 @@ def _play(setup: Setup, target: Target, by: User, held: QuerySet[Setup]) -> dict
             played.journey | {"name": free_name(played.journey["name"], taken)}, target, by
         )
     return {"journey": journey, "error": played.error, "notes": played.notes}
-
-
-@contextmanager
-def _learning(target: Target, by: User) -> Iterator[_survey.Behind]:
-    """Adds what the service calls on this host. The other calls stay offers."""
-    behind, tried = _survey.Behind(), set()
-    with calls.watching(target, by):
-        yield behind
-    while call := next((each for each in calls.offers(target) if each.id not in tried), None):
-        tried.add(call.id)
-        is_found = call.called.document and any("driver" in node for node in call.called.document["nodes"])
-        if is_found or call.over_socket or call.is_worker or not _survey.is_outside(call.address):
-            try:
-                calls.add(target, call.id, by, {})
-            except EngineError as error:
-                behind.notes.append(f"{call.called.name} is not added: {error}")
-    behind.services += [each.to_engine() for each in reached(target)]
-
-
-def reached(target: Target) -> list[Target]:
-    """The service, and all that it depends on directly or through others."""
-    found = [target]
-    for service in found:
-        found += [other for other in complete().filter(needed_by=service) if other not in found]
-    return found

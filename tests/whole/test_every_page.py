@@ -39,7 +39,7 @@ NO_PAGES = {
     "assessments:stop", "assessments:resume", "assessments:restart", "assessments:again", "assessments:accept",
     "assessments:reopen",
     "assessments:finding",  # needs a finding: test_finding_page.py measures it
-    "setup",  # needs a recording: test_from_an_address.py measures it
+    "setup",  # needs a recording: test_from_an_address.py opens it
     # parts of pages
     "searches:progress", "monitors:latency", "changes", "targets:check", "experiments:draw", "experiments:preview",
     "schedules:preview", "runs:violation", "runs:logs", "targets:links", "experiments:ways", "assessments:progress",

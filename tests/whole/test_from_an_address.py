@@ -1,0 +1,63 @@
+"""From an empty board to a running assessment, with one address and one recording."""
+
+import json
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Locator, Page, expect
+
+from engine.exchange.browser import record
+from tests.engine.run.test_init import store, url
+from tests.support.board import Board, clear
+from tests.support.notes_app import PASSWORD
+from tests.support.recordings import save_a_note
+from tests.whole.conftest import log_in
+from tests.whole.test_every_page import DESKTOP, TELEPHONE, photograph
+
+__all__ = ["store", "url"]
+pytestmark = [pytest.mark.browser, pytest.mark.systems]
+MAX_CLICKS = 6
+
+
+def test_six_clicks_lead_to_a_running_assessment(url: str, page: Page, tmp_path: Path) -> None:
+    with ThreadPoolExecutor() as thread:  # this one has a Playwright already
+        (tmp_path / "note.har").write_text(json.dumps(thread.submit(record, url, save_a_note).result()))
+    clicks: list[Locator] = []
+
+    def click(locator: Locator) -> None:
+        clicks.append(locator)
+        locator.click()
+
+    def look(name: str) -> None:
+        assert PASSWORD not in page.content()
+        for size in (TELEPHONE, DESKTOP):
+            page.set_viewport_size(size)
+            assert page.evaluate("document.documentElement.scrollWidth") <= size["width"]
+            photograph(page, f"{name} {size['width']}")
+
+    try:
+        board = Board(tmp_path / "state")
+        log_in(page, board)
+        page.goto(board.url)
+        look("empty overview")
+        click(page.get_by_label("Address", exact=True))
+        page.keyboard.insert_text(url)
+        with page.expect_file_chooser() as chooser:
+            click(page.get_by_label("Recording"))
+        chooser.value.set_files(tmp_path / "note.har")
+        click(page.get_by_role("button", name="Find service"))
+        expect(page.locator("#requests li", has_text="POST").last).to_contain_text("Changes data")
+        look("requests")
+        click(page.get_by_role("button", name="Play requests"))
+        expect(page.locator("#setup .facts")).to_contain_text("(redis)")
+        expect(page.locator("#setup .facts .pill")).to_have_text("Proved")
+        look("result")
+        click(page.get_by_role("link", name="Open plan"))
+        click(page.get_by_role("button", name="Start assessment"))
+        expect(page.locator("#progress .pill")).to_have_text("Running")
+        assert len(clicks) <= MAX_CLICKS
+        page.goto("about:blank")
+        board.command.end()
+    finally:
+        clear(tmp_path / "state")
