@@ -72,7 +72,11 @@ def _check_journey(application: Application, stack: Stack, document: dict[str, A
     experiment: dict[str, Any] = {
         key: document[key] for key in ("target", "targets", "journeys") if key in document
     }
-    experiment |= {"name": "No fault", "baseline": "15s", "pace": {"max_rate": "1/s", "measure": True}}
+    port = {
+        "probe": {"tcp": {}},
+        "every": "1s",
+    }  # ten requests a second for the front page would be the main load
+    experiment |= {"name": "No fault", "baseline": "15s", "steady_state": [port], "pace": {"max_rate": "1/s"}}
     file, result = stack.write("run.yaml", yaml.safe_dump(experiment)), stack.folder / "run.json"
     before = application.count(stack)
     if _chaosboard(stack, "run", file, "--json", result)[0]:

@@ -130,7 +130,10 @@ class _Search:
         good = [place for place in places if not place.why_not]
         good.sort(key=lambda place: (place.is_last_resort, place.effect["times"] != ONCE))
         sure = [place for place in good if not place.is_last_resort and _is_own(place)]
-        spare = [place for place in good if place.is_last_resort and _is_own(place)][0 if sure else 1 :]
+        resorts = [place for place in good if place.is_last_resort and _is_own(place)]
+        # A list may turn out to be cut off, and the page of a pass shows no duplicate: one of each is proposed.
+        firsts = {place.shows_duplicates: place for place in reversed(resorts) if not sure}
+        spare = [place for place in resorts if place not in firsts.values()]
         chosen = [
             place for place in good if place not in spare and _source(place.effect) not in map(_source, own)
         ]

@@ -7,11 +7,12 @@ from dataclasses import replace
 from typing import Any
 
 import orjson
+from selectolax.lexbor import LexborHTMLParser
 
 from engine.errors import EngineError
 from engine.journeys import MARKS, Effect, Journey, Request, _html, _paging, templates
 from engine.journeys._html_rows import Rows
-from engine.journeys._paging_search import SIZES, PagingSearch, has_number, lists_in
+from engine.journeys._paging_search import SIZES, PagingSearch, has_number, lists_in, longest_page
 from engine.journeys._search_parts import FULL_SIZES, Place, Trace, cells, words
 from engine.journeys.effects import EffectReader
 from engine.journeys.marks import Marks
@@ -89,12 +90,18 @@ class PageSearch:
                 str(value) in other.text.lower() for name, value in unknown.items() if name in MARKS
             ):
                 return None
-        return replace(_place(request, trace.keys), shows_duplicates=False, is_last_resort=True)
+        place = _place(request, trace.keys, "shown")
+        return replace(place, shows_duplicates=False, is_last_resort=True)
 
     async def _list(self, request: Request) -> Place | None:
         answer = await self._get(request)
         if _html.is_page(answer):
-            return self._in_html(request, answer)
+            page = _html.parse(answer)
+            place = self._in_html(request, page)
+            if place and (place.is_last_resort or place.why_not) and (url := longest_page(page, request.url)):
+                longer = replace(request, url=url)
+                return self._in_html(longer, _html.parse(await self._get(longer)), is_long=True) or place
+            return place
         try:
             lists = lists_in(orjson.loads(answer.body))
         except orjson.JSONDecodeError:
@@ -132,16 +139,16 @@ class PageSearch:
             found = [(path, value) for path, value in found if words(" ".join(path)) in names]
         return trace.best_field((_paging.json_path_of(path), value) for path, value in found)
 
-    def _in_html(self, request: Request, answer: Response) -> Place | None:
-        page = _html.parse(answer)
+    def _in_html(self, request: Request, page: LexborHTMLParser, *, is_long: bool = False) -> Place | None:
+        """A page that `is_long` has room for the passes of a run, also without a next page."""
         goes_on = bool(_paging.next_in_page(page, request.url))
         for trace in (trace for trace in self._traces if trace.is_distinct):
             rows = Rows(trace.within)
             rows.add(page)
-            if rows.marks and not goes_on and rows.length in FULL_SIZES:
+            if rows.marks and not (goes_on or is_long) and rows.length in FULL_SIZES:
                 return replace(_place(request, {}), why_not="it seems to be cut off, and has no next page")
             if rows.marks:
-                return replace(_place(request, trace.keys), is_last_resort=not goes_on)
+                return replace(_place(request, trace.keys), is_last_resort=not (goes_on or is_long))
         trace = self._traces[0]
         return _place(request, trace.keys) if goes_on and trace.is_distinct else None
 
@@ -172,8 +179,8 @@ def _unknown(value: Any) -> str | int:
     return text[:-4] + ("0000" if text.endswith("ffff") else "ffff")
 
 
-def _place(request: Request, keys: Json) -> Place:
+def _place(request: Request, keys: Json, name: str = "listed") -> Place:
     path = templates.PLACEHOLDER.sub("", request.url.partition("?")[0])
     is_own = request.url.startswith("/") and not request.service
-    name = "listed" if is_own else words(path.rstrip("/").rpartition("/")[2])
+    name = name if is_own else words(path.rstrip("/").rpartition("/")[2])
     return Place(name, request.line, request.to_dict() | keys)

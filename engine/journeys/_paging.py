@@ -46,24 +46,24 @@ def next_in_page(page: LexborHTMLParser, url: str) -> str:
 
     It stays at that path, since “next” may also lead to the next article.
     """
-    own = _place("/", url)
+    own = place_of("/", url)
     numbers = {name: value for name, value in parse_qsl(own[1]) if value.isdecimal() and len(value) < 9}
     following = {(name, str(int(numbers.get(name, 1)) + 1)) for name in PAGE_NAMES if name != "p"}
     named = [_html.attribute(link, "href") for link in page.css(_NEXT_LINKS)]
     numbered = (
         href
         for link in page.css('a[href*="page" i]')
-        if following & {*parse_qsl(_place(url, href := _html.attribute(link, "href"))[1])}
+        if following & {*parse_qsl(place_of(url, href := _html.attribute(link, "href"))[1])}
     )
     for href in (*named, *numbered):
-        path, query = place = _place(url, href)
+        path, query = place = place_of(url, href)
         is_same_list = _PAGE_IN_PATH.sub("", path) == _PAGE_IN_PATH.sub("", own[0])
         if is_same_list and place != own and path.startswith("/"):
             return f"{path}?{query}" if query else path
     return ""
 
 
-def _place(page: str, link: str) -> tuple[str, str]:
+def place_of(page: str, link: str) -> tuple[str, str]:
     """The path and the query of a link."""
     with suppress(ValueError):
         parts = urlsplit(urljoin(page, link))

@@ -6,8 +6,9 @@ from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, unquote
 
 import orjson
+from selectolax.lexbor import LexborHTMLParser
 
-from engine.journeys import _paging, keeping, templates
+from engine.journeys import _html, _paging, keeping, templates
 from engine.journeys._search_parts import cells
 from engine.journeys.sending import Failure
 from engine.wire.http_body import Response
@@ -15,6 +16,7 @@ from engine.wire.http_body import Response
 SIZES = ("limit", "per_page", "page_size", "pageSize", "size", "perPage", "count", "n", "take", "page[size]")
 OFFSETS = ("offset", "skip", "start", "from", "page[offset]")
 CURSORS = ("cursor", "after", "page_token", "pageToken", "next", "continuation", "marker", "starting_after")
+LONG_PAGES = range(200, 1001)  # entries
 _CURSOR = re.compile(r"(?i)next|cursor$|after$|continu|marker$")  # in the name of a field
 
 
@@ -33,6 +35,20 @@ def lists_in(whole: Any) -> dict[str, list[Any]]:
 def has_number(url: str, names: Collection[str]) -> bool:
     """Whether the query has a number under one of these names."""
     return any(name in names and value.isdecimal() for name, value in parse_qsl(url.partition("?")[2]))
+
+
+def longest_page(page: LexborHTMLParser, url: str) -> str:
+    """The link by which the HTML list at `url` shows the most entries; "" if it has none that is long enough."""
+    own_path, own_query = _paging.place_of("/", url)
+    sizes = {}
+    for link in page.css("a[href*='=']"):
+        path, query = _paging.place_of(url, _html.attribute(link, "href"))
+        pairs = parse_qsl(query)
+        is_same_list = path == own_path and {*pairs} >= {p for p in parse_qsl(own_query) if p[0] not in SIZES}
+        for name, value in pairs if is_same_list else ():
+            if name in SIZES and re.fullmatch(r"\d{1,4}", value, re.ASCII) and int(value) in LONG_PAGES:
+                sizes[int(value)] = _with(url, name, value)
+    return sizes[max(sizes)] if sizes else ""
 
 
 class PagingSearch:

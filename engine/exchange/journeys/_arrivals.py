@@ -13,7 +13,7 @@ from engine.exchange.journeys._script import Script
 from engine.exchange.journeys.draft import Draft
 from engine.experiment import journeys
 from engine.experiment.journey_reader import MAX_EFFECTS
-from engine.journeys import _effect_search, templates
+from engine.journeys import MAX_NAME, _effect_search, templates
 from engine.json_object import Json
 from engine.target import Target
 
@@ -91,7 +91,9 @@ def joined(own: Sequence[Json], found: Sequence[Json], *, are_guesses: bool) -> 
         new = [effect | {"name": names.get(_source(effect), effect["name"])} for effect in found]
     taken = [effect["name"] for effect in stay]
     for i, effect in sorted(enumerate(new), key=lambda one: _source(one[1]) not in names):
-        free = (effect["name"], *(f"{effect['name']} {number}" for number in range(2, 2 * MAX_EFFECTS + 2)))
+        ends = ["", *([f" in {effect['service']}"] if "service" in effect else [])]
+        ends += [f" {number}" for number in range(2, 2 * MAX_EFFECTS + 2)]
+        free = (name for end in ends if len(name := effect["name"] + end) <= MAX_NAME)
         taken.append(next(name for name in free if name not in taken))
         new[i] = effect | {"name": taken[-1]}
     return stay, new[: MAX_EFFECTS - len(stay)]

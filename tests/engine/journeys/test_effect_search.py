@@ -149,6 +149,35 @@ async def test_an_html_list_is_proposed(app: Application) -> None:
     assert (effect["get"], effect["times"]) == ("/orders", "once")
 
 
+def newest_in_html(app: Application, links: str) -> Callable[[Asked], Answer]:
+    def page(asked: Asked) -> Answer:
+        rows = app.orders[::-1][: int(query_of(asked).get("limit", 50))]
+        return Answer(200, f"<html>{links}<ul>{''.join(f'<li>{ref}</li>' for ref in rows)}</ul>".encode())
+
+    return page
+
+
+@pytest.mark.parametrize("older", [0, 60])
+async def test_an_html_list_is_read_at_the_largest_size_that_it_offers(app: Application, older: int) -> None:
+    app.orders += ["old"] * older
+    links = ("?limit=100", "?days=7&limit=500", "?limit=5000", "/users?limit=1000")
+    app.routes["GET /orders"] = newest_in_html(app, "".join(f'<a href="{link}">more</a>' for link in links))
+
+    (effect,), _ = await search(app)
+
+    assert (effect["get"], effect["times"]) == ("/orders?limit=500", "once")
+
+
+async def test_an_html_list_that_may_be_cut_off_is_proposed_with_the_page_of_each_pass(
+    app: Application,
+) -> None:
+    app.routes["GET /orders"] = newest_in_html(app, "")
+
+    effects, _ = await search(app)
+
+    assert [(e["name"], e["get"]) for e in effects] == [("listed", "/orders"), ("shown", "/orders/{id}")]
+
+
 async def test_a_short_id_is_proposed_only_in_the_field_of_its_name(app: Application) -> None:
     with serving() as pay:
         pay.routes["GET /charges"] = lambda asked: Answer(200, [{"id": i, "orderId": i} for i in (1, 2)])
