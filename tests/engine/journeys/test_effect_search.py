@@ -172,6 +172,7 @@ async def test_an_html_list_that_may_be_cut_off_is_proposed_with_the_page_of_eac
     app: Application,
 ) -> None:
     app.routes["GET /orders"] = newest_in_html(app, "")
+    app.routes["GET /orders/900001"] = lambda asked: Answer(404)
 
     effects, _ = await search(app)
 
