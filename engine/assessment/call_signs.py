@@ -27,7 +27,7 @@ def unfinished_wait(observation: Observation) -> float | None:
 
 def polling(seen: Observation) -> list[str]:
     """Returns the journeys whose passes last longer and make more calls by themselves while they wait."""
-    return [journey.name for journey in seen.plan.journeys if any(step.poll for step in journey.steps)]
+    return [journey.name for journey in seen.plan.journeys if journey.polls]
 
 
 def endless_wait(seen: Observation) -> float | None:

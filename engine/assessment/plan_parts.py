@@ -175,6 +175,7 @@ class Journey(JsonObject):
     timeout: Annotated[float, "of each request"]
     effects: Annotated[tuple[str, ...], "their names"] = ()
     logs_in: Annotated[bool, "whether it has a `setup`"] = False
+    polls: Annotated[bool, "whether a step has a `poll`"] = False
 
 
 @dataclass(frozen=True)

@@ -74,6 +74,7 @@ class Scope:
                 j.timeout,
                 tuple(effect.name for effect in j.effects),
                 bool(j.setup),
+                any(step.poll for step in j.steps),
             )
             for j in self.played
         ]

@@ -75,7 +75,7 @@ def _configuration(pid: int, program: str, line: str) -> str:
         with suppress(OSError):
             if file not in seen and len(seen) < 5 * MAX_FILES and Path(file).is_file():
                 seen.add(file)
-                with open(file, errors="replace") as lines:
+                with open(file, encoding="utf-8", errors="replace") as lines:
                     own = _COMMENT.sub("", lines.read(MAX_CONFIGURATION))
         return _INCLUDE.sub(lambda match: "\n".join(["", *map(text, included(match[1])), ""]), own)
 

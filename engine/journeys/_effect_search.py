@@ -7,7 +7,17 @@ from dataclasses import replace
 
 from engine import kinds
 from engine.errors import EngineError
-from engine.journeys import AT_LEAST_ONCE, MAX_EFFECTS, MAX_NAME, ONCE, Effect, Journey, Request, templates
+from engine.journeys import (
+    AT_LEAST_ONCE,
+    MAX_EFFECTS,
+    MAX_NAME,
+    ONCE,
+    Effect,
+    Journey,
+    Request,
+    store_labels,
+    templates,
+)
 from engine.journeys._page_search import PageSearch
 from engine.journeys._search_parts import Place, Trace, traces
 from engine.journeys.effects import EffectReader
@@ -135,7 +145,9 @@ class _Search:
         firsts = {place.shows_duplicates: place for place in reversed(resorts) if not sure}
         spare = [place for place in resorts if place not in firsts.values()]
         chosen = [
-            place for place in good if place not in spare and _source(place.effect) not in map(_source, own)
+            place
+            for place in good
+            if place not in spare and source_of(place.effect) not in map(source_of, own)
         ]
         room = MAX_EFFECTS - len(own)
         self._notes += [
@@ -161,9 +173,10 @@ def _is_own(place: Place) -> bool:
     return "get" not in effect or (effect["get"].startswith("/") and "service" not in effect)
 
 
-def _source(effect: Json) -> list[str]:
-    keys = ("service", "sql", "redis", "mongodb")
-    return [str(effect.get("get", "")).partition("?")[0], *(str(effect.get(key, "")) for key in keys)]
+def source_of(effect: Json) -> tuple[str, ...]:
+    """The same for two effects that read one place."""
+    keys = ("service", *store_labels())
+    return str(effect.get("get", "")).partition("?")[0], *(str(effect.get(key, "")) for key in keys)
 
 
 def _request(page: Json) -> Request:

@@ -5,6 +5,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
+from engine.journeys import Effect, Journey
 from engine.journeys.marks import Marks
 from engine.journeys.sending import Failure
 
@@ -29,17 +30,29 @@ def scalars(entry: Any) -> Iterator[str]:
         yield str(entry).strip()
 
 
+def spare_ids(journey: Journey, effect: Effect) -> list[str]:
+    """The names of the values that changes keep, where the effect names no id of its own."""
+    if journey.ids_of(effect) or journey.has_own_pages(effect):
+        return []
+    return [name for step in journey.steps if step.changes_data for name in step.keep]
+
+
+def selects_own_key(effect: Effect) -> bool:
+    """Whether it seems to list the ids of its own entries. Two counters may agree by chance."""
+    return bool(re.search(r"(?i)(?<![\w-])(_?id|pk)\s*(\bfrom\b|$)", effect.find or effect.sql))
+
+
 class Ids:
     """The values of one name that the passes in `kept` have kept. That mapping grows during a run."""
 
     def __init__(self, name: str, kept: Kept, marks: Marks) -> None:
-        self._name, self._kept, self._marks = name, kept, marks
+        self.name, self._kept, self._marks = name, kept, marks
         self._older: Counter[int | str] | None = None  # entries that no pass explained at the first reading
 
     def _passes(self) -> dict[str, list[int]]:
         passes: dict[str, list[int]] = defaultdict(list)
         for mark, values in self._kept.items():
-            for value in scalars(values.get(self._name)):
+            for value in scalars(values.get(self.name)):
                 passes[value] += self._marks.numbers_in(mark)
         return {value: sorted(numbers) for value, numbers in passes.items() if numbers}
 
@@ -70,7 +83,7 @@ class Ids:
         for entry in entries:
             parts = list(scalars(entry))
             if len(parts) > 1 and not are_distinct:
-                raise Failure(f"an entry has several values: select only the field with {{{self._name}}}")
+                raise Failure(f"an entry has several values: select only the field with {{{self.name}}}")
             found += inside(" ".join(parts)) or (parts if len(parts) == 1 else [])
         return found
 

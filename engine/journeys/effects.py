@@ -26,7 +26,7 @@ from engine.journeys import (
     templates,
 )
 from engine.journeys._html_rows import Mark, Rows
-from engine.journeys._ids import Ids, scalars
+from engine.journeys._ids import Ids, scalars, selects_own_key, spare_ids
 from engine.journeys._own_pages import OwnPages
 from engine.journeys.marks import ANY_MARK, Marks, as_integer
 from engine.journeys.player import LoginFailure, Player
@@ -67,6 +67,8 @@ class EffectReader:
         self._numbers_in = partial(marks.numbers_in, integers=player.journey.sends("mark_number"))
         ids = player.journey.ids_of(effect)
         self._ids = Ids(effect.by, player.remember(ids), marks) if effect.by else None
+        spare = spare_ids(player.journey, effect)
+        self._spare_ids = [Ids(name, player.remember([name], lasting=False), marks) for name in spare]
         self._own_pages = None
         if player.journey.has_own_pages(effect):
             self._own_pages = OwnPages(player.remember(ids), ids, marks, self._count_on_own_page)
@@ -116,6 +118,24 @@ class EffectReader:
         if self._ids:
             return array("q", self._ids.numbers(listed))
         return array("q", (number for number in listed.elements() if isinstance(number, int)))
+
+    @property
+    def by(self) -> str:
+        """The name of the kept value that stands for the mark; "" where the mark itself is read."""
+        return self._ids.name if self._ids else ""
+
+    async def turn_to_ids(self, numbers: Collection[int]) -> bool:
+        """For an effect that lists no mark: from now on it reads a kept id, if it lists one of each of these passes."""
+        for ids in () if self._ids else self._spare_ids:
+            self._ids = ids
+            with suppress(Failure):
+                if (ids.are_distinct() or not selects_own_key(self.effect)) and {*numbers} <= {
+                    *await self.read()
+                }:
+                    self._player.remember([ids.name])
+                    return True
+            self._ids = None
+        return False
 
     async def _listed_marks(self) -> Counter[Mark]:
         effect, prefix = self.effect, self._marks.prefix
@@ -235,7 +255,7 @@ class EffectReader:
     def _html_page(self, answer: Response, html: Rows, url: str) -> _Page:
         """Its marks go to `html`, which counts them when it has all pages."""
         if self._ids and not self._ids.are_distinct():
-            raise Failure(f"{{{self.effect.by}}} is too short to be found in HTML: put it into the URL")
+            raise Failure(f"{{{self.by}}} is too short to be found in HTML: put it into the URL")
         page, before = _html.parse(answer), set(html.marks)
         html.add(page)
         is_marked = any(self._ids or isinstance(mark, int) for mark in html.marks - before)

@@ -64,6 +64,7 @@ class Player:
         self.journey = journey
         self.retry_after = 0.0  # the most seconds that a rate limit has asked for
         self._remembered: set[str] = set()
+        self._lasting: set[str] = set()  # those of them that outlast `forget`
         self._played: dict[str, dict[str, Any]] = {}
         waiting = (
             math.ceil(journey.rate * journey.timeout * len(journey.steps)) + 1
@@ -105,10 +106,15 @@ class Player:
             known = (*known, *request.keep)
         return senders
 
-    def remember(self, names: Iterable[str]) -> dict[str, dict[str, Any]]:
+    def remember(self, names: Iterable[str], *, lasting: bool = True) -> dict[str, dict[str, Any]]:
         """Returns a mapping that gets the mark of each pass from now on, with those of these values that it has."""
-        self._remembered.update(names, ["mark"])
+        self._remembered |= (wanted := {*names, "mark"})
+        self._lasting |= wanted if lasting else set()
         return self._played
+
+    def forget(self) -> None:
+        """Later passes remember only the lasting values: the others would take memory for each pass."""
+        self._remembered = set(self._lasting)
 
     async def play(self, mark: str, user: User | None = None, trail: Trail | None = None) -> Pass:
         """One pass, by the user whose turn it is. It takes at most `Journey.longest_pass`, and never raises."""

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Annotated
 
@@ -140,7 +141,9 @@ async def _look_for(number: int, reader: EffectReader, wait: float) -> EffectTri
     except Failure as failure:
         error = str(failure)
     except TimeoutError:
-        pass
+        with suppress(TimeoutError):
+            if await asyncio.wait_for(reader.turn_to_ids([number]), wait):
+                return await _look_for(number, reader, wait)
     return EffectTrial(effect.name, effect.line, found, error)
 
 

@@ -61,6 +61,8 @@ class EffectWatch:
                 if all(counts):
                     self.state["proven"] = True
                     return
+                if began >= end and not any(counts) and await self._reader.turn_to_ids(numbers):
+                    continue
                 if began >= end:
                     missing = f"{counts.count(0)} of {len(counts)} marks" if any(counts) else "every mark"
                     raise EngineError(

@@ -217,6 +217,10 @@ class JourneyGenerator:
         if track.effects or player.journey.setup:
             numbers += await asyncio.gather(*(self._first_pass(track, user, turn) for user in others))
         await asyncio.gather(*(effect.prove(numbers, player.journey.name) for effect in track.effects))
+        player.forget()
+        for effect in track.effects:  # a failed pass has no id, so such an effect would seem to lack it
+            if any(track.readers[i].by for i in effect.state.get("requires", ())):
+                del effect.state["requires"]
 
     async def _first_pass(self, track: _Track, user: User, turn: asyncio.Semaphore) -> int:
         """The number of a pass that succeeded."""

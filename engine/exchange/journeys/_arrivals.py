@@ -14,6 +14,7 @@ from engine.exchange.journeys.draft import Draft
 from engine.experiment import journeys
 from engine.experiment.journey_reader import MAX_EFFECTS
 from engine.journeys import MAX_NAME, _effect_search, templates
+from engine.journeys._effect_search import source_of
 from engine.json_object import Json
 from engine.target import Target
 
@@ -82,23 +83,18 @@ def _led_to(draft: Draft, reply: Reply, values: templates.Values) -> list[str]:
 
 def joined(own: Sequence[Json], found: Sequence[Json], *, are_guesses: bool) -> tuple[list[Json], list[Json]]:
     """The journey's effects that stay, and the new ones. A guess yields to what was found, and lends it its name."""
-    names = {_source(effect): effect["name"] for effect in own}
+    names = {source_of(effect): effect["name"] for effect in own}
     if not are_guesses:
-        stay, new = [*own], [effect for effect in found if _source(effect) not in names]
+        stay, new = [*own], [effect for effect in found if source_of(effect) not in names]
     else:
-        unseen = [effect for effect in own if _source(effect) not in map(_source, found)]
+        unseen = [effect for effect in own if source_of(effect) not in map(source_of, found)]
         stay = [e for e in unseen if not found or "service" in e or not e.get("get", "").startswith("/")]
-        new = [effect | {"name": names.get(_source(effect), effect["name"])} for effect in found]
+        new = [effect | {"name": names.get(source_of(effect), effect["name"])} for effect in found]
     taken = [effect["name"] for effect in stay]
-    for i, effect in sorted(enumerate(new), key=lambda one: _source(one[1]) not in names):
+    for i, effect in sorted(enumerate(new), key=lambda one: source_of(one[1]) not in names):
         ends = ["", *([f" in {effect['service']}"] if "service" in effect else [])]
         ends += [f" {number}" for number in range(2, 2 * MAX_EFFECTS + 2)]
         free = (name for end in ends if len(name := effect["name"] + end) <= MAX_NAME)
         taken.append(next(name for name in free if name not in taken))
         new[i] = effect | {"name": taken[-1]}
     return stay, new[: MAX_EFFECTS - len(stay)]
-
-
-def _source(effect: Json) -> tuple[str, ...]:
-    stores = (str(effect.get(key, "")) for key in ("service", "sql", "redis", "mongodb"))
-    return str(effect.get("get", "")).partition("?")[0], *stores

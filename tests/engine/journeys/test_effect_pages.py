@@ -11,6 +11,7 @@ from engine.journeys import _requirements
 from engine.journeys.effects import EffectReader
 from engine.journeys.player import Player
 from engine.journeys.sending import Failure
+from engine.journeys.trial import perform
 from tests.engine.journeys.application import JOURNEY, ORDER, Answer, Application, Asked
 from tests.engine.journeys.test_effect_search import query_of
 from tests.engine.journeys.test_effects import FOUND, MARKS, ROWS, read
@@ -125,6 +126,19 @@ async def test_an_id_that_the_server_gives_twice_is_no_duplicate(
     app.routes["POST /orders"] = lambda asked: Answer(201, {"id": next(ids)})
     app.routes["GET /charges"] = lambda asked: Answer(200, charges)
     assert await readings(app, get="/charges", by="id") == [found]
+
+
+@pytest.mark.parametrize(("find", "is_found"), [("[].order", True), ("[].id", False), ("[].cents", False)])
+async def test_an_effect_without_marks_turns_to_the_kept_id(
+    app: Application, find: str, is_found: bool
+) -> None:
+    app.routes["GET /charges"] = lambda asked: Answer(
+        200, [{"id": i, "order": i, "cents": 900} for i in range(1, len(app.orders) + 1)]
+    )
+    effect = {"name": "charged", "get": "/charges", "find": find, "within": "1s"}
+    journey = journeys.read({**JOURNEY, "steps": [ORDER], "effects": [effect]})
+
+    assert (await perform(journey, [app.service()])).ok == is_found
 
 
 async def test_each_pass_can_have_its_own_page(app: Application) -> None:

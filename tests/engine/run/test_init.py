@@ -22,6 +22,7 @@ from engine.target import Node, Target
 from tests.support import valkey
 from tests.support.notes_app import PASSWORD
 from tests.support.recordings import notes_server, save_a_note
+from tests.support.root import needs_root
 
 LOGIN = "curl {url}login -d user=anna -d password={password}"
 
@@ -57,6 +58,7 @@ def pasted(text: str) -> list[str]:
 
 
 @pytest.mark.browser
+@needs_root  # to see each short connection
 def test_a_recording_becomes_a_file_with_a_journey_and_its_store(
     url: str, store: valkey.Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -80,8 +82,8 @@ def test_without_a_recording_the_page_behind_the_redirect_is_checked(url: str, s
     assert not redis.Redis.from_url(store.url).exists("notes")
 
 
+@needs_root  # to see each short connection
 def test_a_store_whose_login_is_unknown_passes_the_checks_of_a_run(url: str, store: valkey.Server) -> None:
-
     redis.Redis.from_url(store.url).config_set("requirepass", "unknown-to-init")
     assert main(["init", url]) == 0
     called = Described.read(Path("app.yaml")).services[1]
