@@ -28,7 +28,7 @@ app.config_from_object("django.conf:settings", namespace="CELERY")
 app.conf.worker_autoscaler = "chaosboard.pool:OnDemand"
 app.autodiscover_tasks(
     ["chaosboard", "chaosboard.first_release"]
-    + [f"apps.{name}" for name in ("runs", "histories", "weekly", "notifications", "schedules")]
+    + [f"apps.{name}" for name in ("runs", "histories", "weekly", "notifications", "schedules", "dashboard")]
 )
 
 

@@ -8,7 +8,8 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_http_methods
 
-from apps.dashboard import _dependencies, _setups
+from apps.dashboard import _setups
+from apps.targets.dependencies import dependencies
 from apps.targets.models import Target
 from engine.errors import BadInput, EngineError, Problem
 from engine.exchange.journeys import MAX_BYTES
@@ -79,9 +80,5 @@ def detail(request: HttpRequest, pk: int) -> HttpResponse:
             return redirect("setup", pk)
         except EngineError as error:
             setup.error = str(error)
-    context = {
-        "target": target,
-        "setup": setup,
-        "services": [] if setup.is_busy else _dependencies.reached(target),
-    }
+    context = {"target": target, "setup": setup, "services": [] if setup.is_busy else dependencies(target)}
     return render(request, "dashboard/setup.html", context, status=400 if request.method == "POST" else 200)

@@ -8,9 +8,9 @@ import logging
 import threading
 import zlib
 from collections.abc import Collection, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
-from datetime import timedelta
+from itertools import compress
 
 from celery import current_app
 from django.conf import settings
@@ -21,17 +21,17 @@ from django.utils import timezone
 
 from apps import rights, sites
 from apps.accounts.roles import Role, sight
-from apps.accounts.visibility import Sight, everything, seeing
+from apps.accounts.visibility import Sight, seeing
 from apps.audit.log import difference, record
 from apps.audit.models import Entry
 from apps.audit.origin import acting
-from apps.dashboard import _dependencies
 from apps.dashboard.models import LOST_AFTER, Setup
 from apps.journeys import services as journeys
 from apps.live.answers import BROKER_ERRORS
-from apps.targets import discovery
+from apps.live.publish import reachable
+from apps.targets import calls, discovery
+from apps.targets.dependencies import complete, dependencies
 from apps.targets.models import Target
-from apps.targets.services import complete
 from engine import credentials
 from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.exchange.journeys import Paste, proposal
@@ -41,7 +41,6 @@ from engine.run import _front_page, _survey
 from engine.target import Target as EngineTarget
 
 MAX_REQUESTS = 2000  # of a recording
-KEPT = timedelta(days=1)
 HEARTBEAT = 5.0  # seconds
 NO_WORKER = "No worker took the job. Check Board status, and try again."
 WORKER_LOST = "The worker stopped responding. Some requests may have been sent. Check Board status."
@@ -58,15 +57,15 @@ def begin(url: str, source: bytes | None, by: User) -> Setup:
     found, target = offered[0].discovered, offered[0].registered
     if problems := rights.problems(privileges(found.service.connection, "url"), by):
         raise BadInput(problems)
+    if target and target.local and target.site not in sites.here():
+        raise Refused(f"{target.name} runs on another host of chaosboard.", "Use Add journey on its page.")
     service = target.to_engine() if target else found.service
     paste = _read(source, service) if source else None
     if target is None:
         page = _front_page.find(service, may_look_around=paste is not None)
-        target = _dependencies.add(replace(found, service=page.service).document(), by)
+        target = calls.save_found(replace(found, service=page.service).document(), by, force=True)
     if (earlier := latest(target, by)) and earlier.is_busy:
         raise Refused(f"A recording of {target.name} is being played.", "Wait until that ends.")
-    with everything():
-        Setup.objects.filter(heard_at__lt=timezone.now() - KEPT).delete()
     Setup.objects.filter(target=target, requested_by=by.username).delete()
     requests = [
         {"line": _survey.line_of(call), "changes_data": call.changes_data, "chosen": True}
@@ -123,11 +122,19 @@ def start(setup: Setup, chosen: Collection[int]) -> None:
         return
     if changing := [request["line"] for request in requests if request["chosen"] and request["changes_data"]]:
         record(Entry.Action.STARTED, "recording", setup.target.name, difference({}, {"requests": changing}))
-    try:
-        queue = sites.queue("runs", settings.CHAOSBOARD_SITE)
-        current_app.send_task("dashboard.set_up", args=[setup.pk], queue=queue, retry=False)
-    except BROKER_ERRORS:
+    if not _send(setup.pk):
         row.update(state=State.CHOOSING, error=NO_WORKER)
+
+
+def _send(pk: int) -> bool:
+    """Whether the broker took the message, which has nothing but the key."""
+    if settings.REDIS_URL and not reachable():  # Celery would try for six seconds
+        return False
+    try:
+        current_app.send_task("dashboard.set_up", args=[pk], queue=sites.queue("runs", ""), retry=False)
+    except BROKER_ERRORS:
+        return False
+    return True
 
 
 def perform(pk: int) -> None:
@@ -174,25 +181,34 @@ def _beating(held: QuerySet[Setup]) -> Iterator[None]:
 
 
 def _play(setup: Setup, target: Target, by: User, held: QuerySet[Setup]) -> dict[str, object]:
-    service, paste = target.to_engine(), None
-    others = _others(service)
+    service, paste, named = target.to_engine(), None, []
     if setup.recording:
-        paste = _read(zlib.decompress(base64.b64decode(credentials.reveal(setup.recording))), service)
-        if list(map(_survey.line_of, paste.calls)) != [request["line"] for request in setup.requests]:
-            raise Refused("The services have changed meanwhile.", "Start from the address again.")
-        paste.calls = [
-            call for call, request in zip(paste.calls, setup.requests, strict=True) if request["chosen"]
-        ]
-        journeys.check(
-            proposal.propose(paste, service, others).document, target, by
-        )  # it may name secrets of the host
+        paste = _chosen(setup, service)
+        # It may name secrets of the host. Stores that it neither names nor calls are not read.
+        checked = journeys.check(proposal.propose(paste, service, _others(service)).document, target, by)
+        named = [other.to_engine() for other in checked.others]
     page = _front_page.find(service, may_look_around=False)._replace(service=service)
-    played, _ = _survey.play(
-        page, paste, others, _dependencies.learning(target, by), lambda text: held.update(progress=text)
-    )
+    played, _ = _survey.play(page, paste, named, _learning(target, by), lambda text: held.update(progress=text))
     journey, taken = None, set(target.journeys.values_list("name", flat=True))
     if played.journey and (paste or not taken):
-        journey = journeys.save(
-            played.journey | {"name": free_name(played.journey["name"], taken)}, target, by
-        )
+        name = free_name(played.journey["name"], taken)
+        journey = journeys.save(played.journey | {"name": name}, target, by)
     return {"journey": journey, "error": played.error, "notes": played.notes}
+
+
+def _chosen(setup: Setup, service: EngineTarget) -> Paste:
+    paste = _read(zlib.decompress(base64.b64decode(credentials.reveal(setup.recording))), service)
+    if list(map(_survey.line_of, paste.calls)) != [request["line"] for request in setup.requests]:
+        raise Refused("The services have changed meanwhile.", "Start from the address again.")
+    return replace(paste, calls=list(compress(paste.calls, (one["chosen"] for one in setup.requests))))
+
+
+@contextmanager
+def _learning(target: Target, by: User) -> Iterator[_survey.Behind]:
+    """Adds what is called on this host. The other calls stay offers."""
+    behind = _survey.Behind()
+    with closing(connection):  # the replay ends this block in a thread, which has a connection of its own
+        with calls.watching(target):
+            yield behind
+        behind.notes += calls.add_all(target, by, only=lambda call: call.is_on_this_host)
+        behind.services += [each.to_engine() for each in (target, *dependencies(target))]

@@ -6,6 +6,7 @@ from django.utils import timezone
 from apps.accounts.visibility import VisibleManager
 
 LOST_AFTER = timedelta(seconds=60)  # without a sign of a worker
+KEPT = timedelta(days=1)
 
 
 class Setup(models.Model):

@@ -1,8 +1,17 @@
 from celery import shared_task
+from django.utils import timezone
 
-from apps.dashboard import _setups
+from apps.dashboard.models import KEPT, Setup
 
 
 @shared_task(name="dashboard.set_up")  # type: ignore[untyped-decorator]  # Celery has no types
 def set_up(pk: int) -> None:
+    from apps.dashboard import _setups  # not above: an idle worker needs none of its modules
+
     _setups.perform(pk)
+
+
+@shared_task(name="dashboard.sweep")  # type: ignore[untyped-decorator]
+def sweep() -> None:
+    """Also deletes the recordings that never became a journey."""
+    Setup.objects.filter(heard_at__lt=timezone.now() - KEPT).delete()

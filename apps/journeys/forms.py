@@ -50,14 +50,14 @@ def _rest() -> forms.JSONField:
 class PasteForm(forms.Form):
     text = _text(
         "curl commands",
-        "In your browser's network tab, use “Copy as cURL”. HAR and OpenAPI text works too.",
+        "In your browser's network tab, use “Copy as cURL”. A file's text works too.",
         'curl https://shop.example.com/login --json \'{"user": "anna", "password": "…"}\'\n'
         'curl https://shop.example.com/orders -H \'Authorization: Bearer …\' --json \'{"item": 7, "ref": "a1"}\'\n'
         "curl https://pay.example.com/charges",
         rows=10,
     )
     text.widget.attrs["autofocus"] = True
-    file = forms.FileField(label="HAR file or OpenAPI document", required=False)
+    file = forms.FileField(label="File", help_text="A HAR file, a Postman collection or an OpenAPI document.", required=False)
 
     def clean(self) -> Json:
         """Adds `source`, the text or the content of the file."""

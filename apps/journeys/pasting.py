@@ -4,14 +4,11 @@ import asyncio
 from dataclasses import replace
 from itertools import count
 
-from apps.journeys import services
 from apps.journeys.models import Journey
-from apps.rights import By
 from apps.targets.models import Target
 from apps.targets.services import complete
 from engine.exchange import journeys
 from engine.exchange.journeys import Call, Paste, finding, proposal
-from engine.exchange.journeys._replay import Proof, with_notes
 from engine.exchange.journeys.draft import OF_THE_CLIENT
 from engine.exchange.journeys.proposal import Proposal
 from engine.target import Target as EngineTarget
@@ -63,13 +60,6 @@ def propose(paste: Paste, target: Target) -> Proposal:
     )
     free = next(one for i in count(1) if (one := f"{name} {i}".removesuffix(" 1")) not in taken)
     return replace(proposed, document=proposed.document | {"name": free})
-
-
-def prove(paste: Paste, target: Target, by: By) -> Proof:
-    """Sends all calls several times, so ask for consent first. `services.save` takes the document. Raises an EngineError."""
-    proposed = propose(paste, target)
-    checked = services.check(proposed.document, target, by)
-    return with_notes(services.prove(checked, target, is_proposed=True), proposed.notes)
 
 
 def _others(target: Target) -> list[EngineTarget]:

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -11,7 +12,8 @@ from apps import rights
 from apps.accounts.visibility import all_that_is_seen
 from apps.journeys.models import Journey
 from apps.rights import By
-from apps.targets.dependencies import dependent_keys, needed_by
+from apps.targets import calls
+from apps.targets.dependencies import dependencies
 from apps.targets.hidden import neutral
 from apps.targets.models import Target
 from apps.targets.services import complete
@@ -190,27 +192,25 @@ def with_journeys(services: Iterable[EngineTarget]) -> list[EngineTarget]:
 def try_once(checked: Checked, target: Target) -> trial.Trial:
     """Sends one pass, and looks for its effects. Raises an EngineError where that can't be done."""
     services = [service.to_engine() for service in (target, *checked.others)]
-    try:
+    with calls.watching(target), suppress(TimeoutError):
         return asyncio.run(asyncio.wait_for(trial.perform(checked.definition, services), MAX_TRY))
-    except TimeoutError:
-        raise Unreachable(f"The journey did not end within {MAX_TRY:g} s.", "Lower its timeout.") from None
+    raise Unreachable(f"The journey did not end within {MAX_TRY:g} s.", "Lower its timeout.")
 
 
 def prove(checked: Checked, target: Target, *, is_proposed: bool = False) -> Proof:
     """Sends several passes, corrects the journey and searches its effects. Raises an EngineError as `try_once` does."""
-    others = {other.pk: other.to_engine() for other in (*checked.others, *_stores(target)) if other != target}
-    document = checked.definition.to_dict()
-    proving = prove_document(document, target.to_engine(), [*others.values()], is_proposed=is_proposed)
-    try:
+    service, document = target.to_engine(), checked.definition.to_dict()
+    others = [row.to_engine() for row in dict.fromkeys([*checked.others, *_stores(target)]) if row != target]
+    with calls.watching(target), suppress(TimeoutError):
+        proving = prove_document(document, service, others, is_proposed=is_proposed)
         proof = asyncio.run(asyncio.wait_for(proving, MAX_PROOF))
-    except TimeoutError:
-        raise Unreachable(f"The passes did not end within {MAX_PROOF:g} s.", "Use fewer requests.") from None
-    return replace(proof, document=proof.document | _monitoring(checked.every))
+        return replace(proof, document=proof.document | _monitoring(checked.every))
+    raise Unreachable(f"The passes did not end within {MAX_PROOF:g} s.", "Use fewer requests.")
 
 
 def _stores(target: Target) -> list[Target]:
-    """Those that the service depends on, or else those of its environment. Only such as the caller may change."""
+    """Those that the service needs, or else those of its environment. Only such as the caller may change."""
     stores = [row for row in complete() if kinds.of(row.kind).stores]
-    arrows = needed_by()
-    needed = [row for row in stores if target.pk in dependent_keys(row.pk, arrows)]
-    return (needed or [row for row in stores if row.environment == target.environment])[:MAX_STORES]
+    needed = dependencies(target)
+    near = [row for row in stores if row in needed] or [r for r in stores if r.environment == target.environment]
+    return [row for row in near if not row.connection.get("port_only")][:MAX_STORES]

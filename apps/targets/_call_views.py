@@ -5,12 +5,11 @@ from django.shortcuts import get_object_or_404, render
 from django.views.decorators.http import require_http_methods
 
 from apps.targets import calls
+from apps.targets.calls import LOGIN
 from apps.targets.models import Target
 from engine import kinds
 from engine.errors import EngineError
 from engine.json_object import Json
-
-LOGIN = ("user", "password", "database")
 
 
 @require_http_methods(["GET", "HEAD", "POST"])
@@ -28,9 +27,7 @@ def offers(request: HttpRequest, pk: int) -> HttpResponse:
         except EngineError as error:
             context = _refusal(target, id, error, given)
     elif request.POST.get("all"):
-        context = {
-            "errors": [f"{name}: {error}" for name, error in calls.add_all(target, request.user).items()]
-        }
+        context = {"errors": calls.add_all(target, request.user)}
     return part(request, target, context, has_changed=True)
 
 

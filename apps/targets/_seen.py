@@ -37,6 +37,11 @@ class End:
     def is_foreign(self) -> bool:
         return not (self.row or self.document)
 
+    @property
+    def is_found(self) -> bool:
+        """Whether discovery knows its process or container."""
+        return bool(self.about)
+
 
 @dataclass(frozen=True)
 class Call:
@@ -53,6 +58,11 @@ class Call:
     @property
     def is_listed(self) -> bool:
         return bool(self.caller.row and self.called.row in self.caller.row.depends_on.all())
+
+    @property
+    def is_on_this_host(self) -> bool:
+        """A plain host and port never is: a tunnel may lead to a third party."""
+        return all(end.is_found or (end.row and end.row.local) for end in (self.caller, self.called))
 
     @property
     def added_as(self) -> str:

@@ -1,7 +1,7 @@
 """Learns what a service calls from its traffic, and adds that to the map."""
 
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 
@@ -19,11 +19,13 @@ from engine.json_object import Json
 from engine.target import Target as EngineTarget
 
 FRESH = 300.0  # seconds in which a plan does not watch again
+LOGIN = ("user", "password", "database")
+LOGIN_FIELDS = {f"connection.{name}" for name in LOGIN}
 NOT_WATCHED = "Some calls were not watched: no driver shows their processes on this host."
 
 
 @contextmanager
-def watching(target: Target, by: By = "") -> Iterator[_calls.Watch]:
+def watching(target: Target) -> Iterator[_calls.Watch]:
     """Stores the calls that the traffic of this block causes. It knows all services, so that none is offered twice."""
     with everything():
         known = {row.pk: _watchable(row) for row in complete() if row.pk == target.pk or _is_here(row)}
@@ -84,37 +86,43 @@ def add(target: Target, id: str, by: By, login: Json | None = None) -> None:
         rows[call.caller.id].depends_on.add(rows[call.called.id])
 
 
-def add_all(target: Target, by: By) -> dict[str, EngineError]:
-    """A service that needs a login gets a check of its port. Returns what is wrong with the rest, by their names."""
-    problems: dict[str, EngineError] = {}
-    failed: set[str] = set()
-    while call := next((call for call in offers(target) if call.id not in failed), None):
-        failed.add(call.id)
+def add_all(target: Target, by: By, only: Callable[[Call], bool] = bool) -> list[str]:
+    """A service that needs a login gets a check of its port. Returns why the rest is not added."""
+    problems: list[str] = []
+    tried: set[str] = set()
+    while call := next((call for call in offers(target) if call.id not in tried and only(call)), None):
+        tried.add(call.id)
         try:
             add(target, call.id, by, {})
         except EngineError as error:
-            problems[call.called.name] = error
+            problems.append(f"{call.caller.name} → {call.called.name} is not added: {error}")
     return problems
 
 
 def _save(end: End, beside: Target, by: By, login: Json | None) -> Target:
+    """A server that fails its usual check gets one of its port, unless a person can mend that with a login."""
     assert end.document
-    document = {
-        **end.document,
-        "environment": beside.environment.name,
-        "team": beside.team.name if beside.team else "",
-    }
-    if login:
-        document["connection"] = {**document.get("connection", {}), **login}
+    place = {"environment": beside.environment.name, "team": beside.team.name if beside.team else ""}
+    document, connection = end.document | place, end.document.get("connection", {})
     try:
-        return save_target(document, by=by, force=not any("driver" in node for node in document["nodes"]))
+        return save_found(document | {"connection": connection | (login or {})}, by, force=not end.is_found)
     except BadInput as error:
-        if login != {} or not needs_login(error):
+        if login or (login is None and needs_login(error)):
             raise
-    return save_target(
-        {**document, "connection": {**document.get("connection", {}), "port_only": True}}, by=by
-    )
+    return save_found(document | {"connection": connection | {"port_only": True}}, by, force=False)
+
+
+def save_found(document: Json, by: By, *, force: bool) -> Target:
+    """Leaves out a driver that is refused, as for a process of another user. Raises BadInput."""
+    try:
+        return save_target(document, by=by, force=force)
+    except BadInput as error:
+        is_of_driver = all(".driver" in p.where or p.where.startswith("selector") for p in error.problems)
+        if not (is_of_driver and all(node.get("address") for node in document["nodes"])):
+            raise
+    nodes = [{"name": node["name"], "address": node["address"]} for node in document["nodes"]]
+    return save_target(document | {"nodes": nodes, "selector": {}}, by=by, force=force)
 
 
 def needs_login(error: EngineError) -> bool:
-    return isinstance(error, BadInput) and any(p.where.startswith("connection.") for p in error.problems)
+    return isinstance(error, BadInput) and any(p.where in LOGIN_FIELDS for p in error.problems)

@@ -57,6 +57,14 @@ def _dependents(target: Target) -> list[Target]:
     return [rows[pk] for pk in order if pk in rows]
 
 
+def dependencies(target: Target) -> list[Target]:
+    """The services that `target` needs, directly or through others; the nearest first."""
+    found = [target]
+    for service in found:
+        found += [other for other in complete().filter(needed_by=service) if other not in found]
+    return found[1:]
+
+
 def needed_by() -> dict[int, list[int]]:
     """The arrows of the map: for the key of each service, those of the services that need it directly."""
     arrows: dict[int, list[int]] = {}

@@ -63,6 +63,18 @@ class Proposal(Schema):
     notes: list[str]
 
 
+class Proof(Schema):
+    """`error` says why the journey is not proved. `document` has the corrections and the `found` effects."""
+
+    ok: bool
+    error: str
+    document: Json
+    found: Annotated[list[str], "names of the effects that were added"]
+    notes: list[str]
+    passes: int
+    trial: Annotated[Json, "the deciding pass, with each request and answer"]
+
+
 def _all() -> QuerySet[Row]:
     rows: QuerySet[Row] = Row.objects.select_related("target")
     return rows
@@ -82,14 +94,14 @@ def create(request: HttpRequest, pk: int) -> Any:
 @router.post(
     "/{int:pk}/journeys/read",
     response=Proposal,
-    summary="Propose a journey from curl commands, a HAR file or an OpenAPI document; stores nothing",
+    summary="Propose a journey from curl commands, HAR, Postman or OpenAPI; stores nothing",
     openapi_extra=request_schema(
         {
             "text": {**TEXT, "description": "leave out to fetch the service's OpenAPI document"},
             "requests": {
                 "type": "array",
                 "items": {"type": "integer"},
-                "description": "numbers of those to use; default: all curl commands, and what only reads of a HAR file",
+                "description": "numbers of those to use; default: all curl commands, and what only reads of HAR and Postman",
             },
         },
         [],
@@ -114,6 +126,24 @@ def read(request: HttpRequest, pk: int) -> Any:
         ],
         "document": proposal and proposal.document,
         "notes": list(map(str, proposal.notes if proposal else paste.notes)),
+    }
+
+
+@router.post(
+    "/{int:pk}/journeys/prove",
+    response=Proof,
+    summary="Send a journey several times, correct it and search its effects; changes the service's data",
+    openapi_extra=JOURNEY,
+)
+def prove(request: HttpRequest, pk: int, proposed: bool = False) -> Any:
+    """With `proposed`, as for a document of `read`, its effects, mark and rate may change too. It is not stored."""
+    target = get_object_or_404(Target, pk=pk)
+    proof = services.prove(services.check(body(request), target, request.user), target, is_proposed=proposed)
+    return {name: getattr(proof, name) for name in ("ok", "error", "document")} | {
+        "found": [effect["name"] for effect in proof.found],
+        "notes": list(map(str, proof.notes)),
+        "passes": proof.sent,
+        "trial": proof.trials[-1].to_dict(),
     }
 
 

@@ -64,7 +64,7 @@ def test_the_plan_lists_them_until_they_are_added(shop: Target) -> None:
         return {gap.dependency for gap in services.preview(shop, by="root", rehearse=False).unlisted}
 
     assert unlisted() == {"ratings", "app", "pay.invalid", "secret.invalid"}
-    assert calls.add_all(shop, "root") == {}
+    assert calls.add_all(shop, "root") == []
     assert not unlisted()
 
 
