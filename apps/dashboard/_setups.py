@@ -188,7 +188,9 @@ def _play(setup: Setup, target: Target, by: User, held: QuerySet[Setup]) -> dict
         checked = journeys.check(proposal.propose(paste, service, _others(service)).document, target, by)
         named = [other.to_engine() for other in checked.others]
     page = _front_page.find(service, may_look_around=False)._replace(service=service)
-    played, _ = _survey.play(page, paste, named, _learning(target, by), lambda text: held.update(progress=text))
+    played, _ = _survey.play(
+        page, paste, named, _learning(target, by), lambda text: held.update(progress=text)
+    )
     journey, taken = None, set(target.journeys.values_list("name", flat=True))
     if played.journey and (paste or not taken):
         name = free_name(played.journey["name"], taken)

@@ -57,7 +57,9 @@ class PasteForm(forms.Form):
         rows=10,
     )
     text.widget.attrs["autofocus"] = True
-    file = forms.FileField(label="File", help_text="A HAR file, a Postman collection or an OpenAPI document.", required=False)
+    file = forms.FileField(
+        label="File", help_text="A HAR file, a Postman collection or an OpenAPI document.", required=False
+    )
 
     def clean(self) -> Json:
         """Adds `source`, the text or the content of the file."""

@@ -212,5 +212,7 @@ def _stores(target: Target) -> list[Target]:
     """Those that the service needs, or else those of its environment. Only such as the caller may change."""
     stores = [row for row in complete() if kinds.of(row.kind).stores]
     needed = dependencies(target)
-    near = [row for row in stores if row in needed] or [r for r in stores if r.environment == target.environment]
+    near = [row for row in stores if row in needed] or [
+        r for r in stores if r.environment == target.environment
+    ]
     return [row for row in near if not row.connection.get("port_only")][:MAX_STORES]

@@ -1,6 +1,7 @@
 """From an empty board to a running assessment, with one address and one recording."""
 
 import json
+import re
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -8,21 +9,21 @@ import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from engine.exchange.browser import record
-from tests.engine.run.test_init import store, url
+from tests.apps.journeys.notes import Notes, notes
 from tests.support.board import Board, clear
 from tests.support.notes_app import PASSWORD
 from tests.support.recordings import save_a_note
 from tests.whole.conftest import log_in
 from tests.whole.test_every_page import DESKTOP, TELEPHONE, photograph
 
-__all__ = ["store", "url"]
+__all__ = ["notes"]
 pytestmark = [pytest.mark.browser, pytest.mark.systems]
 MAX_CLICKS = 6
 
 
-def test_six_clicks_lead_to_a_running_assessment(url: str, page: Page, tmp_path: Path) -> None:
+def test_six_clicks_lead_to_a_running_assessment(notes: Notes, page: Page, tmp_path: Path) -> None:
     with ThreadPoolExecutor() as thread:  # this one has a Playwright already
-        (tmp_path / "note.har").write_text(json.dumps(thread.submit(record, url, save_a_note).result()))
+        (tmp_path / "note.har").write_text(json.dumps(thread.submit(record, notes.url, save_a_note).result()))
     clicks: list[Locator] = []
 
     def click(locator: Locator) -> None:
@@ -42,20 +43,25 @@ def test_six_clicks_lead_to_a_running_assessment(url: str, page: Page, tmp_path:
         page.goto(board.url)
         look("empty overview")
         click(page.get_by_label("Address", exact=True))
-        page.keyboard.insert_text(url)
+        page.keyboard.insert_text(notes.url)
         with page.expect_file_chooser() as chooser:
             click(page.get_by_label("Recording"))
         chooser.value.set_files(tmp_path / "note.har")
         click(page.get_by_role("button", name="Find service"))
         expect(page.locator("#requests li", has_text="POST").last).to_contain_text("Changes data")
         look("requests")
+        assert notes.store.llen("notes") == 1  # of the recording
         click(page.get_by_role("button", name="Play requests"))
-        expect(page.locator("#setup .facts")).to_contain_text("(redis)")
-        expect(page.locator("#setup .facts .pill")).to_have_text("Proved")
+        expect(page.locator("#result, #setup .error").first).to_be_visible()
+        result = page.locator("#setup").inner_text()
+        assert all(word in result for word in ("Proved", "(redis)")), result
+        expect(page.locator("#seen-calls")).to_contain_text(notes.provider)
         look("result")
         click(page.get_by_role("link", name="Open plan"))
+        expect(page.locator("#choices")).to_contain_text(f"{notes.provider}, which is not among")
+        look("plan")
         click(page.get_by_role("button", name="Start assessment"))
-        expect(page.locator("#progress .pill")).to_have_text("Running")
+        expect(page.locator("#progress .pill")).to_have_text(re.compile("Preflight|Baseline|Fault active"))
         assert len(clicks) <= MAX_CLICKS
         page.goto("about:blank")
         board.command.end()

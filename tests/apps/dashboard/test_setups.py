@@ -1,8 +1,10 @@
 """The first page sends only what a person chose, with that person's rights, and says when its worker is lost."""
 
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
+import redis
 from django.test import Client
 from django.urls import reverse
 from django.utils import timezone
@@ -11,17 +13,32 @@ from apps.accounts import teams
 from apps.accounts.models import Team
 from apps.accounts.roles import Role
 from apps.audit.models import Entry
-from apps.dashboard import _setups
-from apps.dashboard.models import LOST_AFTER, Setup
+from apps.dashboard import _setups, tasks
+from apps.dashboard.models import KEPT, LOST_AFTER, Setup
 from apps.journeys.models import Journey
 from apps.targets.models import Target
-from tests.engine.run.test_init import LOGIN, store, url
-from tests.support import factories
+from apps.targets.services import save_target
+from tests.apps.journeys.application import Application, serving
+from tests.apps.journeys.notes import Notes, notes
+from tests.support import factories, valkey
 from tests.support.addresses import state
 from tests.support.notes_app import PASSWORD
 
-__all__ = ["state", "store", "url"]
+__all__ = ["notes", "state"]
 pytestmark = pytest.mark.django_db(transaction=True)
+
+
+@pytest.fixture
+def application() -> Iterator[Application]:
+    yield from serving()
+
+
+@pytest.fixture
+def unrelated() -> Iterator[valkey.Server]:
+    server = valkey.Server()
+    server.start()
+    yield server
+    server.kill()
 
 
 def member(team: str, role: Role = Role.OWNER) -> Client:
@@ -41,46 +58,72 @@ def play(client: Client, page: str, *requests: int) -> str:
     return client.get(page).content.decode()
 
 
-def test_the_chosen_requests_become_a_journey_and_the_store_a_service_of_the_team(url: str) -> None:
-    client, login = member("blue"), LOGIN.format(url=url, password=PASSWORD)
-    page = find(client, url, f"{login}\ncurl {url}notes\ncurl -X DELETE {url}notes").url
-    assert Setup.objects.get().state == "choosing"
+def test_the_chosen_requests_become_a_journey_and_the_store_a_service_of_the_team(
+    notes: Notes, unrelated: valkey.Server
+) -> None:
+    client, other = member("blue"), redis.Redis.from_url(unrelated.url)
+    save_target({"name": "unrelated", "team": "blue", "nodes": [{"address": unrelated.url}]})
+    connections = other.info()["total_connections_received"]
+    page = find(client, notes.url, f"{notes.paste()}\ncurl -X DELETE {notes.url}notes").url
+    assert "does not remove the data" in client.get(page).text
+    assert not notes.store.exists("notes")
     assert PASSWORD not in str(Setup.objects.values().get())
-    assert "Proved" in play(client, page, 0, 1)
+    assert "Proved" in play(client, page, 0, 1, 2)
     journey = Journey.objects.get()
     assert "delete" not in str(journey.document)
-    assert [(one.kind, one.team.name) for one in journey.target.depends_on.all()] == [("redis", "blue")]
+    (store,) = journey.target.depends_on.all()
+    assert (store.kind, store.team.name) == ("redis", "blue")
+    assert store.name in [effect.get("service") for effect in journey.document["effects"]]
+    assert other.info()["total_connections_received"] == connections
+    plan = client.get(reverse("assessments:plan", args=[journey.target_id])).text
+    assert f"{notes.provider}, which is not among its dependencies" in plan
     assert Setup.objects.get().recording == ""
-    recorded = Entry.objects.filter(kind__in=("service", "recording", "journey"))
+    recorded = Entry.objects.filter(kind__in=("service", "recording", "journey")).exclude(
+        name__startswith="unrelated"
+    )
     assert {(entry.kind, entry.by) for entry in recorded} == {
         (kind, "editor of blue") for kind in ("service", "recording", "journey")
     }
 
 
-def test_a_secret_of_the_host_needs_its_right(url: str) -> None:
+def test_without_a_recording_only_the_address_is_got(application: Application) -> None:
+    client, application.pages = member("blue"), {"/shop": {}}
+    assert "Proved" in play(client, find(client, f"{application.address}/shop").url)
+    assert set(application.asked) == {"GET /shop"}
+
+
+def test_a_secret_of_the_host_needs_its_right(notes: Notes) -> None:
     client = member("blue")
-    page = find(client, url, LOGIN.format(url=url, password="env:HOME")).url
-    assert "needs the right to use" in play(client, page, 0)
+    page = find(client, notes.url, notes.paste("env:HOME")).url
+    assert "needs the right to use" in play(client, page, 0, 1, 2)
     assert not Journey.objects.exists()
-    assert "needs the right to use" in find(client, url.replace("//", "//a:env:HOME@")).content.decode()
+    assert "needs the right to use" in find(client, notes.url.replace("//", "//a:env:HOME@")).text
 
 
-def test_other_teams_and_roles_are_refused(url: str) -> None:
-    page = find(member("blue"), url).url
+def test_other_teams_and_roles_are_refused(application: Application) -> None:
+    page = find(member("blue"), application.address).url
     other = member("red")
-    assert "may not change" in find(other, url).content.decode()
+    assert "may not change" in find(other, application.address).text
     assert other.get(page).status_code == 404
-    assert find(member("blue", Role.OPERATOR), url).status_code == 403
+    assert find(member("blue", Role.OPERATOR), application.address).status_code == 403
     assert Target.objects.count() == 1
 
 
-def test_a_job_that_no_worker_takes_says_so_and_is_not_played_later(url: str) -> None:
+def test_a_job_that_no_worker_takes_says_so_and_is_not_played_later(application: Application) -> None:
     client = member("blue")
-    page = find(client, url).url
+    page = find(client, application.address).url
     Setup.objects.update(heard_at=timezone.now() - 2 * LOST_AFTER)
     _setups.perform(Setup.objects.get().pk)
-    assert "No worker took the job" in client.get(page).content.decode()
+    assert "No worker took the job" in client.get(page).text
     assert not Journey.objects.exists()
+
+
+def test_a_recording_that_is_never_played_is_deleted_after_a_day(application: Application) -> None:
+    find(member("blue"), application.address, f"curl {application.address}/orders -d a=1")
+    tasks.sweep()
+    assert Setup.objects.update(heard_at=timezone.now() - KEPT) == 1
+    tasks.sweep()
+    assert not Setup.objects.exists()
 
 
 def test_an_address_without_an_answer_adds_nothing() -> None:

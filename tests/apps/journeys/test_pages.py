@@ -73,8 +73,8 @@ def test_a_paste_is_tried_corrected_and_saved(
 
     tried = proposed.press("try", {"timeout": "30s"})
     assert application.asked[:3] == ["POST /login", "POST /login", "POST /orders"]
-    assert len(application.orders) == 1
-    for said in ("is now kept from session.jwt", "The mark arrived once", application.orders[0]["ref"]):
+    assert len({order["ref"] for order in application.orders}) == len(application.orders) >= 2
+    for said in ("is now kept from session.jwt", "The mark arrived once", application.orders[-1]["ref"]):
         assert said in tried.text
 
     saved = tried.press("save")
