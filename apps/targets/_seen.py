@@ -183,7 +183,8 @@ def _ends(stored: dict[str, Json]) -> Iterator[tuple[str, End]]:
     for id, end in stored.items():
         if not id.isdecimal():
             taken.add(name := free_name(end["document"]["name"], taken))
-            yield id, End(id, name, document={**end["document"], "name": name}, about=end.get("about", ""))
+            shown = name if "about" in end else end["document"]["nodes"][0]["address"]
+            yield id, End(id, shown, document=end["document"] | {"name": name}, about=end.get("about", ""))
         elif row := rows.get(int(id)):
             yield id, End(id, row.name, row)
         elif int(id) in existing:

@@ -2,6 +2,7 @@
 
 import json
 import re
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -21,7 +22,21 @@ pytestmark = [pytest.mark.browser, pytest.mark.systems]
 MAX_CLICKS = 6
 
 
-def test_six_clicks_lead_to_a_running_assessment(notes: Notes, page: Page, tmp_path: Path) -> None:
+@pytest.fixture
+def empty_board(notes: Notes, page: Page, tmp_path: Path) -> Iterator[Board]:
+    """It rolls back its faults and ends before the application does."""
+    try:
+        board = Board(tmp_path / "state")
+        yield board
+        page.goto("about:blank")
+        board.command.end()
+    finally:
+        clear(tmp_path / "state")
+
+
+def test_six_clicks_lead_to_a_running_assessment(
+    empty_board: Board, notes: Notes, page: Page, tmp_path: Path
+) -> None:
     with ThreadPoolExecutor() as thread:  # this one has a Playwright already
         (tmp_path / "note.har").write_text(json.dumps(thread.submit(record, notes.url, save_a_note).result()))
     clicks: list[Locator] = []
@@ -37,33 +52,27 @@ def test_six_clicks_lead_to_a_running_assessment(notes: Notes, page: Page, tmp_p
             assert page.evaluate("document.documentElement.scrollWidth") <= size["width"]
             photograph(page, f"{name} {size['width']}")
 
-    try:
-        board = Board(tmp_path / "state")
-        log_in(page, board)
-        page.goto(board.url)
-        look("empty overview")
-        click(page.get_by_label("Address", exact=True))
-        page.keyboard.insert_text(notes.url)
-        with page.expect_file_chooser() as chooser:
-            click(page.get_by_label("Recording"))
-        chooser.value.set_files(tmp_path / "note.har")
-        click(page.get_by_role("button", name="Find service"))
-        expect(page.locator("#requests li", has_text="POST").last).to_contain_text("Changes data")
-        look("requests")
-        assert notes.store.llen("notes") == 1  # of the recording
-        click(page.get_by_role("button", name="Play requests"))
-        expect(page.locator("#result, #setup .error").first).to_be_visible()
-        result = page.locator("#setup").inner_text()
-        assert all(word in result for word in ("Proved", "(redis)")), result
-        expect(page.locator("#seen-calls")).to_contain_text(notes.provider)
-        look("result")
-        click(page.get_by_role("link", name="Open plan"))
-        expect(page.locator("#choices")).to_contain_text(f"{notes.provider}, which is not among")
-        look("plan")
-        click(page.get_by_role("button", name="Start assessment"))
-        expect(page.locator("#progress .pill")).to_have_text(re.compile("Preflight|Baseline|Fault active"))
-        assert len(clicks) <= MAX_CLICKS
-        page.goto("about:blank")
-        board.command.end()
-    finally:
-        clear(tmp_path / "state")
+    log_in(page, empty_board)
+    page.goto(empty_board.url)
+    look("empty overview")
+    click(page.get_by_label("Address", exact=True))
+    page.keyboard.insert_text(notes.url)
+    with page.expect_file_chooser() as chooser:
+        click(page.get_by_label("Recording"))
+    chooser.value.set_files(tmp_path / "note.har")
+    click(page.get_by_role("button", name="Find service"))
+    expect(page.locator("#requests li", has_text="POST").last).to_contain_text("Changes data")
+    look("requests")
+    assert notes.store.llen("notes") == 1  # of the recording
+    click(page.get_by_role("button", name="Play requests"))
+    expect(page.locator("#result, #setup .error").first).to_be_visible()
+    result = page.locator("#setup").inner_text()
+    assert all(word in result for word in ("Proved", "stored in redis")), result
+    expect(page.locator("#seen-calls")).to_contain_text(notes.provider)
+    look("result")
+    click(page.get_by_role("link", name="Open plan"))
+    expect(page.locator("#choices")).to_contain_text(f"{notes.provider}, which is not among")
+    look("plan")
+    click(page.get_by_role("button", name="Start assessment"))
+    expect(page.locator("#progress .pill")).to_have_text(re.compile("Preflight|Baseline|Fault active"))
+    assert len(clicks) <= MAX_CLICKS

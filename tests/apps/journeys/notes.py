@@ -1,8 +1,11 @@
 """The notes application in a process of its own, with the Redis and the provider that it calls."""
 
+import os
+import signal
 import socket
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
 from subprocess import Popen
 from typing import NamedTuple
 
@@ -51,3 +54,8 @@ def notes() -> Iterator[Notes]:
             finally:
                 child.kill()
                 store.kill()
+                for pid in listeners(port, anew=True) | listeners(
+                    store.port, anew=True
+                ):  # restarted by a run
+                    with suppress(ProcessLookupError):
+                        os.kill(pid, signal.SIGKILL)

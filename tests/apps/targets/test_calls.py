@@ -53,7 +53,7 @@ def test_one_click_links_a_known_service(shop: Target, admin_client: Client) -> 
 
 
 def test_one_click_adds_a_host_with_the_services_that_lead_to_it(shop: Target, admin_client: Client) -> None:
-    add(admin_client, shop, "pay.invalid")
+    add(admin_client, shop, PAY)
     assert arrows() == {("shop", "app"), ("app", "pay.invalid")}
     pay = Target.objects.get(name="pay.invalid").to_engine()
     assert ([(node.address, node.control) for node in pay.nodes], pay.connection.tls) == ([(PAY, "")], True)
@@ -63,7 +63,7 @@ def test_the_plan_lists_them_until_they_are_added(shop: Target) -> None:
     def unlisted() -> set[str]:
         return {gap.dependency for gap in services.preview(shop, by="root", rehearse=False).unlisted}
 
-    assert unlisted() == {"ratings", "app", "pay.invalid", "secret.invalid"}
+    assert unlisted() == {"ratings", "app", PAY, "secret.invalid:9"}
     assert calls.add_all(shop, "root") == []
     assert not unlisted()
 
