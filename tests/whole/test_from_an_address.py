@@ -73,6 +73,11 @@ def test_six_clicks_lead_to_a_running_assessment(
     click(page.get_by_role("link", name="Open plan"))
     expect(page.locator("#choices")).to_contain_text(f"{notes.provider}, which is not among")
     look("plan")
+    plan = page.url
     click(page.get_by_role("button", name="Start assessment"))
     expect(page.locator("#progress .pill")).to_have_text(re.compile("Preflight|Baseline|Fault active"))
     assert len(clicks) <= MAX_CLICKS
+
+    page.goto(plan)  # its offers stand inside another form
+    page.get_by_role("button", name=notes.provider).click()
+    expect(page.locator("#choices")).not_to_contain_text("which is not among")
