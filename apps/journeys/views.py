@@ -145,16 +145,15 @@ def _ticked(request: HttpRequest) -> list[Json]:
 
 
 def _offered(effects: Sequence[Json], *, ticked: bool) -> list[Json]:
-    sources = ("get", *store_labels())
     return [
-        {
-            "effect": effect,
-            "value": orjson.dumps(effect).decode(),
-            "line": templates.shown(str(next((effect[key] for key in sources if key in effect), ""))),
-            "ticked": ticked,
-        }
+        {"effect": effect, "value": orjson.dumps(effect).decode(), "line": _line(effect), "ticked": ticked}
         for effect in effects
     ]
+
+
+def _line(effect: Json) -> str:
+    source = next((effect[key] for key in ("get", *store_labels()) if key in effect), "")
+    return templates.shown(" ".join(map(str, source)) if isinstance(source, list) else str(source))
 
 
 def _show_proof(

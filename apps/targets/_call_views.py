@@ -4,7 +4,7 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, render
 from django.views.decorators.http import require_http_methods
 
-from apps.targets import calls
+from apps.targets import _seen, calls
 from apps.targets.calls import LOGIN
 from apps.targets.models import Target
 from engine import kinds
@@ -14,7 +14,7 @@ from engine.json_object import Json
 
 @require_http_methods(["GET", "HEAD", "POST"])
 def offers(request: HttpRequest, pk: int) -> HttpResponse:
-    """A POST adds the one `call`, or all. `login` says that the fields of a login were sent, or are declined."""
+    """A POST adds one `call` or `all`, or clears the list. `login` says that a login is given, or declined."""
     target = get_object_or_404(Target.objects.select_related("environment", "team"), pk=pk)
     if request.method != "POST":
         return part(request, target)
@@ -28,6 +28,8 @@ def offers(request: HttpRequest, pk: int) -> HttpResponse:
             context = _refusal(target, id, error, given)
     elif request.POST.get("all"):
         context = {"errors": calls.add_all(target, request.user)}
+    elif request.POST.get("clear"):
+        _seen.forget_unlisted(target)
     return part(request, target, context, has_changed=True)
 
 

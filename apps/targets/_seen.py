@@ -103,9 +103,18 @@ def store(target: Target, learnt: Learnt) -> None:
     rows = Target.objects.filter(pk=target.pk)
     stored = rows.select_for_update().values_list("seen_calls", flat=True).first() or {}
     owners = discovery._owners()
-    calls = {(_id(c["caller"], owners), _id(c["called"], owners)): c for c in (*_current(stored), *new)}
+    calls = {_ids(call, owners): call for call in (*_current(stored), *new)}
     target.seen_calls = {"calls": list(calls.values())[-MAX_CALLS:], "notes": list(learnt.notes), "at": now}
     rows.update(seen_calls=target.seen_calls)
+
+
+def forget_unlisted(target: Target) -> None:
+    """For calls that the service no longer makes. The listed ones still tell which go over a Unix socket."""
+    listed = {(call.caller.id, call.called.id) for call in calls(target) if call.is_listed}
+    owners = discovery._owners()
+    kept = [call for call in _current(target.seen_calls) if _ids(call, owners) in listed]
+    target.seen_calls |= {"calls": kept}
+    Target.objects.filter(pk=target.pk).update(seen_calls=target.seen_calls)
 
 
 def _without_driver(address: str) -> Json:
@@ -125,16 +134,16 @@ def _current(stored: Json) -> list[Json]:
     return [call for call in stored.get("calls", ()) if call["at"] > time.time() - KEPT]
 
 
+def _ids(call: Json, owners: dict[str, int]) -> tuple[str, str]:
+    return _id(call["caller"], owners), _id(call["called"], owners)
+
+
 def _id(end: Json, owners: dict[str, int]) -> str:
     """Returns the key of the service, also if it was added meanwhile, or else that of its first node."""
     if "key" in end:
         return str(end["key"])
-    keys = [
-        identity(node.key)
-        for node in EngineTarget.from_dict(
-            {name: end["document"][name] for name in ("name", "kind", "nodes")}
-        ).nodes
-    ]
+    service = EngineTarget.from_dict({name: end["document"][name] for name in ("name", "kind", "nodes")})
+    keys = [identity(node.key) for node in service.nodes]
     return next((str(owners[key]) for key in keys if key in owners), keys[0])
 
 
@@ -143,16 +152,9 @@ def calls(target: Target) -> list[Call]:
     if not (stored := _current(target.seen_calls)):
         return []
     owners = discovery._owners()
-    named = [(_id(call["caller"], owners), _id(call["called"], owners), call) for call in stored]
-    ends = dict(
-        _ends(
-            {
-                id: call[side]
-                for *ids, call in named
-                for id, side in zip(ids, ("caller", "called"), strict=True)
-            }
-        )
-    )
+    named = [(*_ids(call, owners), call) for call in stored]
+    stored_ends = {a: call["caller"] for a, _, call in named} | {b: call["called"] for _, b, call in named}
+    ends = dict(_ends(stored_ends))
     found: dict[str, Call] = {}
     reached = [str(target.pk)]
     for id in reached:

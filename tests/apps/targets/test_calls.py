@@ -100,3 +100,10 @@ def test_nothing_is_told_of_another_teams_service_or_of_its_calls(shop: Target) 
     assert "no longer offered" in add(client, shop, "ratings").text
     add(client, shop, "app")
     assert (arrows(), Target._base_manager.get(name="app").team) == ({("shop", "app")}, blue)
+
+
+def test_clearing_the_list_keeps_what_is_known_of_listed_calls(shop: Target, admin_client: Client) -> None:
+    add(admin_client, shop, "ratings")
+    admin_client.post(reverse("targets:calls", args=[shop.pk]), {"clear": "yes"})
+    shop.refresh_from_db()
+    assert [call.called.name for call in _seen.calls(shop)] == ["ratings"]
