@@ -36,6 +36,7 @@ from engine import credentials
 from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.exchange.journeys import Paste, proposal
 from engine.inspection.discovery import free_name
+from engine.json_object import Json
 from engine.parameters import privileges
 from engine.run import _front_page, _survey
 from engine.target import Target as EngineTarget
@@ -67,10 +68,7 @@ def begin(url: str, source: bytes | None, by: User) -> Setup:
     if (earlier := latest(target, by)) and earlier.is_busy:
         raise Refused(f"A recording of {target.name} is being played.", "Wait until that ends.")
     Setup.objects.filter(target=target, requested_by=by.username).delete()
-    requests = [
-        {"line": _survey.line_of(call), "changes_data": call.changes_data, "chosen": True}
-        for call in (paste.calls if paste else ())
-    ]
+    requests = _listed(paste) if paste else []
     recording = credentials.seal(base64.b64encode(zlib.compress(source, 1)).decode()) if source else ""
     setup: Setup = Setup.objects.create(
         target=target, requested_by=by.username, recording=recording, requests=requests
@@ -78,6 +76,18 @@ def begin(url: str, source: bytes | None, by: User) -> Setup:
     if not any(request["changes_data"] for request in requests):
         start(setup, range(len(requests)))
     return setup
+
+
+def _listed(paste: Paste) -> list[Json]:
+    """A recording is one action, so all of it is selected. A collection may have each operation of an API."""
+    return [
+        {
+            "line": _survey.line_of(call),
+            "changes_data": call.changes_data,
+            "chosen": paste.kind != "postman" or not call.changes_data,
+        }
+        for call in paste.calls
+    ]
 
 
 def _others(service: EngineTarget) -> list[EngineTarget]:
@@ -156,6 +166,8 @@ def perform(pk: int) -> None:
                 raise Refused("You may no longer change this service.")
             result = _play(setup, target, by, held)
         held.update(state=State.DONE, recording="", **result)
+    except BadInput as error:  # its places are those of a journey that the person has not seen
+        held.update(state=State.CHOOSING, error="\n".join(problem.message for problem in error.problems))
     except EngineError as error:
         held.update(state=State.CHOOSING, error=str(error))
     except Exception:

@@ -85,7 +85,7 @@ STRANGERS = (
 TASKS = {  # each names rows, faults or uploads; only agents take what names a program
     "board.telemetry", "board.tick", "histories.judge", "notifications.send", "runs.execute", "runs.far",
     "runs.logs", "runs.heal_remote",
-    "monitors.tick",
+    "monitors.tick", "dashboard.set_up", "dashboard.sweep",
     "runs.annotate", "runs.judge_again", "runs.look_after", "runs.remove_files", "runs.sweep",
     "schedules.read_calendars", "weekly.tick", "sites.answer", "reports.latencies", "uploads.read", "uploads.remove",
     "uploads.size", "faults.acknowledge", "faults.active", "faults.heal", "faults.recent",

@@ -301,3 +301,10 @@ def judged(result: Result) -> list[Judged]:
     verdict = {True: "clean", False: "stuck"}.get(result.clean, "unknown")
     measured = result.clean_text or "not verified"
     return [*rows, Judged("clean", verdict, measured, "all faults rolled back", measured)]
+
+
+@register.filter
+def only_service_differs(result: Result) -> bool:
+    """Each fault is rolled back, but the service is not as before the run."""
+    is_violated = bool(result.evidence) and result.evidence[-1].verdict == Verdict.VIOLATED
+    return is_violated and all(fault.state == "clean" for fault in result.faults)

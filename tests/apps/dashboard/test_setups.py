@@ -1,5 +1,6 @@
 """The first page sends only what a person chose, with that person's rights, and says when its worker is lost."""
 
+import json
 from collections.abc import Iterator
 from typing import Any
 
@@ -90,6 +91,14 @@ def test_without_a_recording_only_the_address_is_got(application: Application) -
     client, application.pages = member("blue"), {"/shop": {}}
     assert "Proved" in play(client, find(client, f"{application.address}/shop").url)
     assert set(application.asked) == {"GET /shop"}
+
+
+def test_what_changes_data_in_a_postman_collection_is_not_selected(application: Application) -> None:
+    items = [{"request": {"method": method, "url": "{{base}}/orders"}} for method in ("GET", "DELETE")]
+    schema = "https://schema.getpostman.com/json/collection/v2.1.0/collection.json"
+    find(member("blue"), application.address, json.dumps({"info": {"schema": schema}, "item": items}))
+    setup = Setup.objects.get()
+    assert (setup.state, [request["chosen"] for request in setup.requests]) == ("choosing", [True, False])
 
 
 def test_a_secret_of_the_host_needs_its_right(notes: Notes) -> None:
