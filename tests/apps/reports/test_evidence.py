@@ -72,7 +72,7 @@ def test_a_broken_service_points_to_active_faults_only_if_there_is_one(
     admin_client: Client, state: str
 ) -> None:
     broken = {"name": "restored", "verdict": "violated", "headline": "Not recovered: n1"}
-    stored = result(faults=[FAULT | {"state": state}], evidence=[broken], clean=False)
+    stored = result(faults=[FAULT | {"state": state, "text": ""}], evidence=[broken], clean=False)
     page = admin_client.get(f"/runs/{finished(stored=stored).pk}/report/").text
     card = page.partition('id="rollback"')[2].partition("</section>")[0]
     assert ("Each fault is rolled back" in card) is ("Open active faults" not in card) is (state == "clean")
