@@ -103,7 +103,7 @@ def serving(tls: SSLContext | None = None) -> Iterator[Application]:
             self.end_headers()
             self.wfile.write(body)
 
-        do_GET = do_POST = do_PUT = respond
+        do_GET = do_POST = do_PUT = do_PATCH = do_DELETE = respond
 
         def log_message(self, *arguments: Any) -> None:
             pass

@@ -1,0 +1,131 @@
+"""A value that came from an earlier answer is kept, whatever its name."""
+
+from typing import Any
+
+import pytest
+
+from tests.engine.exchange.journeys.replaying import ALL, BOTH, assert_proved, prove
+from tests.engine.exchange.journeys.sites import (
+    PASSWORD,
+    TYPED,
+    Ask,
+    Browser,
+    Site,
+    form,
+    page,
+    redirect,
+    token,
+)
+from tests.engine.journeys.application import Answer
+
+REFUSED = Answer(403, {"message": "Reload the page"})
+
+
+def log_in(site: Site, browser: Browser) -> None:
+    site.on("POST /login")(lambda ask: ask.session.update(user="anna", seal=token()) or {"name": "anna"})
+    browser.fetch("POST", "/login", json={"user": "anna", "password": PASSWORD})
+
+
+def saved(site: Site, text: str) -> Answer:
+    return Answer(201, {"id": number}) if (number := site.save(text)) else Answer(500, {})
+
+
+@BOTH
+@pytest.mark.parametrize("place", ["hidden field", "action", "name of a field"])
+async def test_a_token_of_a_form_is_good_once(site: Site, browser: Browser, kind: str, place: str) -> None:
+    @site.on("GET /new")
+    def show(ask: Ask) -> str:
+        given = site.issue()
+        hidden = {"hidden field": {"fk": given}, "name of a field": {given: "1"}}.get(place)
+        return page("New", form("/notes" if hidden else f"/notes?fk={given}", "title", hidden=hidden))
+
+    @site.on("POST /notes")
+    def save(ask: Ask) -> Answer:
+        sent = site.sessions.keys() & {*ask.form, *ask.form.values(), *ask.query.values()}
+        return saved(site, ask.form["title"]) if sent and site.sessions.pop(sent.pop()) == {} else REFUSED
+
+    browser.open("/new")
+    browser.submit({"title": TYPED})
+    await assert_proved(site, browser.copy(kind))
+
+
+@ALL
+@pytest.mark.parametrize("place", ["meta", "script", "attribute", "cookie", "header", "json"])
+async def test_a_script_copies_a_token_into_a_header(
+    site: Site, browser: Browser, kind: str, place: str
+) -> None:
+    @site.on("GET /app")
+    def show(ask: Ask) -> Answer:
+        seal = ask.session["seal"]
+        ask.set_cookies |= {"gate": seal} if place == "cookie" else {}
+        head = {
+            "meta": f'<meta content="{seal}" name="gate">',
+            "script": f"<script>window.app = {{build: 'c0ffee1234567890abcd', gate: '{seal}'}}</script>",
+            "attribute": f'<link data-gate="{seal}">',
+        }.get(place, "")
+        body = {"config": {"gate": seal}} if place == "json" else page("App", "", head)
+        return Answer(200, body, (("Gate", seal),) * (place == "header"))
+
+    @site.on("POST /notes")
+    def save(ask: Ask) -> Answer:
+        return (
+            saved(site, ask.json["title"]) if ask.headers["X-Guard"] == ask.session.get("seal") else REFUSED
+        )
+
+    log_in(site, browser)
+    browser.open("/app")
+    seal = site.sessions[browser.cookie("sid")]["seal"]
+    browser.fetch("POST", "/notes", json={"title": TYPED}, headers={"X-Guard": seal})
+    await assert_proved(site, browser.copy(kind))
+
+
+@BOTH
+async def test_a_session_has_one_token_at_a_time_on_the_page_after_its_login(
+    site: Site, browser: Browser, kind: str
+) -> None:
+    site.on("GET /login")(lambda ask: page("Log in", form("/login", "user", "password password")))
+    site.on("POST /login")(lambda ask: ask.session.update(user="anna") or redirect("/"))
+
+    @site.on("GET /")
+    def show(ask: Ask) -> str:
+        ask.session["ticket"] = token()
+        return page("Notes", form("/notes", "title", hidden={"ticket": ask.session["ticket"]}))
+
+    @site.on("POST /notes")
+    def save(ask: Ask) -> Answer:
+        is_valid = "user" in ask.session and ask.form["ticket"] == ask.session.pop("ticket", None)
+        return saved(site, ask.form["title"]) if is_valid else REFUSED
+
+    browser.open("/login")
+    browser.submit({"user": "anna", "password": PASSWORD})
+    browser.submit({"title": TYPED})
+    document = await assert_proved(site, browser.copy(kind))
+    assert document["users"] > 4
+
+
+@ALL
+async def test_each_answer_replaces_the_session_cookie(site: Site, browser: Browser, kind: str) -> None:
+    @site.on("POST /notes")
+    def save(ask: Ask) -> Answer:
+        ask.rotate()
+        return saved(site, ask.json["title"]) if "user" in ask.session else Answer(401, {})
+
+    log_in(site, browser)
+    browser.fetch("POST", "/notes", json={"title": TYPED})
+    await assert_proved(site, browser.copy(kind))
+
+
+@BOTH
+async def test_a_signature_that_a_script_computes_is_not_proved(
+    site: Site, browser: Browser, kind: str
+) -> None:
+    def signed(text: str) -> str:
+        return text.encode().hex()[::-1]
+
+    @site.on("POST /notes")
+    def save(ask: Ask) -> Any:
+        is_signed = ask.headers["X-Signature"] == signed(ask.json["title"])
+        return saved(site, ask.json["title"]) if is_signed else Answer(403, {"error": "wrong signature"})
+
+    browser.fetch("POST", "/notes", json={"title": TYPED}, headers={"X-Signature": signed(TYPED)})
+    assert (await prove(site, browser.copy(kind))).error == "POST /notes: status 403: wrong signature"

@@ -1,0 +1,192 @@
+"""Each pass works on what it has made itself, and sends values of its own where the service wants them unique."""
+
+import uuid
+from typing import Any
+
+import pytest
+
+from tests.engine.exchange.journeys.replaying import BOTH, assert_proved
+from tests.engine.exchange.journeys.sites import (
+    PASSWORD,
+    TYPED,
+    Ask,
+    Browser,
+    Site,
+    form,
+    items,
+    page,
+    redirect,
+    token,
+)
+from tests.engine.journeys.application import Answer
+
+
+@BOTH
+@pytest.mark.parametrize("place", ["redirect", "location", "json", "link"])
+@pytest.mark.parametrize("shape", ["number", "uuid"])
+async def test_a_pass_publishes_the_draft_that_it_made(
+    site: Site, browser: Browser, kind: str, place: str, shape: str
+) -> None:
+    drafts: dict[str, str] = {}
+    site.on("GET /drafts/([^/]+)")(lambda ask, key: page("Draft") if key in drafts else Answer(404, {}))
+
+    @site.on("POST /drafts")
+    def begin(ask: Ask) -> Answer:
+        drafts[key := str(len(drafts) + 1 if shape == "number" else uuid.uuid4())] = ask.json["title"]
+        return {
+            "redirect": redirect(f"/drafts/{key}", 303),
+            "location": Answer(201, b"", (("Location", f"{site.url}/drafts/{key}"),)),
+            "json": Answer(201, {"owner": {"id": 90}, "draft": {"handle": key}}),
+            "link": Answer(201, {"_links": {"self": {"href": f"/drafts/{key}"}}}),
+        }[place]
+
+    site.on("POST /drafts/([^/]+)/publish")(
+        lambda ask, key: Answer(200 if site.save(drafts[key]) else 500, {})
+    )
+    browser.fetch("POST", "/drafts", json={"title": TYPED})
+    browser.fetch("POST", f"/drafts/{next(iter(drafts))}/publish")
+    await assert_proved(site, browser.copy(kind))
+
+
+@BOTH
+@pytest.mark.parametrize(
+    ("field", "value", "refusal"),
+    [
+        ("email", "anna@example.test", Answer(409, {"error": "taken"})),
+        ("slug", "more-milk", Answer(422, {"errors": {"slug": ["has already been taken"]}})),
+        ("seat", 14, Answer(500, "Internal Server Error")),
+        ("kennung", "milch", Answer(200, {"success": False})),
+    ],
+)
+async def test_a_field_that_must_be_unique_becomes_so(
+    site: Site, browser: Browser, kind: str, field: str, value: Any, refusal: Answer
+) -> None:
+    taken = set()
+
+    @site.on("POST /entries")
+    def save(ask: Ask) -> Any:
+        if ask.json["color"] != "green" or type(ask.json[field]) is not type(value):
+            return Answer(400, {"error": "invalid"})
+        if ask.json[field] in taken or not site.save(ask.json["title"]):
+            return refusal
+        taken.add(ask.json[field])
+        return {"success": True}
+
+    browser.fetch("POST", "/entries", json={"title": TYPED, "color": "green", field: value})
+    await assert_proved(site, browser.copy(kind))
+
+
+@BOTH
+async def test_a_form_names_the_unique_field_in_its_errors(site: Site, browser: Browser, kind: str) -> None:
+    fields, taken = form("/projects", "name", "identifier"), set()
+    site.on("GET /projects/new")(lambda ask: page("New project", fields))
+    site.on("GET /projects/(.+)")(lambda ask, key: page("Project") if key in taken else Answer(404, {}))
+
+    @site.on("POST /projects")
+    def save(ask: Ask) -> Any:
+        if ask.form["identifier"] in taken or not site.save(ask.form["name"]):
+            return page("New project", f"<div id='errorExplanation'>Identifier is taken</div>{fields}")
+        taken.add(ask.form["identifier"])
+        return redirect(f"/projects/{ask.form['identifier']}")
+
+    browser.open("/projects/new")
+    browser.submit({"name": TYPED, "identifier": "milk"})
+    await assert_proved(site, browser.copy(kind))
+
+
+@BOTH
+@pytest.mark.parametrize("place", ["etag", "field"])
+async def test_a_change_names_the_version_that_it_has_read(
+    site: Site, browser: Browser, kind: str, place: str
+) -> None:
+    versions: list[int] = []
+    site.on(r"GET /notes/(\d+)")(
+        lambda ask, n: Answer(
+            200, {"version": versions[int(n) - 10]}, (("ETag", f'W/"{versions[int(n) - 10]}"'),)
+        )
+    )
+    site.on("POST /notes")(lambda ask: versions.append(len(versions) + 3) or {"id": len(versions) + 9})
+
+    @site.on(r"PATCH /notes/(\d+)")
+    def change(ask: Ask, number: str) -> Answer:
+        version = versions[int(number) - 10]
+        if ask.headers["If-Match"] != f'W/"{version}"' and ask.json.get("version") != version:
+            return Answer(412, {})
+        versions[int(number) - 10] += 1
+        return Answer(200 if site.save(ask.json["title"]) else 500, {})
+
+    browser.fetch("POST", "/notes")
+    browser.open("/notes/10")
+    headers, data = ({"If-Match": 'W/"3"'}, {}) if place == "etag" else ({}, {"version": 3})
+    browser.fetch("PATCH", "/notes/10", json={"title": TYPED} | data, headers=headers)
+    await assert_proved(site, browser.copy(kind))
+
+
+@BOTH
+async def test_a_file_is_uploaded_and_then_attached(site: Site, browser: Browser, kind: str) -> None:
+    @site.on("POST /uploads")
+    def upload(ask: Ask) -> Any:
+        return {"upload": {"token": site.issue()}} if ask.form["file"] == b"a,b\n1,2\n" else Answer(400, {})
+
+    @site.on("POST /notes")
+    def save(ask: Ask) -> Answer:
+        is_uploaded = site.sessions.pop(ask.json["attachments"][0], None) is not None
+        return Answer(201 if is_uploaded and site.save(ask.json["title"]) else 422, {})
+
+    given = browser.fetch("POST", "/uploads", files={"file": ("rows.csv", b"a,b\n1,2\n")}).json()["upload"]
+    browser.fetch("POST", "/notes", json={"title": TYPED, "attachments": [given["token"]]})
+    await assert_proved(site, browser.copy(kind))
+
+
+@BOTH
+async def test_passes_that_would_share_a_cart_get_their_own_users(
+    site: Site, browser: Browser, kind: str
+) -> None:
+    site.on("POST /login")(lambda ask: ask.session.update(cart=[]) or {"name": "anna"})
+    site.on("POST /cart")(lambda ask: ask.session["cart"].append(ask.json["product"]) or {"total": 5})
+    site.on("GET /orders")(lambda ask: page("Orders", items(site.saved)))
+
+    @site.on("POST /orders")
+    def order(ask: Ask) -> Answer:
+        cart, ask.session["cart"] = ask.session["cart"], []
+        return Answer(201 if cart and site.save(ask.json["note"]) else 409, {})
+
+    browser.fetch("POST", "/login", json={"user": "anna", "password": PASSWORD})
+    browser.fetch("POST", "/cart", json={"product": 7})
+    browser.fetch("POST", "/orders", json={"note": TYPED})
+    document = await assert_proved(site, browser.copy(kind))
+    assert document["users"] > 4
+
+
+@BOTH
+@pytest.mark.parametrize("name", ["Idempotency-Key", "X-Once", "txn"])
+async def test_a_key_that_makes_the_service_repeat_its_answer_is_renewed(
+    site: Site, browser: Browser, kind: str, name: str
+) -> None:
+    answers: dict[str, int] = {}
+
+    @site.on("POST /payments")
+    def pay(ask: Ask) -> Answer:
+        key = ask.headers[name] or ask.json[name]
+        answers[key] = answers.get(key) or site.save(ask.json["note"])
+        return Answer(201, {"id": answers[key]}) if answers[key] else Answer(500, {})
+
+    key = {name: str(uuid.uuid4())}
+    headers, data = (key, {}) if "-" in name else ({}, key)
+    browser.fetch("POST", "/payments", json={"note": TYPED} | data, headers=headers)
+    await assert_proved(site, browser.copy(kind))
+
+
+@BOTH
+async def test_a_later_request_goes_to_the_url_in_a_location(site: Site, browser: Browser, kind: str) -> None:
+    site.on("POST /v2/uploads/")(
+        lambda ask: Answer(202, b"", (("Location", f"/v2/uploads/{site.issue()}?_state={token()}%3D"),))
+    )
+
+    @site.on("PUT /v2/uploads/(.+)")
+    def finish(ask: Ask, key: str) -> Answer:
+        is_open = site.sessions.pop(key, None) is not None and ask.query["_state"].endswith("=")
+        return Answer(201 if is_open and site.save(ask.json["title"]) else 404, b"")
+
+    browser.fetch("PUT", browser.fetch("POST", "/v2/uploads/").headers["location"], json={"title": TYPED})
+    await assert_proved(site, browser.copy(kind))
