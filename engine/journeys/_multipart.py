@@ -39,9 +39,9 @@ def add(body: Template, fields: Mapping[str, Any], boundary: str) -> None:
     """Adds the fields as multipart/form-data (RFC 7578)."""
     for name, given in parts(fields):
         part = given if isinstance(given, dict) else {"text": given}
-        body.add_bytes(
-            b'--%b\r\nContent-Disposition: form-data; name="%b"' % (boundary.encode(), _in_quotes(name))
-        )
+        body.add_bytes(b'--%b\r\nContent-Disposition: form-data; name="' % boundary.encode())
+        body.add_name(name, _in_quotes)
+        body.add_bytes(b'"')
         if "filename" in part:
             body.add_bytes(b'; filename="')
             body.add_text(_text(part["filename"]), _in_quotes)

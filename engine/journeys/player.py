@@ -116,7 +116,14 @@ class Player:
         """Later passes remember only the lasting values: the others would take memory for each pass."""
         self._remembered = set(self._lasting)
 
-    async def play(self, mark: str, user: User | None = None, trail: Trail | None = None) -> Pass:
+    async def play(
+        self,
+        mark: str,
+        user: User | None = None,
+        trail: Trail | None = None,
+        *,
+        before_step: Callable[[], Awaitable[None]] | None = None,
+    ) -> Pass:
         """One pass, by the user whose turn it is. It takes at most `Journey.longest_pass`, and never raises."""
         user, done, acknowledged = user or next(self._turns), 0, False
         trail = trail or Trail(trace_id_of(mark))
@@ -144,6 +151,8 @@ class Player:
                 return await self.send_again(step, user, values, logins)
 
             for step in self._steps:
+                if before_step:
+                    await before_step()
                 answer = await _good_answer(step, partial(ask, step), user, values)
                 if self._remembered:
                     self._played[mark] = {name: values[name] for name in self._remembered & values.keys()}

@@ -7,9 +7,12 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 from urllib.parse import unquote, urljoin
 
+import orjson
+from jmespath.parser import ParsedResult
+
 from engine.clock import now_ns
 from engine.errors import Refused
-from engine.journeys import MARKS, Request, _multipart, _rate_limits, keeping, templates
+from engine.journeys import MARKS, Request, _html, _multipart, _page_errors, _rate_limits, keeping, templates
 from engine.journeys._login_form import LoginForm
 from engine.journeys._redirects import Destination
 from engine.journeys._trail import TRAIL, Trail, header_secrets
@@ -28,6 +31,7 @@ from engine.wire.names import ascii_path
 from engine.wire.words import MAX_READ, MIN_SECRET, error_of
 
 MAX_REDIRECTS = 20  # as in browsers
+MAX_WHY = 500  # characters
 USUAL_HEADERS = {"User-Agent": "chaosboard", "Accept": "*/*"}
 _USUAL_LINES = "".join(f"{name}: {value}\r\n" for name, value in USUAL_HEADERS.items()).encode()
 _COMPUTED = ("host", "cookie", "content-length", "transfer-encoding")
@@ -370,8 +374,8 @@ class Sender:
         condition = self._condition
         if "{mark" in request.check:
             condition = expected.condition(_with_marks(request.check, values))
-        if condition and (why := expected.why_not(request.check, condition, answer.body)):
-            raise Failure(masked(why, self._context.secrets(user, values)))
+        if condition and (why := _why_not(request.check, condition, answer)):
+            raise Failure(masked(why, self._context.secrets(user, values))[:MAX_WHY])
         for name, text, keeper in self._keepers:
             own = keeping.keeper(_with_marks(text, values)) if "{mark" in text else keeper
             values[name] = value = own(answer, user.cookie)
@@ -380,6 +384,14 @@ class Sender:
             is_secret = user.is_visitor or name in self._kept_secrets
             if is_secret and self._context.on_secret and isinstance(value, str) and len(value) >= MIN_SECRET:
                 self._context.on_secret(value, user)
+
+
+def _why_not(check: str, condition: ParsedResult, answer: Response) -> str:
+    if _page_errors.NAME not in check:
+        return expected.why_not(check, condition, answer.body)
+    errors = _page_errors.errors(answer.text, is_html=_html.is_page(answer))
+    why = expected.why_not(check, condition, orjson.dumps({"page": {"errors": errors}}))
+    return f"the page shows an error: {errors[0]}" if why and errors else why
 
 
 def _with_marks(expression: str, values: Values) -> str:

@@ -305,8 +305,17 @@ class Template:
         """A list repeats its field."""
         lists = ((name, value if isinstance(value, list) else [value]) for name, value in fields.items())
         for i, (name, value) in enumerate((name, value) for name, values in lists for value in values):
-            self.add_bytes(b"&" * bool(i) + in_url(name) + b"=")
+            self.add_bytes(b"&" * bool(i))
+            self.add_name(name, in_url)
+            self.add_bytes(b"=")
             self.add_text("" if value is None else as_text(value), in_url)
+
+    def add_name(self, name: str, escape: Escape) -> None:
+        """The name of a form's field may be a placeholder as a whole: some tokens are sent as a name."""
+        if (whole := PLACEHOLDER.fullmatch(as_text(name))) and whole[1] in self._known:
+            self._add_slot(whole[1], escape)
+        else:
+            self.add_bytes(escape(name))
 
     def _add_slot(self, name: str, escape: Escape) -> None:
         self._format += b"%b"

@@ -61,6 +61,12 @@ async def search(document: Json, services: Sequence[Target], good: Sequence[Play
     )
 
 
+def has_one_id(passes: Sequence[Played], position: int) -> bool:
+    """Whether the answers to that request name the same thing in all passes."""
+    offers = [_id_in(played.seen.replies[position], [played.values]) for played in passes]
+    return all(offers) and len(set(offers)) == 1
+
+
 def _id_in(reply: Reply, passes: Sequence[templates.Values]) -> Offer | None:
     outer = {path: text for path, text in reply.fields.items() if "[" not in path}
     if path := kept.path_of("id", outer):

@@ -6,19 +6,20 @@ from contextlib import suppress
 
 from engine import credentials
 from engine.errors import Problem, Refused
-from engine.exchange.journeys import _likeness, _logins, kept
+from engine.exchange.journeys import _likeness, _logins, kept, marking
 from engine.exchange.journeys._reply import Offer, Reply, is_random, varies
 from engine.exchange.journeys._script import Script, Seen
 from engine.exchange.journeys.calls import Call
 from engine.exchange.journeys.draft import Draft, Value, is_structured
 from engine.journeys import templates
 
+_ID = re.compile(r"\d+|[\da-f-]{20,}")
 NOT_READY = (202, 404, 409, 412, 423, 425)
 _VERSION = re.compile(r"version|rev(ision)?$|etag|(updated|modified).?(at|on)?$|timestamp", re.IGNORECASE)
 
 
 def kept_values(script: Script, seen: Seen) -> list[Problem]:
-    return [*_placed(script, seen), *_renewed(script, seen)]
+    return [*_placed(script, seen), *_renewed(script, seen), *_renamed(script, seen), *_hidden(script, seen)]
 
 
 def _placed(script: Script, seen: Seen) -> Iterator[Problem]:
@@ -68,15 +69,24 @@ def _use(script: Script, name: str) -> Value | None:
 
 
 def _guessed(script: Script, name: str, reply: Reply) -> str:
-    """The field of that name, or else the part of the Location, or the header, that stands where the value is used."""
-    if path := kept.path_of(name, reply.fields):
-        return path
+    """The field of that name, or else the part of a link, or the header, that stands where the value is used."""
     use = _use(script, name)
     if kept.kind_of(name) == "token":
         named = (o for o in reply.offers if kept.kind_of(o.name) == "token" and not kept.CSRF.search(o.name))
-        return next((o.expression for o in named if o.expression.startswith(("header:", "cookie:"))), "")
-    in_url = [o for o in reply.offers if o.expression.startswith("url:") and varies(o.value)]
-    return next((o.expression for o in sorted(in_url, key=lambda o: not use or o.name != use.name)), "")
+        in_head = (o.expression for o in named if o.expression.startswith(("header:", "cookie:")))
+        return kept.path_of(name, reply.fields) or next(in_head, "")
+    noun = marking.singular(use.name.lower()) if use else ""
+    wrapper = re.compile(rf"((data|result|{re.escape(noun)})\.)*[^.\[]+", re.IGNORECASE)
+    own = {path: text for path, text in reply.fields.items() if wrapper.fullmatch(path)}
+    link = reply.link_to(use.name) if use else None
+    found = (
+        kept.path_of(name, own),
+        link.expression if link else "",
+        *(path for path, text in own.items() if "." in path and _ID.fullmatch(text)),
+        kept.path_of(name, reply.fields),
+        *(o.expression for o in reply.offers if o.expression.startswith("url:") and varies(o.value)),
+    )
+    return next(filter(None, found), "")
 
 
 def _plain(name: str) -> str:
@@ -96,35 +106,99 @@ def _like(value: Value, script: Script, seen: Seen, before: int) -> Iterator[tup
                 yield script.drafts[i], offer
 
 
+def pasted(draft: Draft) -> Iterator[tuple[Value, str]]:
+    """The values that are sent as they were pasted, each with its text in clear and without `Bearer`."""
+    for value in dict.fromkeys(draft.values()):
+        if kept.is_open(value) and not templates.names(value.text) and value not in draft.passwords:
+            plain = value._replace(text=_revealed(value.text))
+            if not is_structured(plain.text):
+                yield value, plain.text.removeprefix(kept.scheme_of(plain))
+
+
+def take(script: Script, position: int, value: Value, giver: int, offer: Offer) -> Problem:
+    """Lets a request send what an earlier answer offers. A cookie is read as late as possible, since it may change."""
+    drafts, scheme = script.drafts, kept.scheme_of(value._replace(text=_revealed(value.text)))
+    source = drafts[position - 1 if offer.expression.startswith("cookie:") else giver]
+    drafts[position].replace(value, scheme + kept.keep(source, offer.name, offer.expression, drafts))
+    name = "The id in its path" if value.where == "path" else value.name
+    return Problem(drafts[position].line, f"{name} is now kept from the answer to {source.line}.")
+
+
 def _renewed(script: Script, seen: Seen) -> Iterator[Problem]:
     """Replaces a value that the journey sends as it was pasted, where a live answer has a newer one of that name."""
     drafts = script.drafts
     for i, draft in enumerate(drafts):
-        for value in draft.values():
-            if not kept.is_open(value) or templates.names(value.text) or value in draft.passwords:
+        for value, text in list(pasted(draft)):
+            if found := _in_link(script, seen, i, value, text):
+                yield take(script, i, value, *found)
                 continue
-            plain = value._replace(text=_revealed(value.text))
             source, offer = next(_like(value, script, seen, i), (None, None))
-            if (
-                not source
-                or not offer
-                or value in source.values()
-                or not _is_stale(plain, offer, draft, i == seen.failed)
-            ):
+            if not source or not offer or value in source.values():
                 continue
             if offer.expression.startswith("input:") and i - 1 not in seen.replies:
                 continue  # a page that the pass did not reach may have the field, too
-            source = drafts[i - 1] if offer.expression.startswith("cookie:") else source
-            draft.replace(
-                value, kept.scheme_of(plain) + kept.keep(source, offer.name, offer.expression, drafts)
+            if _is_stale(value._replace(text=text), offer, draft, i == seen.failed):
+                yield take(script, i, value, drafts.index(source), offer)
+
+
+def _in_link(script: Script, seen: Seen, position: int, value: Value, text: str) -> tuple[int, Offer] | None:
+    """The id of what a step has made, or a token in the action of the form."""
+    draft = script.drafts[position]
+    for i in sorted((i for i in seen.replies if i < position), reverse=True):
+        source, reply, offer = script.drafts[i], seen.replies[i], None
+        if value.where == "path" and varies(text) and source.writes and source in script.steps:
+            offer = reply.link_to(value.name)
+            is_old = any(value in other.values() for other in script.drafts[: i + 1])
+            offer = None if is_old or (offer and offer.value in source.path.split("/")) else offer
+        elif value.where == "query" and draft.writes and is_random(text):
+            offer = reply.in_action(draft.resource, value.name)
+        if offer and offer.value != text:
+            return i, offer._replace(name="id") if value.where == "path" else offer
+    return None
+
+
+def _renamed(script: Script, seen: Seen) -> Iterator[Problem]:
+    """Some forms have their token as the name of a hidden field."""
+    for i, draft in enumerate(script.drafts):
+        form = seen.replies.get(i - 1)
+        if not form or draft.kind not in ("form", "multipart"):
+            continue
+        live = {field.name: field for field in form.form_fields if field.kind == "hidden"}
+        for old in [name for name in draft.body if kept.TOKEN_AS_NAME.fullmatch(name) and name not in live]:
+            new = next(
+                (name for name in live if kept.TOKEN_AS_NAME.fullmatch(name) and len(name) == len(old)), ""
             )
-            yield Problem(draft.line, f"{value.name} is now kept from the answer to {source.line}.")
+            if new:
+                pattern = f"regex:name=[\"']([0-9a-f]{{{len(old)}}})[\"']"
+                name = kept.keep(script.drafts[i - 1], "token", pattern, script.drafts)
+                draft.body = {name if key == old else key: text for key, text in draft.body.items()}
+                yield Problem(draft.line, "The name of a hidden field is now kept from its form.")
+
+
+def _hidden(script: Script, seen: Seen) -> Iterator[Problem]:
+    """A field that its form hides as a password is sealed. Without another login, its request is that."""
+    for i, draft in enumerate(script.drafts):
+        form = seen.replies.get(i - 1)
+        names = [field.name for field in form.form_fields if field.kind == "password"] if form else []
+        for value, text in list(pasted(draft)):
+            if (
+                value.where == "body"
+                and value.name in names
+                and not text.startswith(credentials.REFERENCES)
+                and text == value.text
+            ):
+                draft.replace(value, credentials.seal(text))
+                if len(names) == 1 and not script.setup and script.steps[i + 1 :]:
+                    script.setup, script.steps = script.steps[: i + 1], script.steps[i + 1 :]
+                    for one in script.drafts:
+                        one.headers = {k: text for k, text in one.headers.items() if k.lower() != "cookie"}
+                yield Problem(draft.line, f"{value.name} is a password, and is now sealed.")
 
 
 def _is_stale(value: Value, offer: Offer, draft: Draft, is_refused: bool) -> bool:
     """A token that differs from the live one, or a version, which may differ in any later pass."""
-    text = value.text.removeprefix(kept.scheme_of(value))
-    if value.where == "path" or is_structured(text):
+    text = value.text
+    if value.where == "path":
         return False
     if draft.writes and _VERSION.search(_plain(value.name)):
         return True
@@ -177,11 +251,9 @@ def likeness(script: Script, seen: Seen, mark: str) -> None:
     ]
     for i, reply in seen.replies.items():
         draft = script.drafts[i]
-        if not draft.good.keys() & {*_likeness.KEYS}:
+        if not _likeness.is_judged(draft):
             form = seen.replies.get(i - 1)
-            good = _likeness.expected(draft, reply, typed, form)
-            is_blind = draft.writes and "contains" in good and not (form and form.page)
-            draft.good |= {} if is_blind and len(reply.text) > 2000 else good
+            draft.good |= _likeness.expected(draft, reply, typed, form if form and form.page else None)
 
 
 def loosened(script: Script, seen: Seen, mark: str) -> list[Problem]:

@@ -1,7 +1,7 @@
 """What makes an answer like a good one, written as the keys of a request, and what shows a refusal with status 200."""
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 from urllib.parse import unquote, urljoin, urlsplit
 
@@ -10,10 +10,12 @@ import orjson
 from engine.exchange.journeys._reply import Reply, varies
 from engine.exchange.journeys.calls import identifier
 from engine.exchange.journeys.draft import Draft, spelling
+from engine.journeys import _page_errors
 from engine.json_object import Json
 
 KEYS = ("status", "redirects_to", "contains", "check")
 POLL = "30s"
+SHORT = 2000  # characters of an answer that says little more than how the request went
 WAITING = ("pending", "queued", "running", "processing", "started", "waiting", "accepted", "in_progress")
 FAILED = ("error", "fail", "failed", "failure")
 _ERRORS = re.compile(r"(user_?)?errors?|fault|exception", re.IGNORECASE)
@@ -23,10 +25,17 @@ _CODE = re.compile(r"(err(or)?|status|ret|result)?_?code|errno|status", re.IGNOR
 _OF_ANY_ANSWER = re.compile(
     r"message|msg|detail|timestamp|path|warnings?|next.*|prev.*|.*cursor|jsonrpc|.*\d.*"
 )
-_ALERT = (
-    '[aria-invalid="true"], .error, .errors, .errorlist, .errornote, .is-invalid, .has-error, .alert-danger, '
-    ".alert-error, .field_with_errors, .field-validation-error, .validation-summary-errors, #errorExplanation"
+_OF_A_FIELD = (  # its error message, or the field itself
+    f'{_page_errors.MESSAGES}, [aria-invalid="true"], .is-invalid, .has-error, .field_with_errors, '
+    '.field-validation-error, .invalid-feedback, .text-danger, [class*="text-red-"]:not(a, button)'
 )
+_SAYS_DONE = re.compile(r"\s*(ok|success|done|saved|created|[a-z]+(?: [a-z]+){1,5})[.!]?\s*", re.IGNORECASE)
+_STATE_IN_XML = re.compile(r"<(?:\w+:)?(?:status|state|result)>(?:ok|success|true)<", re.IGNORECASE)
+
+
+def is_judged(draft: Draft) -> bool:
+    """Whether the request says more of its answer than its protocol does."""
+    return {key: draft.good[key] for key in KEYS if key in draft.good} not in ({}, of_protocol(draft))
 
 
 def of_protocol(draft: Draft) -> Json:
@@ -44,17 +53,29 @@ def of_protocol(draft: Draft) -> Json:
 def expected(draft: Draft, reply: Reply, typed: Collection[str], form: Reply | None) -> Json:
     """`typed` are the texts that differ between passes, and `form` is the page before this request."""
     if reply.redirect and draft.writes:
-        status = "2xx" if 200 <= reply.status < 300 else "3xx"
-        return {"status": status, "redirects_to": destination(reply.redirect, draft.path, typed)}
+        is_followed, to = 200 <= reply.status < 300, destination(reply.redirect, draft.path, typed)
+        may_refuse = is_followed and "*" not in to and not draft.has_password  # and go to the same page
+        good = {"status": "2xx" if is_followed else "3xx", "redirects_to": to}
+        return good | (_without_errors(reply) if may_refuse else {})
     if not 200 <= reply.status < 300 or reply.status == 204 or draft.call.method == "HEAD":
         return {}
     if isinstance(reply.data, dict | list):
-        conditions = list(_signs(reply.data, good=True))
-        check = of_protocol(draft).get("check") or _shape(reply.data)
-        conditions = list(dict.fromkeys(filter(None, [check, *conditions])))
-        return {"check": " && ".join(conditions)} if conditions else {}
-    text = _phrase(reply, typed, form) if draft.writes else _title(reply, typed)
-    return {"contains": text} if text else {}
+        conditions = [
+            of_protocol(draft).get("check"),
+            *_shape(draft, reply.data),
+            *_signs(reply.data, good=True),
+        ]
+        return {"check": " && ".join(dict.fromkeys(filter(None, conditions)))}
+    if not draft.writes:
+        return {"contains": title} if (title := _title(reply, typed)) else {}
+    if reply.data is True:
+        return {"check": "@ == `true`"}
+    text = _phrase(reply, typed, form) if form or len(reply.text) <= SHORT else ""
+    return {"contains": text} if text else _without_errors(reply)
+
+
+def _without_errors(reply: Reply) -> Json:
+    return {"check": _page_errors.NONE} if reply.text and reply.data is None and not reply.errors else {}
 
 
 def destination(location: str, base: str, typed: Collection[str]) -> str:
@@ -74,18 +95,38 @@ def destination(location: str, base: str, typed: Collection[str]) -> str:
     return "/".join(map(part, re.sub(r";[^/]*", "*", path).split("/")))
 
 
-def _shape(data: Any) -> str:
-    """One of the answer's first fields is there, and it reports no error."""
+def _shape(draft: Draft, data: Any) -> Iterator[str]:
+    """The answer has its id or another of its first fields, and reports no error. A change that has neither says yes."""
     if isinstance(data, list):
-        return "type(@) == 'array'"
-    said = (_ERRORS, _FLAG, _CODE, _OF_ANY_ANSWER)
-    keys = [
-        key for key, value in data.items() if value is not None and not any(p.fullmatch(key) for p in said)
-    ]
-    names = sorted(map(identifier, keys), key=lambda name: name != "id")[:3]
-    present = f"not_null({', '.join(names)})" if len(names) > 1 else "".join(names)
-    errors = [f"!{key}" for key in ("error", "errors") if key not in data]
-    return " && ".join([f"{present} != null"] * bool(names) + errors)
+        yield "type(@) == 'array'"
+        return
+    said, path = (_ERRORS, _FLAG, _CODE, _OF_ANY_ANSWER), ""
+    if draft.operation and isinstance(data.get("data"), dict):
+        path, fields = "data.", data["data"]
+    elif not of_protocol(draft):
+        fields = data
+    else:
+        return
+    own = {
+        path + identifier(key): value
+        for key, value in fields.items()
+        if value is not None and (path or not any(pattern.fullmatch(key) for pattern in said))
+    }
+    flags = [name for name, value in own.items() if value is True]
+    if draft.writes and flags and all(isinstance(value, bool) for value in own.values()):
+        yield f"{flags[0]} == `true`"
+    elif names := ["id"] if draft.writes and "id" in own else sorted(own, key=lambda name: name != "id")[:3]:
+        yield f"not_null({', '.join(names)}) != null" if names[1:] else f"{names[0]} != null"
+    state = data.get("status")
+    if draft.writes and isinstance(state, str) and state.lower() not in ("ok", "success", *FAILED):
+        yield f"!contains(`{_listed(state, FAILED)}`, status)"
+    yield from (f"!{key}" for key in ("error", "errors") if key not in data and not path)
+
+
+def _listed(like: str, words: Sequence[str], *more: str) -> str:
+    """As JSON, in capitals if `like` has them."""
+    spelled = (word.upper() if like.isupper() else word for word in words)
+    return orjson.dumps(list(dict.fromkeys([*more, *spelled]))).decode()
 
 
 def _outer_fields(data: Any, depth: int = 3, path: str = "") -> Iterator[tuple[str, str, Any]]:
@@ -109,6 +150,14 @@ def _signs(data: Any, *, good: bool) -> Iterator[str]:
             condition = f"{path} {'==' if is_good else '!='} '{value}'"
         elif _CODE.fullmatch(name) and is_top and type(value) is int and value in (0, 200):
             is_good, condition = True, f"{path} == `{value}`"
+        elif (
+            _CODE.fullmatch(name)
+            and is_top
+            and type(value) is int
+            and (value < 0 or 400 <= value < 600)
+            and "id" not in data
+        ):
+            is_good, condition = False, f"{path} != `{value}`"
         else:
             continue
         if is_good == good:
@@ -124,7 +173,8 @@ def _title(reply: Reply, typed: Collection[str]) -> str:
 def _phrase(reply: Reply, typed: Collection[str], form: Reply | None) -> str:
     """A text that the answer to a form has, and the form has not."""
     if not reply.page or not reply.page.body:
-        return ""
+        said = _SAYS_DONE.fullmatch(reply.text) or _STATE_IN_XML.search(reply.text)
+        return said[0].strip() if said and _is_fixed(said[0], typed) else ""
     nodes = (node for node in reply.page.body.traverse(include_text=True) if node.tag == "-text")
     texts = (node.text() for node in nodes if node.parent and node.parent.tag not in ("script", "style"))
     phrases = (
@@ -167,20 +217,32 @@ def until(earlier: Reply, last: Reply) -> Json:
     if state and state[1] is False:
         return {"poll": POLL, "check": f"{state[0]} == `true`"}
     if state:
-        words = [word.upper() if str(state[1]).isupper() else word for word in (*WAITING, *FAILED)]
-        listed = orjson.dumps(list(dict.fromkeys([state[1], *words]))).decode()
+        listed = _listed(state[1], (*WAITING, *FAILED), state[1])
         return {"poll": POLL, "check": f"{state[0]} != null && !contains(`{listed}`, {state[0]})"}
     return {"poll": POLL} | ({"status": [200, 201, 204]} if earlier.status == 202 else {})
 
 
-def refusal(draft: Draft, reply: Reply) -> Json:
-    """For an answer that refuses the request with a good status, the keys that tell it from a good one."""
+def refusal(draft: Draft, reply: Reply, earlier: Sequence[Reply]) -> Json:
+    """For an answer that refuses the request with a good status, the keys that tell it from a good one.
+
+    A message that one of the `earlier` answers has belongs to the page.
+    """
     if conditions := list(_signs(reply.data, good=False)):
         return {"check": " && ".join(conditions)}
-    if not draft.writes or not reply.page or reply.redirect:
-        return {}
+    if not draft.writes or reply.data is not None:
+        return {"check": "@ != `false`"} if draft.writes and reply.data is False else {}
     sent = {value.name for value in draft.values() if value.where == "body"}
-    again = [field for field in reply.form_fields if field.name in sent and field.kind != "hidden"]
+    is_again = any(field.name in sent and field.kind != "hidden" for field in reply.form_fields)
+    has_error = bool(set(reply.errors).difference(*(one.errors for one in earlier)))
+    if has_error and (is_again or (not reply.redirect and len(reply.text) <= SHORT)):
+        return {"check": _page_errors.NONE}
+    if not reply.page or reply.redirect:
+        return {}
     asks_password = draft.has_password and bool(reply.page.css_first('input[type="password"]'))
-    has_alert = any(node.text(strip=True) or node.tag == "input" for node in reply.page.css(_ALERT))
-    return {"redirects_to": "*"} if asks_password or (again and has_alert) else {}
+    has_alert = is_again and _alerts(reply).difference(*map(_alerts, earlier))
+    return {"redirects_to": "*"} if asks_password or has_alert else {}
+
+
+def _alerts(reply: Reply) -> set[str]:
+    nodes = reply.page.css(_OF_A_FIELD) if reply.page else ()
+    return {node.text(strip=True) or node.attributes.get("name") or "" for node in nodes} - {""}

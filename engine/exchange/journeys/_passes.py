@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -11,7 +12,7 @@ from engine.exchange.journeys._script import Script, Seen
 from engine.experiment import journeys
 from engine.journeys import templates
 from engine.journeys.marks import Marks
-from engine.journeys.player import Player
+from engine.journeys.player import Pass, Player
 from engine.journeys.sending import Sent
 from engine.journeys.trial import Trial, perform
 from engine.json_object import Json
@@ -53,8 +54,11 @@ class Passes:
         seen = Seen.of_sent(journey, sent, None if trial.ok else next(iter(places), 0), trial.error)
         drafts = Script(document).drafts
         for i, reply in seen.replies.items():
-            is_judged = drafts[i].good.keys() & {*_likeness.KEYS}
-            if not is_judged and reply.status < 400 and _likeness.refusal(drafts[i], reply):
+            if (
+                reply.status < 400
+                and not _likeness.is_judged(drafts[i])
+                and _likeness.refusal(drafts[i], reply, seen.before(i))
+            ):
                 error = f"{journey.requests[i].line}: the answer has status {reply.status}, {HIDDEN_ERROR}"
                 trial, seen = replace(trial, error=error), replace(seen, failed=i, error=error)
                 break
@@ -62,13 +66,23 @@ class Passes:
         return Played(trial, seen, sent[-1].values if sent else {})
 
     async def two(self, document: Json, *, at_once: bool = True, users: int = 1) -> Seen:
-        """By one user or by two, as in a run."""
+        """By one user or by two, as in a run. Passes `at_once` begin each step together."""
         journey, sent = journeys.read(document | {"effects": [], "users": users}), list[Sent]()
         player, marks = Player(journey, self.services, sent.append), Marks.new()
         self.sent += 2
+        in_step = asyncio.Barrier(2)
+
+        async def meet() -> None:
+            with suppress(asyncio.BrokenBarrierError):  # the other pass has ended
+                await in_step.wait()
+
+        async def play(number: int) -> Pass:
+            outcome = await player.play(marks.mark(number), before_step=meet if at_once else None)
+            await in_step.abort()
+            return outcome
+
         try:
-            plays = (player.play(marks.mark(i)) for i in range(2))
-            outcomes = await asyncio.gather(*plays) if at_once else [await play for play in plays]
+            outcomes = await asyncio.gather(play(0), play(1)) if at_once else [await play(0), await play(1)]
         finally:
             await player.close()
         failed = next((outcome for outcome in outcomes if not outcome.ok), None)

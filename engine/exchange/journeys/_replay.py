@@ -6,10 +6,10 @@ A pass that fails leads to a correction and another pass. Other values are adopt
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
-from itertools import islice, takewhile
+from itertools import chain, islice, takewhile
 
 from engine.errors import Problem
-from engine.exchange.journeys import _arrivals, _corrections, _likeness, _unique, proposal
+from engine.exchange.journeys import _arrivals, _corrections, _likeness, _sources, _unique, proposal
 from engine.exchange.journeys._passes import HIDDEN_ERROR, Passes, Played
 from engine.exchange.journeys._script import Script, Seen
 from engine.exchange.journeys.calls import Paste
@@ -76,6 +76,7 @@ async def prove_document(
     replay = _Replay(journeys.read(document).to_dict(), passes, is_proposed)
     if not (error := await replay.play_twice() or await replay.play_together()):
         if is_proposed:
+            await replay.renew_keys()
             await replay.lighten()
             replay.pace()
         more = await asyncio.to_thread(stores) if stores else ()
@@ -119,7 +120,7 @@ class _Replay:
             elif notes := notes or _corrections.loosened(script, seen, mark):
                 self._good.clear()
                 self._adopt(script, notes)
-            elif better := await self._made_unique(seen):
+            elif better := await self._with_other_values(seen):
                 self._good, played = [], better
                 continue
             else:
@@ -131,13 +132,20 @@ class _Replay:
         """Lets runs fail on that refusal, too."""
         script, seen = Script(self.document), played.seen
         if seen.failed is not None and seen.refusal and seen.error.endswith(HIDDEN_ERROR):
-            script.drafts[seen.failed].good |= _likeness.refusal(script.drafts[seen.failed], seen.refusal)
+            script.drafts[seen.failed].good |= _likeness.refusal(
+                script.drafts[seen.failed], seen.refusal, seen.before(seen.failed)
+            )
             self._adopt(script)
         self._show(played)
 
-    async def _made_unique(self, seen: Seen) -> Played | None:
-        """The first pass that gets past the refusal with other values."""
-        for choice in islice(_unique.choices(Script(self.document), seen), MAX_CHOICES):
+    async def _with_other_values(self, seen: Seen) -> Played | None:
+        """The first pass that gets past the refusal with a unique value, or with one of an earlier answer."""
+        script = Script(self.document)
+        choices: Iterable[_unique.Choice | _sources.Source] = chain(
+            islice(_unique.choices(script, seen), MAX_CHOICES),
+            islice(_sources.choices(script, seen), MAX_CHOICES),
+        )
+        for choice in choices:
             if not self._passes.may_go_on:
                 break
             notes = choice.apply(script := Script(self.document))
@@ -189,6 +197,21 @@ class _Replay:
             return []
         return [first, second] if (second := await self._passes.one(document)).trial.ok else []
 
+    async def renew_keys(self) -> None:
+        """Where two passes got the same id, tries whether a key in the request made the second a repeat."""
+        for choice in islice(_unique.keys(Script(self.document)), MAX_CARRIERS):
+            if _arrivals.has_one_id(self._good, choice.position):
+                notes = choice.apply(script := Script(self.document))
+                good = await self._two_good(script.document())
+                if good and not _arrivals.has_one_id(good, choice.position):
+                    self._adopt(script, notes)
+                    self._good = good
+                else:
+                    line = script.drafts[choice.position].line
+                    self.notes.append(
+                        Problem(line, "Both passes got the same id. Check that each makes a change.")
+                    )
+
     async def lighten(self) -> None:
         """Leaves out the way to the form, where a pass is too slow for a run with it."""
         script = Script(self.document)
@@ -210,7 +233,9 @@ class _Replay:
     async def _search(self) -> _arrivals.Arrivals:
         """Where no place shows the mark, tries it in other fields."""
         arrivals = await _arrivals.search(self.document, self._passes.services, self._good)
-        for choice in islice(_unique.carriers(Script(self.document)), MAX_CARRIERS * self._is_proposed):
+        script = Script(self.document)
+        keys = islice(_unique.keys(script), 1) if not arrivals.effects else ()
+        for choice in (*keys, *islice(_unique.carriers(script), MAX_CARRIERS)) if self._is_proposed else ():
             if arrivals.shows_marks:
                 break
             notes = choice.apply(script := Script(self.document))

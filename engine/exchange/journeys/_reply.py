@@ -10,6 +10,7 @@ from urllib.parse import parse_qsl, unquote
 from selectolax.lexbor import LexborHTMLParser
 
 from engine.exchange.journeys.calls import field_name, fields_of, parsed
+from engine.journeys import _page_errors
 
 REDIRECTS = (301, 302, 303, 307, 308)
 NEAR = 400  # characters between an entry's text and its link
@@ -100,6 +101,10 @@ class Reply:
         return LexborHTMLParser(self.text) if is_html else None
 
     @cached_property
+    def errors(self) -> list[str]:
+        return _page_errors.errors(self.text, is_html=bool(self.page))
+
+    @cached_property
     def form_fields(self) -> list[Field]:
         nodes = self.page.css("input[name], textarea[name], select[name], button[name]") if self.page else ()
         return [
@@ -138,6 +143,30 @@ class Reply:
             if f.kind != "hidden" and not (f.kind == "text" and is_random(f.value))
         }
         return (Offer(f.name, f"input:{f.name}", f.value) for f in self.form_fields if f.name not in shown)
+
+    def link_to(self, name: str) -> Offer | None:
+        """The id after `name/` in the Location, or else in a link that a JSON answer has outside its lists."""
+        in_url = (
+            o for o in self.offers if o.expression.startswith("url:") and o.name == name and varies(o.value)
+        )
+        pattern = rf"\b{re.escape(name)}\\?/([\w-]+)"
+        links = (re.search(pattern, text) for path, text in self.fields.items() if name and "[" not in path)
+        in_json = (
+            Offer(name, f"regex:{pattern}", link[1])
+            for link in links
+            if link and varies(link[1]) and re.findall(pattern, self.text)[:1] == [link[1]]
+        )
+        return next(in_url, None) or next(in_json, None)
+
+    def in_action(self, resource: str, name: str) -> Offer | None:
+        """A value in the query of the form that is sent to that path."""
+        for node in self.page.css("form[action]") if self.page else ():
+            url, _, query = (node.attributes["action"] or "").partition("?")
+            value = dict(parse_qsl(query)).get(name, "")
+            is_same = re.sub(r"^(\w+:)?//[^/]*|^\.?/?", "/", url).replace("//", "/").rstrip("/")
+            if value and resource.endswith(is_same) and (expression := self.pattern_of(value)):
+                return Offer(name, expression, value)
+        return None
 
     def pattern_of(self, value: str, lead: str = "", beside: Iterable[str] = ()) -> str:
         """A `regex:` expression that finds the value by the text before it; "" if none does.

@@ -45,6 +45,9 @@ class Seen:
     def refusal(self) -> Reply | None:
         return None if self.failed is None else self.replies.get(self.failed)
 
+    def before(self, position: int) -> list[Reply]:
+        return [reply for i, reply in self.replies.items() if i < position]
+
     @classmethod
     def of_trial(cls, trial: Trial) -> "Seen":
         """Its answers are masked and cut, but still name their fields and cookies."""

@@ -9,11 +9,13 @@ from engine.exchange.journeys import _logins, marking
 from engine.exchange.journeys._reply import Reply, is_random
 from engine.exchange.journeys._script import Script, Seen
 from engine.exchange.journeys.draft import Draft, Value, spelling
+from engine.journeys.templates import is_secret_field
 from engine.text import join
 
 CONFLICTS = (400, 409, 412, 422, 500)  # a database's unique index often ends in a 500
 REFUSED = "since the service refuses it a second time"
 CARRIES = "so that each pass can be found"
+REPEATS = "since the service takes a pass with the same one as a repeat"
 _IDENTIFIES = re.compile(
     r"(mail|name|login|user|slug|code|sku|key|identifier|number|no|title|handle|phone|isbn|^id)$"
 )
@@ -69,6 +71,18 @@ def carriers(script: Script, *, in_url: bool = False) -> Iterator[Choice]:
         ]
         for value in (*_names_in_url(draft), *sorted(texts, key=lambda value: " " not in value.text)):
             yield Choice(script.drafts.index(draft), (value,), CARRIES)
+
+
+def keys(script: Script) -> Iterator[Choice]:
+    """The UUIDs by which a service may know a request again, and only repeat its first answer."""
+    for draft in reversed([draft for draft in script.steps if draft.writes]):
+        for value in dict.fromkeys(draft.values()):
+            if (
+                value.where != "path"
+                and marking.unique(value) == "{uuid}"
+                and not is_secret_field(value.name)
+            ):
+                yield Choice(script.drafts.index(draft), (value,), REPEATS)
 
 
 def _open(draft: Draft) -> list[Value]:

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, quote, unquote, unquote_plus
 
+from engine import credentials, document
 from engine.exchange.journeys import multipart
 from engine.exchange.journeys.calls import FORM, VARIABLE, Call, parsed
 from engine.journeys import METHODS, _multipart, _secret_fields, templates
@@ -166,6 +167,9 @@ class Draft:
 
     def document(self, known: list[str]) -> Json:
         """As a journey has it, with its secrets sealed. `known` are the names of its placeholders."""
+        for value in self.passwords:
+            if not templates.is_secret_field(value.name) and not templates.PLACEHOLDER.search(value.text):
+                self.replace(value, credentials.seal(value.text))  # only its form says what it is
         headers = {name: templates.sealed_header(name, text, known) for name, text in self.headers.items()}
         body: Json = {}
         if self.kind == "base64":
@@ -218,6 +222,7 @@ def _body(call: Call) -> tuple[str, Any]:
         return "base64", base64.b64encode(raw).decode()
     data = parsed(_BARE_VARIABLE.sub(lambda found: found[1] or f'"{found[0]}"', call.body))
     if isinstance(data, dict | list) and "octet-stream" not in kind:
+        document.check_depth(data)
         return "json", data
     if kind.startswith(FORM) and all("=" in pair for pair in call.body.split("&")):
         form: dict[str, list[str]] = {}

@@ -32,6 +32,7 @@ _RANKED = {  # names of such fields, the most likely first
 }
 _ID = re.compile(r"\d+|(?=.*\d)[\w-]{6,}")
 CSRF = re.compile(r"[cx]srf|authenticity_token|verificationtoken|^_token$", re.IGNORECASE)
+TOKEN_AS_NAME = re.compile(r"[0-9a-f]{16,64}")  # of a hidden field
 _OF_THE_PROTOCOL = ("accept", "content-type", "cookie", "origin", "referer", "x-requested-with")
 _LOGIN_HEADER = re.compile(r"authorization|.*(auth|access|session).?token|x-token|x-auth", re.IGNORECASE)
 _SCHEME = re.compile(r"(?:(?:Bearer|Token|JWT) +)?", re.IGNORECASE)
@@ -155,7 +156,11 @@ class _Linker:
         expression, text = f"input:{value.name}", value.text
         source = next((one for one, kept in self.answered.get(text, ()) if kept == expression), None)
         is_made = re.search(r"\d", text) or re.fullmatch(r"[\w+/=-]{12,}", text) or is_random(text)
-        if source and (is_made or SECRET_FIELD.search(value.name) or CSRF.search(value.name)):
+        if (
+            source
+            and not TOKEN_AS_NAME.fullmatch(value.name)
+            and (is_made or SECRET_FIELD.search(value.name) or CSRF.search(value.name))
+        ):
             return self._keep(source, value.name, expression)
         return None
 
@@ -170,7 +175,10 @@ class _Linker:
                 is_made = not is_random(value.text)
             else:
                 is_made = source.writes and (source is not self.login if is_url else "[" not in expression)
-            if not (is_made and _is_id(name)):
+            is_below = (
+                value.where == "path" and source.resource.endswith(f"/{value.name}") and varies(value.text)
+            )
+            if not (is_made and (_is_id(name) or is_below)):
                 continue
             words = re.sub(r"[\W_]|ids?\b", "", marking.singular(value.name).lower())
             agrees = value.name == name or bool(
@@ -179,7 +187,9 @@ class _Linker:
             may_be_id = value.where == "path" or _is_id(value.name)
             is_plain = is_url and not varies(value.text)
             if may_be_id and not is_plain and (agrees or (len(value.text) > 1 and value not in self.sent)):
-                found.append((not agrees, is_link, expression.count("."), source, name, expression))
+                found.append(
+                    (not (agrees and _is_id(name)), is_link, expression.count("."), source, name, expression)
+                )
         if not found:
             return None
         *_, source, name, expression = min(found, key=lambda one: (*one[:2], one[2] > 1))

@@ -38,12 +38,13 @@ async def assert_plays(site: Site, document: Json) -> None:
         await player.close()
 
 
-async def assert_proved(site: Site, source: str) -> Json:
-    """The same source is not proved while the site saves nothing."""
+async def assert_proved(site: Site, source: str, *, knows_refusal: bool = True) -> Json:
+    """If it `knows_refusal`, the same source is not proved while the site saves nothing."""
     proof = await prove(site, source)
-    assert proof.error == "", proof.document
+    assert proof.ok, (proof.error, proof.document)
     assert PASSWORD not in json.dumps(proof.document)
     await assert_plays(site, proof.document)
-    unsaved = await prove(site, source)
-    assert not unsaved.ok, f"false proof: {unsaved.document}"
+    if knows_refusal:
+        unsaved = await prove(site, source)
+        assert not unsaved.ok, f"false proof: {unsaved.document}"
     return proof.document

@@ -25,7 +25,7 @@ JSON_ANSWERS = {
     "json-rpc": (CALL, {"id": 1, "result": 7}, {"id": 1, "error": {"code": -32000, "message": "No"}}),
     "ok": (PLAIN, {"ok": True}, {"ok": False}),
     "status": (PLAIN, {"status": "created", "message": "Done"}, {"status": "error", "message": "No"}),
-    "code": (PLAIN, {"code": 0, "msg": "", "data": None}, {"code": 5001, "msg": "busy", "data": None}),
+    "code": (PLAIN, {"code": 0, "msg": "", "data": None}, {"code": 500, "msg": "busy", "data": None}),
     "own flag": (PLAIN, {"saved": True}, {"saved": False}),
     "bare flag": (PLAIN, True, False),
 }
@@ -38,7 +38,11 @@ async def test_a_refusal_in_json_with_status_200_fails(
 ) -> None:
     site.on("POST /api")(lambda ask: good if site.save(ask.body.decode()) else bad)
     browser.fetch("POST", "/api", json=sent)
-    await assert_proved(site, browser.copy(kind))
+    may_be_good = bad in (
+        {"saved": False},
+        {"data": {"addNote": None}},
+    )  # for all that a paste without answers says
+    await assert_proved(site, browser.copy(kind), knows_refusal=kind == "har" or not may_be_good)
 
 
 TEXT_ANSWERS = {

@@ -64,7 +64,11 @@ async def test_django_masks_its_token_and_renews_it_at_the_login(
             return shown(ask, "Add note", "title") if add else page("Notes", items(site.saved))
         if is_forged(ask):
             return FORBIDDEN
-        return redirect("/notes/") if site.save(ask.form["title"]) else shown(ask, "Add note", "title")
+        if site.save(ask.form["title"]):
+            return redirect("/notes/")
+        return shown(ask, "Add note", "title").replace(
+            "<input", '<ul class="errorlist"><li>Try again</ul><input', 1
+        )
 
     browser.open("/notes/add/")
     browser.submit({"username": "anna", "password": PASSWORD})

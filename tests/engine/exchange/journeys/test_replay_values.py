@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from tests.engine.exchange.journeys.replaying import BOTH, assert_proved
+from tests.engine.exchange.journeys.replaying import BOTH, assert_proved, prove
 from tests.engine.exchange.journeys.sites import (
     PASSWORD,
     TYPED,
@@ -174,7 +174,9 @@ async def test_a_key_that_makes_the_service_repeat_its_answer_is_renewed(
     key = {name: str(uuid.uuid4())}
     headers, data = (key, {}) if "-" in name else ({}, key)
     browser.fetch("POST", "/payments", json={"note": TYPED} | data, headers=headers)
-    await assert_proved(site, browser.copy(kind))
+    await assert_proved(site, browser.copy(kind), knows_refusal=False)
+    repeated = await prove(site, browser.copy(kind))
+    assert not repeated.ok or "Both passes got the same id" in str(repeated.notes)
 
 
 @BOTH
