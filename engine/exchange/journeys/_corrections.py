@@ -19,7 +19,13 @@ _VERSION = re.compile(r"version|rev(ision)?$|etag|(updated|modified).?(at|on)?$|
 
 
 def kept_values(script: Script, seen: Seen) -> list[Problem]:
-    return [*_placed(script, seen), *_renewed(script, seen), *_renamed(script, seen), *_hidden(script, seen)]
+    return [
+        *_placed(script, seen),
+        *_renewed(script, seen),
+        *_renamed(script, seen),
+        *_hidden(script, seen),
+        *_replaced(script, seen),
+    ]
 
 
 def _placed(script: Script, seen: Seen) -> Iterator[Problem]:
@@ -193,6 +199,22 @@ def _hidden(script: Script, seen: Seen) -> Iterator[Problem]:
                     for one in script.drafts:
                         one.headers = {k: text for k, text in one.headers.items() if k.lower() != "cookie"}
                 yield Problem(draft.line, f"{value.name} is a password, and is now sealed.")
+
+
+def _replaced(script: Script, seen: Seen) -> Iterator[Problem]:
+    """A refused request no longer sends the pasted cookies that an earlier answer has set anew."""
+    if seen.failed is None:
+        return
+    draft, given = (
+        script.drafts[seen.failed],
+        {name for one in seen.before(seen.failed) for name in one.cookies},
+    )
+    for value in [v for v in draft.values() if (v.where, v.name.lower()) == ("header", "cookie")]:
+        pairs = _revealed(value.text).split("; ")
+        if (rest := [pair for pair in pairs if pair.partition("=")[0] not in given]) != pairs:
+            del draft.headers[value.name]
+            draft.headers |= {value.name: "; ".join(rest)} if rest else {}
+            yield Problem(draft.line, "Its pasted cookies yield to those that the service sets.")
 
 
 def _is_stale(value: Value, offer: Offer, draft: Draft, is_refused: bool) -> bool:

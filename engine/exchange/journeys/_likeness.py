@@ -238,7 +238,9 @@ def refusal(draft: Draft, reply: Reply, earlier: Sequence[Reply]) -> Json:
         return {"check": _page_errors.NONE}
     if not reply.page or reply.redirect:
         return {}
-    asks_password = draft.has_password and bool(reply.page.css_first('input[type="password"]'))
+    asks_password = any(
+        f.kind == "password" and (draft.has_password or f.name in sent) for f in reply.form_fields
+    )
     has_alert = is_again and _alerts(reply).difference(*map(_alerts, earlier))
     return {"redirects_to": "*"} if asks_password or has_alert else {}
 

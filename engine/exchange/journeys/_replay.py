@@ -25,6 +25,7 @@ MAX_CARRIERS = 3  # further fields in which the mark is tried
 SLOW_PASS = 0.2  # seconds
 SEPARATE_USERS = 20
 TO_DO = ("Add an effect", "No field seems", "Try looks there")  # in the notes that a proof settles
+CUT_OFF = "cut off"  # in the note on a list that has a usual size, maybe by chance
 Stores = Callable[[], Sequence[Target]]
 
 
@@ -231,8 +232,13 @@ class _Replay:
             self.notes.append(Problem("", f"A pass takes {self._took:.2g} s, so the rate is now {rate}/s."))
 
     async def _search(self) -> _arrivals.Arrivals:
-        """Where no place shows the mark, tries it in other fields."""
+        """Looks whether a full list still grows. Where no place shows the mark, tries it in other fields."""
         arrivals = await _arrivals.search(self.document, self._passes.services, self._good)
+        if any(CUT_OFF in note.message for note in arrivals.notes) and (
+            good := await self._two_good(self.document)
+        ):
+            arrivals = await _arrivals.search(self.document, self._passes.services, good)
+            self._good = good
         script = Script(self.document)
         keys = islice(_unique.keys(script), 1) if not arrivals.effects else ()
         for choice in (*keys, *islice(_unique.carriers(script), MAX_CARRIERS)) if self._is_proposed else ():

@@ -71,7 +71,8 @@ def form_page(draft: Draft) -> Draft | None:
     if not (places & {"body", "header"} or (is_own and is_form)):
         return None
     url = referer if is_own else call.url if "body" in places else f"{call.origin}/"
-    return Draft(Call(call.place, "GET", url), draft.service, draft.to)
+    cookies = {"Cookie": call.header("cookie")} if call.header("cookie") else {}
+    return Draft(Call(call.place, "GET", url, cookies), draft.service, draft.to)
 
 
 def keep(source: Draft, name: str, expression: str, drafts: Sequence[Draft]) -> str:

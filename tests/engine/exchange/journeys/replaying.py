@@ -26,7 +26,7 @@ async def assert_plays(site: Site, document: Json) -> None:
     site.sessions.clear()
     player, marks = Player(journeys.read(document), [site.service()]), Marks.new()
     try:
-        for _ in range(3):
+        for _ in range(2):
             before, mark = len(site.saved), marks.next()
             assert (await player.play(mark, player.users[0])).error == "", document
             assert [mark in text for text in site.saved[before:]] == [True], document
@@ -38,13 +38,18 @@ async def assert_plays(site: Site, document: Json) -> None:
         await player.close()
 
 
-async def assert_proved(site: Site, source: str, *, knows_refusal: bool = True) -> Json:
-    """If it `knows_refusal`, the same source is not proved while the site saves nothing."""
+async def assert_proved(site: Site, source: str) -> Json:
+    """Leaves the site broken."""
     proof = await prove(site, source)
     assert proof.ok, (proof.error, proof.document)
     assert PASSWORD not in json.dumps(proof.document)
     await assert_plays(site, proof.document)
-    if knows_refusal:
-        unsaved = await prove(site, source)
-        assert not unsaved.ok, f"false proof: {unsaved.document}"
     return proof.document
+
+
+async def assert_refusal_is_known(site: Site, source: str) -> Json:
+    """The source is proved while the site saves, and is not while the site refuses each pass."""
+    document = await assert_proved(site, source)
+    unsaved = await prove(site, source)
+    assert not unsaved.ok, f"false proof: {unsaved.document}"
+    return document

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from tests.engine.exchange.journeys.replaying import BOTH, assert_proved
-from tests.engine.exchange.journeys.sites import TYPED, Ask, Browser, Site, form, items, page, redirect
+from tests.engine.exchange.journeys.replaying import BOTH, assert_proved, assert_refusal_is_known
+from tests.engine.exchange.journeys.sites import TYPED, Ask, Browser, Site, form, items, page, redirect, token
 from tests.engine.journeys.application import Answer
 
 MUTATION = "mutation Add($title: String!) { addNote(title: $title) { note { id } userErrors { message } } }"
@@ -38,11 +38,8 @@ async def test_a_refusal_in_json_with_status_200_fails(
 ) -> None:
     site.on("POST /api")(lambda ask: good if site.save(ask.body.decode()) else bad)
     browser.fetch("POST", "/api", json=sent)
-    may_be_good = bad in (
-        {"saved": False},
-        {"data": {"addNote": None}},
-    )  # for all that a paste without answers says
-    await assert_proved(site, browser.copy(kind), knows_refusal=kind == "har" or not may_be_good)
+    may_be_good = kind == "curl" and bad in ({"saved": False}, {"data": {"addNote": None}})
+    await (assert_proved if may_be_good else assert_refusal_is_known)(site, browser.copy(kind))
 
 
 TEXT_ANSWERS = {
@@ -64,7 +61,7 @@ async def test_a_refusal_in_a_text_with_status_200_fails(
         return Answer(200, text, (("Content-Type", content_type),))
 
     browser.fetch("POST", "/save", data=PLAIN)
-    await assert_proved(site, browser.copy(kind))
+    await assert_refusal_is_known(site, browser.copy(kind))
 
 
 @BOTH
@@ -85,7 +82,7 @@ async def test_a_form_that_is_shown_again_with_errors_fails(
 
     browser.open("/new")
     browser.submit(PLAIN)
-    await assert_proved(site, browser.copy(kind))
+    await assert_refusal_is_known(site, browser.copy(kind))
 
 
 @BOTH
@@ -95,11 +92,14 @@ async def test_a_redirect_back_to_the_form_with_a_message_fails(
 ) -> None:
     @site.on("GET (/|/new)")
     def show(ask: Ask, path: str) -> str:
-        body = ask.session.pop("flash", "") + form("/notes", "title") * (path == form_at)
+        hidden = {"fk": ask.session.setdefault("fk", token())}
+        body = ask.session.pop("flash", "") + form("/notes", "title", hidden=hidden) * (path == form_at)
         return page("Notes", body + items(site.saved[::-1]) * (path == "/"))
 
     @site.on("POST /notes")
     def save(ask: Ask) -> Answer:
+        if ask.form["fk"] != ask.session.get("fk"):
+            return Answer(403, "")
         if site.save(ask.form["title"]):
             return redirect("/")
         ask.session["flash"] = "<div class='alert alert-danger'>Could not save the note</div>"
@@ -107,7 +107,7 @@ async def test_a_redirect_back_to_the_form_with_a_message_fails(
 
     browser.open(form_at)
     browser.submit(PLAIN)
-    document = await assert_proved(site, browser.copy(kind))
+    document = await assert_refusal_is_known(site, browser.copy(kind))
     assert [effect["get"] for effect in document["effects"]] == ["/"]
 
 

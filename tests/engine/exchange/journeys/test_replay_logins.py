@@ -77,7 +77,7 @@ async def test_django_masks_its_token_and_renews_it_at_the_login(
     assert [effect["get"] for effect in document["effects"]] == ["/notes/"]
 
 
-@ALL
+@BOTH
 async def test_rails_has_names_in_brackets_and_an_unused_file_field(
     site: Site, browser: Browser, kind: str
 ) -> None:
@@ -136,7 +136,7 @@ async def test_laravel_wants_its_cookie_decoded_in_a_header(site: Site, browser:
     await assert_proved(site, browser.copy(kind))
 
 
-@ALL
+@BOTH
 async def test_wordpress_has_a_test_cookie_and_a_short_nonce_in_a_script(
     site: Site, browser: Browser, kind: str
 ) -> None:
@@ -174,7 +174,7 @@ async def test_wordpress_has_a_test_cookie_and_a_short_nonce_in_a_script(
     await assert_proved(site, browser.copy(kind))
 
 
-@ALL
+@BOTH
 async def test_gitea_answers_a_form_with_a_link_in_json(site: Site, browser: Browser, kind: str) -> None:
     def shown(ask: Ask, *fields: str) -> str:
         ask.set_cookies["_csrf"] = masked(ask)

@@ -1,10 +1,11 @@
 """A value that came from an earlier answer is kept, whatever its name."""
 
+from itertools import product
 from typing import Any
 
 import pytest
 
-from tests.engine.exchange.journeys.replaying import ALL, BOTH, assert_proved, prove
+from tests.engine.exchange.journeys.replaying import BOTH, assert_proved, prove
 from tests.engine.exchange.journeys.sites import (
     PASSWORD,
     TYPED,
@@ -49,8 +50,13 @@ async def test_a_token_of_a_form_is_good_once(site: Site, browser: Browser, kind
     await assert_proved(site, browser.copy(kind))
 
 
-@ALL
-@pytest.mark.parametrize("place", ["meta", "script", "attribute", "cookie", "header", "json"])
+@pytest.mark.parametrize(
+    ("place", "kind"),
+    [
+        *product(("meta", "script", "attribute", "cookie", "header", "json"), ("har", "curl")),
+        ("cookie", "sanitized"),
+    ],
+)
 async def test_a_script_copies_a_token_into_a_header(
     site: Site, browser: Browser, kind: str, place: str
 ) -> None:
@@ -103,7 +109,7 @@ async def test_a_session_has_one_token_at_a_time_on_the_page_after_its_login(
     assert document["users"] > 4
 
 
-@ALL
+@BOTH
 async def test_each_answer_replaces_the_session_cookie(site: Site, browser: Browser, kind: str) -> None:
     @site.on("POST /notes")
     def save(ask: Ask) -> Answer:

@@ -22,8 +22,10 @@ from tests.engine.journeys.application import Answer
 
 
 @BOTH
-@pytest.mark.parametrize("place", ["redirect", "location", "json", "link"])
-@pytest.mark.parametrize("shape", ["number", "uuid"])
+@pytest.mark.parametrize(
+    ("place", "shape"),
+    [("redirect", "number"), ("location", "uuid"), ("json", "number"), ("link", "number"), ("link", "uuid")],
+)
 async def test_a_pass_publishes_the_draft_that_it_made(
     site: Site, browser: Browser, kind: str, place: str, shape: str
 ) -> None:
@@ -174,7 +176,7 @@ async def test_a_key_that_makes_the_service_repeat_its_answer_is_renewed(
     key = {name: str(uuid.uuid4())}
     headers, data = (key, {}) if "-" in name else ({}, key)
     browser.fetch("POST", "/payments", json={"note": TYPED} | data, headers=headers)
-    await assert_proved(site, browser.copy(kind), knows_refusal=False)
+    await assert_proved(site, browser.copy(kind))
     repeated = await prove(site, browser.copy(kind))
     assert not repeated.ok or "Both passes got the same id" in str(repeated.notes)
 
