@@ -6,6 +6,7 @@ from selectolax.lexbor import LexborHTMLParser, LexborNode
 
 NAME = "page.errors"
 NONE = f"!({NAME})"
+MAX_MESSAGES = 50
 MESSAGES = (
     ".error, .errors, .errorlist, .errornote, .errorbox, .alert-danger, .alert-error, .flash-error, .notice-error, "
     ".error-message, .message.negative, .validation-summary-errors, #errorExplanation, #error_explanation"
@@ -25,7 +26,7 @@ def errors(text: str, *, is_html: bool) -> list[str]:
     """A row of a table is data, also if it is marked as an error."""
     if found := _IN_TEXT.search(text) or (None if is_html else _IN_XML.search(text)):
         return [found[0].strip()]
-    nodes = LexborHTMLParser(text).css(MESSAGES) if is_html else ()
+    nodes = LexborHTMLParser(text).css(MESSAGES)[:MAX_MESSAGES] if is_html else ()
     messages = (" ".join(node.text(separator=" ").split()) for node in nodes if _is_shown(node))
     return list(dict.fromkeys(filter(None, messages)))
 

@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 from urllib.parse import unquote, urljoin, urlsplit
 
+import jmespath
 import orjson
 
 from engine.exchange.journeys._reply import Reply, varies
@@ -29,6 +30,7 @@ _OF_A_FIELD = (  # its error message, or the field itself
     f'{_page_errors.MESSAGES}, [aria-invalid="true"], .is-invalid, .has-error, .field_with_errors, '
     '.field-validation-error, .invalid-feedback, .text-danger, [class*="text-red-"]:not(a, button)'
 )
+_NO_ENTRY_FAILED = "!([?error || errors || ok == `false` || success == `false`])"
 _SAYS_DONE = re.compile(r"\s*(ok|success|done|saved|created|[a-z]+(?: [a-z]+){1,5})[.!]?\s*", re.IGNORECASE)
 _STATE_IN_XML = re.compile(r"<(?:\w+:)?(?:status|state|result)>(?:ok|success|true)<", re.IGNORECASE)
 
@@ -99,6 +101,7 @@ def _shape(draft: Draft, data: Any) -> Iterator[str]:
     """The answer has its id or another of its first fields, and reports no error. A change that has neither says yes."""
     if isinstance(data, list):
         yield "type(@) == 'array'"
+        yield from [_NO_ENTRY_FAILED] if draft.writes and not _has_failed_entry(data) else ()
         return
     said, path = (_ERRORS, _FLAG, _CODE, _OF_ANY_ANSWER), ""
     if draft.operation and isinstance(data.get("data"), dict):
@@ -123,6 +126,10 @@ def _shape(draft: Draft, data: Any) -> Iterator[str]:
     yield from (f"!{key}" for key in ("error", "errors") if key not in data and not path)
 
 
+def _has_failed_entry(data: Any) -> bool:
+    return isinstance(data, list) and not jmespath.search(_NO_ENTRY_FAILED, data)
+
+
 def _listed(like: str, words: Sequence[str], *more: str) -> str:
     """As JSON, in capitals if `like` has them."""
     spelled = (word.upper() if like.isupper() else word for word in words)
@@ -140,7 +147,7 @@ def _outer_fields(data: Any, depth: int = 3, path: str = "") -> Iterator[tuple[s
 def _signs(data: Any, *, good: bool) -> Iterator[str]:
     """Conditions on the fields by which the answer says that all went well, or that it did not."""
     for path, name, value in _outer_fields(data):
-        word, is_top = str(value).lower(), "." not in path
+        word, is_top = value.lower() if isinstance(value, str) else "", "." not in path
         if _ERRORS.fullmatch(name) and type(value) not in (int, float):
             is_good, condition = not value, f"!({path})" if "." in path else f"!{path}"
         elif _FLAG.fullmatch(name) and value in (True, False):
@@ -165,9 +172,14 @@ def _signs(data: Any, *, good: bool) -> Iterator[str]:
 
 
 def _title(reply: Reply, typed: Collection[str]) -> str:
-    """The start of the page's title, which a login page or an error page in its place would lack."""
-    found = re.search(r"<title>\s*([^<&\d]{3,60}?)\s*(?:</title>|\s[-|:–—·»]+\s)", reply.text[:20_000])
-    return found[1] if reply.page and found and _is_fixed(found[1], typed) else ""
+    """The start of the page's title, which a login page or an error page in its place would lack.
+
+    A title of one part may be that of all pages, so the heading comes before it.
+    """
+    title = re.search(r"<title>\s*([^<&\d]{3,60}?)\s*(</title>|\s[-|:–—·»]+\s)", reply.text[:20_000])
+    is_plain = not title or title[2] == "</title>"
+    heading = re.search(r"<h1\b[^<>]*>\s*([^<&\d]{3,60}?)\s*</h1>", reply.text) if is_plain else None
+    return next((one[1] for one in (heading, title) if reply.page and one and _is_fixed(one[1], typed)), "")
 
 
 def _phrase(reply: Reply, typed: Collection[str], form: Reply | None) -> str:
@@ -229,8 +241,12 @@ def refusal(draft: Draft, reply: Reply, earlier: Sequence[Reply]) -> Json:
     """
     if conditions := list(_signs(reply.data, good=False)):
         return {"check": " && ".join(conditions)}
-    if not draft.writes or reply.data is not None:
-        return {"check": "@ != `false`"} if draft.writes and reply.data is False else {}
+    if not draft.writes:
+        return {}
+    if _has_failed_entry(reply.data):
+        return {"check": _NO_ENTRY_FAILED}
+    if reply.data is not None:
+        return {"check": "@ != `false`"} if reply.data is False else {}
     sent = {value.name for value in draft.values() if value.where == "body"}
     is_again = any(field.name in sent and field.kind != "hidden" for field in reply.form_fields)
     has_error = bool(set(reply.errors).difference(*(one.errors for one in earlier)))

@@ -31,7 +31,11 @@ def calls(recorded: Sequence[Recorded]) -> list[Call]:
     for i, one in enumerate(used):
         earlier = used[max(0, i - LOOK_BACK) : i]
         roles = _roles(one, earlier) if one.writes else {}
-        creates = [value.text for value in _named(one) if one.writes and _is_new(value, one, absent)]
+        creates = [
+            value.text
+            for value in _named(one)
+            if one.writes and _is_new(value, one, absent) and not _was_read(one, earlier)
+        ]
         typed |= dict.fromkeys([*creates, *(v.text for v in one.values if roles.get(v.name) == "typed")])
         reply = one.reply
         offers = {o.expression: o.value for o in reply.offers if last_sent.get(o.value, 0) > i}
@@ -101,6 +105,13 @@ def _is_new(value: Value, one: Recorded, absent: set[str]) -> bool:
     led_to = {spelling(offer.value) for offer in one.reply.offers if offer.expression.startswith("url:")}
     return bool(_NAME_IN_URL.fullmatch(value.name)) and (
         spelling(value.text) in led_to or value.text in absent
+    )
+
+
+def _was_read(one: Recorded, earlier: Sequence[Recorded]) -> bool:
+    """Some services answer 201 to a PUT that only changes a thing."""
+    return one.call.method == "PUT" and any(
+        other.call.method == "GET" and other.draft.resource == one.draft.resource for other in earlier
     )
 
 

@@ -158,13 +158,27 @@ class Reply:
         )
         return next(in_url, None) or next(in_json, None)
 
-    def in_action(self, resource: str, name: str) -> Offer | None:
-        """A value in the query of the form that is sent to that path."""
+    def link_beside(self, name: str, mark: str) -> Offer | None:
+        """The id after `name/` in that entry of a page which shows the mark."""
+        entries = (
+            (node.html or "" for node in self.page.css("li, tr, article, div, p, a"))
+            if self.page and mark
+            else ()
+        )
+        for entry in sorted((entry for entry in entries if mark in entry), key=len):
+            for value in filter(varies, re.findall(rf"\b{re.escape(name)}/([\w-]+)", entry)):
+                expression = self.pattern_of(value, f"{name}/", [mark])
+                return Offer(name, expression.replace(mark, "{mark}"), value) if mark in expression else None
+        return None
+
+    def in_form(self, resource: str, name: str) -> Offer | None:
+        """A value in the action of the form that is sent to that path, or in one of its hidden fields."""
         for node in self.page.css("form[action]") if self.page else ():
             url, _, query = (node.attributes["action"] or "").partition("?")
-            value = dict(parse_qsl(query)).get(name, "")
-            is_same = re.sub(r"^(\w+:)?//[^/]*|^\.?/?", "/", url).replace("//", "/").rstrip("/")
-            if value and resource.endswith(is_same) and (expression := self.pattern_of(value)):
+            hidden = {one.attributes["name"]: one.attributes.get("value") for one in node.css("input[name]")}
+            value = dict(parse_qsl(query)).get(name) or hidden.get(name)
+            path = re.sub(r"^(\w+:)?//[^/]*|^[./]+", "", url).rstrip("/")
+            if value and resource.endswith(path) and (expression := self.pattern_of(value)):
                 return Offer(name, expression, value)
         return None
 

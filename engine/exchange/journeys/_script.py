@@ -40,6 +40,7 @@ class Seen:
     replies: dict[int, Reply]
     failed: int | None = None
     error: str = ""
+    mark: str = ""
 
     @property
     def refusal(self) -> Reply | None:
@@ -56,7 +57,7 @@ class Seen:
         placed = [(one.number + first_step * (one.part == "steps"), one) for one in exchanges]
         replies = _joined((i, Reply(one.status, one.headers, one.body)) for i, one in placed if one.status)
         failed = next(((i, one.error) for i, one in placed if one.error), (None, ""))
-        return cls(replies, *failed)
+        return cls(replies, *failed, trial.mark)
 
     @classmethod
     def of_sent(cls, journey: Journey, sent: Sequence[Sent], failed: int | None, error: str) -> "Seen":
@@ -66,7 +67,7 @@ class Seen:
             for one in sent
             if (answer := one.answer) and id(one.request) in places
         )
-        return cls(_joined(replies), failed, error)
+        return cls(_joined(replies), failed, error, sent[-1].values["mark"] if sent else "")
 
 
 def _joined(replies: Iterable[tuple[int, Reply]]) -> dict[int, Reply]:

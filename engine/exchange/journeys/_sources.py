@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from engine.errors import Problem
-from engine.exchange.journeys import _corrections, _logins, kept
+from engine.exchange.journeys import _logins, _stale, kept
 from engine.exchange.journeys._reply import Offer, Reply, is_random
 from engine.exchange.journeys._script import Script, Seen
 from engine.exchange.journeys.draft import Value, spelling
@@ -22,13 +22,14 @@ class Source(NamedTuple):
     offer: Offer
 
     def apply(self, script: Script) -> list[Problem]:
-        return [_corrections.take(script, self.position, self.value, self.giver, self.offer)]
+        return [_stale.take(script, self.position, self.value, self.giver, self.offer)]
 
 
 def choices(script: Script, seen: Seen) -> Iterator[Source]:
     """Those with a word of the value's name first. No value of one host is tried on another, except a login's."""
-    if seen.failed is None or not seen.refusal or _logins.is_login(draft := script.drafts[seen.failed]):
+    if seen.failed is None or not seen.refusal:
         return
+    draft = script.drafts[seen.failed]
     givers = [
         i
         for i in sorted(seen.replies, reverse=True)
@@ -38,12 +39,14 @@ def choices(script: Script, seen: Seen) -> Iterator[Source]:
     ]
     found = [
         Source(seen.failed, value, i, offer)
-        for value, text in _corrections.pasted(draft)
+        for value, text in _stale.pasted(draft)
         if is_random(text) and not any(text in seen.replies[i].text for i in givers)
         for i in givers
         for offer in _alike(text, value.name, seen.replies[i])
     ]
-    yield from sorted(found, key=_rank)
+    yield from sorted(found, key=_rank)[
+        : 1 if _logins.is_login(draft) else None
+    ]  # more could lock the account
 
 
 def _alike(text: str, name: str, reply: Reply) -> Iterator[Offer]:

@@ -7,9 +7,12 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, quote, unquote, unquote_plus
 
+import orjson
+
 from engine import credentials, document
+from engine.errors import BadInput, Problem
 from engine.exchange.journeys import multipart
-from engine.exchange.journeys.calls import FORM, VARIABLE, Call, parsed
+from engine.exchange.journeys.calls import FORM, VARIABLE, Call
 from engine.journeys import METHODS, _multipart, _secret_fields, templates
 from engine.json_object import Json
 
@@ -220,9 +223,8 @@ def _body(call: Call) -> tuple[str, Any]:
         return "multipart", parts
     if call.is_base64 or _is_named_by_hash(call, raw):
         return "base64", base64.b64encode(raw).decode()
-    data = parsed(_BARE_VARIABLE.sub(lambda found: found[1] or f'"{found[0]}"', call.body))
-    if isinstance(data, dict | list) and "octet-stream" not in kind:
-        document.check_depth(data)
+    data = None if "octet-stream" in kind else _json(call)
+    if isinstance(data, dict | list):
         return "json", data
     if kind.startswith(FORM) and all("=" in pair for pair in call.body.split("&")):
         form: dict[str, list[str]] = {}
@@ -230,6 +232,19 @@ def _body(call: Call) -> tuple[str, Any]:
             form.setdefault(name, []).append(text)
         return "form", {name: texts if len(texts) > 1 else texts[0] for name, texts in form.items()}
     return "body", call.body
+
+
+def _json(call: Call) -> Any:
+    """None for a body that is no JSON. Raises BadInput for one that nests too deeply."""
+    try:
+        data = orjson.loads(_BARE_VARIABLE.sub(lambda found: found[1] or f'"{found[0]}"', call.body or ""))
+        document.check_depth({"steps": [{"json": data}]})
+    except (orjson.JSONDecodeError, BadInput) as error:
+        if isinstance(error, orjson.JSONDecodeError) and "depth" not in error.msg:
+            return None
+        why = f"Its JSON body would be nested more than {document.MAX_DEPTH} deep in a journey. Leave out this request."
+        raise BadInput([Problem(call.place, why)]) from None
+    return data
 
 
 def _changed(data: Any, where: str, name: str, change: Change) -> Any:

@@ -106,7 +106,7 @@ def _call(entry: Json, place: str) -> Call:
             between = "; " if name.lower() == "cookie" else ", "
             headers[name] = headers[name] + between + value if name in headers else value
     sent = request.get("postData") or {}
-    body, kind = sent.get("text") or None, sent.get("mimeType") or ""
+    body, kind = sent.get("text") or None, str(sent.get("mimeType") or "")
     if body is None and sent.get("params"):
         fields = _pairs([part for part in sent["params"] if part.get("fileName") is None])
         files = [

@@ -115,6 +115,10 @@ def _lacks(drafts: Sequence[Draft], page: Draft, form: Draft) -> bool:
     texts = [value for value in form.values() if value.where == "body"]
     if form.kind == "json" or not any(kept.CSRF.search(v.name) or is_random(v.text) for v in texts):
         return not drafts and _logins.is_login(form)
+    if drafts and drafts[-1].call.url == form.call.header(
+        "referer"
+    ):  # the answer to a form may be the next one
+        return False
     return not any(other.call.method == "GET" for other in (drafts if form.call.answer else drafts[-1:]))
 
 

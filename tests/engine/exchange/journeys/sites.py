@@ -17,6 +17,7 @@ from tests.engine.journeys.application import Answer, Application, Asked, servin
 
 PASSWORD = "tulip and 7 lanterns"
 TYPED = "Buy more milk"
+REFUSED = Answer(403, {"message": "Reload the page"})
 
 
 class Ask:
@@ -92,6 +93,9 @@ class Site:
             return 0
         self.saved.append(text)
         return len(self.saved)
+
+    def create(self, text: str) -> Answer:
+        return Answer(201, {"id": number}) if (number := self.save(text)) else Answer(500, {})
 
     def issue(self) -> str:
         """A token that is good for as long as it is among the `sessions`."""

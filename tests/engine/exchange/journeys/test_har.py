@@ -86,3 +86,14 @@ def test_a_recording_becomes_a_journey_and_says_what_it_skipped(encoding: str) -
 def test_a_file_without_requests_says_why(text: str, error: str) -> None:
     with pytest.raises(BadInput, match=error):
         read(text)
+
+
+@pytest.mark.parametrize("depth", [28, 1000, 5000])
+def test_a_deeply_nested_body_is_refused_with_its_place_and_a_deep_answer_is_read(depth: int) -> None:
+    deep = {"mimeType": "application/json", "text": '{"a":' * depth + "1" + "}" * depth}
+    request = {"method": "POST", "url": "http://127.0.0.1:8080/orders"}
+    answered = {"request": request, "response": {"status": 200, "content": deep}}
+
+    assert proposed(read(json.dumps({"log": {"entries": [answered]}})))[0]["steps"][0]["post"] == "/orders"
+    with pytest.raises(BadInput, match=r"Request 2: .* nested more than 30 deep"):
+        read(json.dumps({"log": {"entries": [answered, {"request": request | {"postData": deep}}]}}))

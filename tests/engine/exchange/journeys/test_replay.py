@@ -5,8 +5,20 @@ from typing import Any
 
 import pytest
 
-from tests.engine.exchange.journeys.replaying import BOTH, assert_proved, assert_refusal_is_known
-from tests.engine.exchange.journeys.sites import TYPED, Ask, Browser, Site, form, items, page, redirect, token
+from engine.experiment import journeys
+from engine.journeys.trial import perform
+from tests.engine.exchange.journeys.replaying import BOTH, assert_proved, assert_refusal_is_known, prove
+from tests.engine.exchange.journeys.sites import (
+    TYPED,
+    Ask,
+    Browser,
+    Site,
+    form,
+    items,
+    page,
+    redirect,
+    token,
+)
 from tests.engine.journeys.application import Answer
 
 MUTATION = "mutation Add($title: String!) { addNote(title: $title) { note { id } userErrors { message } } }"
@@ -141,3 +153,74 @@ async def test_after_a_202_the_journey_waits_for_the_work(site: Site, browser: B
         browser.open("/exports/4100")
     document = await assert_proved(site, browser.copy(kind))
     assert any(re.fullmatch(r"\d+s", step.get("poll", "")) for step in document["steps"])
+
+
+@BOTH
+async def test_a_job_that_fails_after_a_202_fails_the_pass(site: Site, browser: Browser, kind: str) -> None:
+    @site.on("POST /imports")
+    def begin(ask: Ask) -> Answer:
+        site.sessions[job := token()] = {
+            "states": ["PENDING", "SUCCESS" if site.save(ask.json["title"]) else "FAILURE"]
+        }
+        return Answer(202, {}, (("Location", f"/tasks/{job}"),))
+
+    @site.on("GET /tasks/(.+)")
+    def state(ask: Ask, job: str) -> Any:
+        states = site.sessions[job]["states"]
+        return {"state": states.pop(0) if states[1:] else states[0]}
+
+    job = browser.fetch("POST", "/imports", json={"title": TYPED}).headers["location"]
+    browser.open(job)
+    browser.open(job)
+    proof = await prove(site, browser.copy(kind))
+    assert proof.ok, (proof.error, proof.document)
+    site.is_broken, proof.document["steps"][1]["poll"] = True, "150ms"
+    assert (await perform(journeys.read(proof.document), [site.service()])).error.startswith(
+        "GET /tasks/{id}: "
+    )
+
+
+@BOTH
+async def test_the_start_page_in_place_of_json_fails(site: Site, browser: Browser, kind: str) -> None:
+    site.on("POST /api/notes")(
+        lambda ask: (
+            {"data": {"key": site.save(ask.json["title"])}}
+            if not site.is_broken
+            else page("App", "<div id=root></div>")
+        )
+    )
+    browser.fetch("POST", "/api/notes", json={"title": TYPED})
+    await assert_proved(site, browser.copy(kind))
+
+
+@BOTH
+async def test_a_bulk_request_reports_errors_for_each_entry(site: Site, browser: Browser, kind: str) -> None:
+    site.on("POST /_bulk_docs")(
+        lambda ask: Answer(
+            201,
+            [
+                {"ok": True, "id": token()}
+                if site.save(ask.json["docs"][0]["title"])
+                else {"id": token(), "error": "forbidden"}
+            ],
+        )
+    )
+    browser.fetch("POST", "/_bulk_docs", json={"docs": [{"title": TYPED}]})
+    await assert_refusal_is_known(site, browser.copy(kind))
+
+
+@BOTH
+async def test_a_page_that_says_sorry_with_200_fails(site: Site, browser: Browser, kind: str) -> None:
+    site.on("GET /products")(
+        lambda ask: page(
+            "Shop",
+            "<h1>Sorry</h1><div class='alert alert-danger'>Please try again later</div>"
+            if site.is_broken
+            else "<h1>Products</h1>" + items(["Tea"]),
+        )
+    )
+    browser.open("/products")
+    proof = await prove(site, browser.copy(kind))
+    assert proof.ok
+    site.is_broken = True
+    assert not (await perform(journeys.read(proof.document), [site.service()])).ok, proof.document

@@ -8,6 +8,7 @@ import pytest
 from tests.engine.exchange.journeys.replaying import ALL, BOTH, assert_proved, prove
 from tests.engine.exchange.journeys.sites import (
     PASSWORD,
+    REFUSED,
     TYPED,
     Ask,
     Browser,
@@ -20,11 +21,7 @@ from tests.engine.exchange.journeys.sites import (
 )
 from tests.engine.journeys.application import Answer
 
-FORBIDDEN, UNKNOWN = Answer(403, "Forbidden"), Answer(401, {"message": "Unauthenticated"})
-
-
-def created(site: Site, text: str) -> Answer:
-    return Answer(201, {"id": number}) if (number := site.save(text)) else Answer(500, {})
+UNKNOWN = Answer(401, {"message": "Unauthenticated"})
 
 
 def masked(ask: Ask) -> str:
@@ -52,7 +49,7 @@ async def test_django_masks_its_token_and_renews_it_at_the_login(
     @site.on("POST /accounts/login/")
     def log_in(ask: Ask) -> Answer:
         if is_forged(ask) or ask.form["password"] != PASSWORD:
-            return FORBIDDEN
+            return REFUSED
         ask.session["user"], ask.set_cookies["csrftoken"] = "anna", token(16)
         return redirect(ask.query.get("next", "/notes/"))
 
@@ -63,7 +60,7 @@ async def test_django_masks_its_token_and_renews_it_at_the_login(
         if method == "GET":
             return shown(ask, "Add note", "title") if add else page("Notes", items(site.saved))
         if is_forged(ask):
-            return FORBIDDEN
+            return REFUSED
         if site.save(ask.form["title"]):
             return redirect("/notes/")
         return shown(ask, "Add note", "title").replace(
@@ -123,7 +120,7 @@ async def test_laravel_wants_its_cookie_decoded_in_a_header(site: Site, browser:
         ask.set_cookies["XSRF-TOKEN"] = quote(f"{masked(ask)}==")
         if ask.path != "/api/notes":
             return Answer(204, b"")
-        return created(site, ask.json["title"]) if "user" in ask.session else UNKNOWN
+        return site.create(ask.json["title"]) if "user" in ask.session else UNKNOWN
 
     browser.open("/sanctum/csrf-cookie")
     for path, data in (
@@ -161,9 +158,7 @@ async def test_wordpress_has_a_test_cookie_and_a_short_nonce_in_a_script(
     def save(ask: Ask) -> Answer:
         is_known = ask.headers.get("X-WP-Nonce", "") == ask.session.get("nonce")
         return (
-            created(site, ask.json["title"])
-            if is_known
-            else Answer(403, {"code": "rest_cookie_invalid_nonce"})
+            site.create(ask.json["title"]) if is_known else Answer(403, {"code": "rest_cookie_invalid_nonce"})
         )
 
     browser.open("/wp-login.php")
@@ -218,7 +213,7 @@ async def test_a_token_comes_from_another_host(
     @site.on("POST /notes")
     def save(ask: Ask) -> Answer:
         is_known = ask.headers.get("Authorization", "").removeprefix("Bearer ") in site.sessions
-        return created(site, ask.json["title"]) if is_known else UNKNOWN
+        return site.create(ask.json["title"]) if is_known else UNKNOWN
 
     client = {"grant_type": "client_credentials", "client_id": "app", "client_secret": PASSWORD}
     given = browser.fetch("POST", f"{other_site.url}/oauth/token", data=client).json()["access_token"]
@@ -245,7 +240,7 @@ async def test_a_login_page_of_another_host_sends_the_user_back_with_a_code(
     @other_site.on("POST /realms/main/authenticate")
     def log_in(ask: Ask) -> Answer:
         begun = other_site.sessions.pop(ask.query["session_code"], None)
-        return redirect(f"{site.url}/back?state={begun['state']}&code={site.issue()}") if begun else FORBIDDEN
+        return redirect(f"{site.url}/back?state={begun['state']}&code={site.issue()}") if begun else REFUSED
 
     @site.on("GET /back")
     def back(ask: Ask) -> Answer:
@@ -253,13 +248,11 @@ async def test_a_login_page_of_another_host_sends_the_user_back_with_a_code(
             ask.query["state"] != ask.session.get("state")
             or site.sessions.pop(ask.query["code"], None) is None
         ):
-            return FORBIDDEN
+            return REFUSED
         ask.session["user"] = "anna"
         return redirect("/")
 
-    site.on("POST /notes")(
-        lambda ask: created(site, ask.form["title"]) if "user" in ask.session else FORBIDDEN
-    )
+    site.on("POST /notes")(lambda ask: site.create(ask.form["title"]) if "user" in ask.session else REFUSED)
     browser.open("/")
     browser.submit({"username": "anna", "password": PASSWORD})
     browser.submit({"title": TYPED})
@@ -276,7 +269,7 @@ async def test_a_token_is_given_in_headers(site: Site, browser: Browser, kind: s
     @site.on("POST /notes")
     def save(ask: Ask) -> Answer:
         is_known = site.sessions.get(ask.headers["client"]) == {"token": ask.headers["access-token"]}
-        return created(site, ask.json["title"]) if is_known else UNKNOWN
+        return site.create(ask.json["title"]) if is_known else UNKNOWN
 
     given = browser.fetch("POST", "/auth/sign_in", json={"email": "a@b.test", "password": PASSWORD}).headers
     browser.fetch(
@@ -352,10 +345,37 @@ async def test_a_login_is_known_by_its_form_and_fails_with_an_old_password(
 async def test_a_request_for_a_session_without_a_password_is_a_step(
     site: Site, browser: Browser, kind: str
 ) -> None:
-    site.on("POST /checkout/sessions")(lambda ask: created(site, ask.json["reference"]))
+    site.on("POST /checkout/sessions")(lambda ask: site.create(ask.json["reference"]))
     site.on("GET /checkout/sessions")(lambda ask: [{"reference": text} for text in site.saved])
     browser.fetch("POST", "/checkout/sessions", json={"amount": 500, "reference": "first"})
     browser.open("/checkout/sessions")
     document = await assert_proved(site, browser.copy(kind))
     assert "setup" not in document
     assert [effect["find"] for effect in document["effects"]] == ["[].reference"]
+
+
+@BOTH
+async def test_a_login_asks_for_the_name_and_then_for_the_password(
+    site: Site, browser: Browser, kind: str
+) -> None:
+    site.on("GET /start")(
+        lambda ask: page("Welcome", form("/identify", "email", hidden={"flow": site.issue()}))
+    )
+    site.on("POST /identify")(
+        lambda ask: (
+            page("Welcome", form("/verify", "password password", hidden={"flow": site.issue()}))
+            if ask.form["flow"] in site.sessions
+            else REFUSED
+        )
+    )
+    site.on("POST /verify")(
+        lambda ask: (
+            ask.session.update(user="anna") or redirect("/") if ask.form["flow"] in site.sessions else REFUSED
+        )
+    )
+    site.on("GET /")(lambda ask: page("Notes", form("/notes", "title")))
+    site.on("POST /notes")(lambda ask: site.create(ask.form["title"]) if "user" in ask.session else REFUSED)
+    browser.open("/start")
+    for typed in ({"email": "anna@example.test"}, {"password": PASSWORD}, {"title": TYPED}):
+        browser.submit(typed)
+    await assert_proved(site, browser.copy(kind))

@@ -1,5 +1,6 @@
 """A value that came from an earlier answer is kept, whatever its name."""
 
+import base64
 from itertools import product
 from typing import Any
 
@@ -8,6 +9,7 @@ import pytest
 from tests.engine.exchange.journeys.replaying import BOTH, assert_proved, prove
 from tests.engine.exchange.journeys.sites import (
     PASSWORD,
+    REFUSED,
     TYPED,
     Ask,
     Browser,
@@ -19,16 +21,10 @@ from tests.engine.exchange.journeys.sites import (
 )
 from tests.engine.journeys.application import Answer
 
-REFUSED = Answer(403, {"message": "Reload the page"})
-
 
 def log_in(site: Site, browser: Browser) -> None:
     site.on("POST /login")(lambda ask: ask.session.update(user="anna", seal=token()) or {"name": "anna"})
     browser.fetch("POST", "/login", json={"user": "anna", "password": PASSWORD})
-
-
-def saved(site: Site, text: str) -> Answer:
-    return Answer(201, {"id": number}) if (number := site.save(text)) else Answer(500, {})
 
 
 @BOTH
@@ -43,7 +39,7 @@ async def test_a_token_of_a_form_is_good_once(site: Site, browser: Browser, kind
     @site.on("POST /notes")
     def save(ask: Ask) -> Answer:
         sent = site.sessions.keys() & {*ask.form, *ask.form.values(), *ask.query.values()}
-        return saved(site, ask.form["title"]) if sent and site.sessions.pop(sent.pop()) == {} else REFUSED
+        return site.create(ask.form["title"]) if sent and site.sessions.pop(sent.pop()) == {} else REFUSED
 
     browser.open("/new")
     browser.submit({"title": TYPED})
@@ -75,7 +71,7 @@ async def test_a_script_copies_a_token_into_a_header(
     @site.on("POST /notes")
     def save(ask: Ask) -> Answer:
         return (
-            saved(site, ask.json["title"]) if ask.headers["X-Guard"] == ask.session.get("seal") else REFUSED
+            site.create(ask.json["title"]) if ask.headers["X-Guard"] == ask.session.get("seal") else REFUSED
         )
 
     log_in(site, browser)
@@ -100,7 +96,7 @@ async def test_a_session_has_one_token_at_a_time_on_the_page_after_its_login(
     @site.on("POST /notes")
     def save(ask: Ask) -> Answer:
         is_valid = "user" in ask.session and ask.form["ticket"] == ask.session.pop("ticket", None)
-        return saved(site, ask.form["title"]) if is_valid else REFUSED
+        return site.create(ask.form["title"]) if is_valid else REFUSED
 
     browser.open("/login")
     browser.submit({"user": "anna", "password": PASSWORD})
@@ -114,7 +110,7 @@ async def test_each_answer_replaces_the_session_cookie(site: Site, browser: Brow
     @site.on("POST /notes")
     def save(ask: Ask) -> Answer:
         ask.rotate()
-        return saved(site, ask.json["title"]) if "user" in ask.session else Answer(401, {})
+        return site.create(ask.json["title"]) if "user" in ask.session else Answer(401, {})
 
     log_in(site, browser)
     browser.fetch("POST", "/notes", json={"title": TYPED})
@@ -131,7 +127,77 @@ async def test_a_signature_that_a_script_computes_is_not_proved(
     @site.on("POST /notes")
     def save(ask: Ask) -> Any:
         is_signed = ask.headers["X-Signature"] == signed(ask.json["title"])
-        return saved(site, ask.json["title"]) if is_signed else Answer(403, {"error": "wrong signature"})
+        return site.create(ask.json["title"]) if is_signed else Answer(403, {"error": "wrong signature"})
 
     browser.fetch("POST", "/notes", json={"title": TYPED}, headers={"X-Signature": signed(TYPED)})
     assert (await prove(site, browser.copy(kind))).error == "POST /notes: status 403: wrong signature"
+
+
+@BOTH
+async def test_a_wizard_carries_its_state_from_page_to_page(site: Site, browser: Browser, kind: str) -> None:
+    def shown(state: str, field: str) -> str:
+        site.sessions[given := base64.b64encode(token(31).encode()).decode()] = {"title": state}
+        return page("Order", form("/Order.aspx", field, hidden={"__VIEWSTATE": given}))
+
+    site.on("GET /Order.aspx")(lambda ask: shown("", "ctl00$txtTitle"))
+
+    @site.on("POST /Order.aspx")
+    def go_on(ask: Ask) -> Any:
+        state = site.sessions.pop(ask.form["__VIEWSTATE"], None)
+        if state and "ctl00$txtTitle" in ask.form:
+            return shown(ask.form["ctl00$txtTitle"], "ctl00$txtCount")
+        return page("Order", "Thank you" if state and site.save(state["title"]) else "Please begin again")
+
+    browser.open("/Order.aspx")
+    browser.submit({"ctl00$txtTitle": TYPED})
+    browser.submit({"ctl00$txtCount": "2"})
+    await assert_proved(site, browser.copy(kind))
+
+
+@BOTH
+async def test_of_several_forms_each_has_its_own_token(site: Site, browser: Browser, kind: str) -> None:
+    @site.on("GET /")
+    def show(ask: Ask) -> str:
+        search = form("/search", "q", hidden={"form_token": token()})
+        return page("Notes", search + form("/notes", "title", hidden={"form_token": site.issue()}))
+
+    site.on("POST /notes")(
+        lambda ask: site.create(ask.form["title"]) if ask.form["form_token"] in site.sessions else REFUSED
+    )
+    browser.open("/")
+    browser.submit({"title": TYPED})
+    await assert_proved(site, browser.copy(kind))
+
+
+@BOTH
+async def test_a_file_goes_to_a_signed_url_in_an_answer(site: Site, browser: Browser, kind: str) -> None:
+    @site.on("POST /files")
+    def begin(ask: Ask) -> Any:
+        site.sessions[signature := token()] = {"name": ask.json["title"], "key": (key := token(12))}
+        return {"upload_url": f"{site.url}/bucket/{key}?expires={len(site.sessions)}&sig={signature}"}
+
+    @site.on("PUT /bucket/(.+)")
+    def put(ask: Ask, key: str) -> Answer:
+        begun = site.sessions.get(ask.query["sig"], {})
+        return Answer(200 if begun.get("key") == key and site.save(begun["name"]) else 403, b"")
+
+    url = browser.fetch("POST", "/files", json={"title": TYPED}).json()["upload_url"]
+    browser.fetch("PUT", url, content=b"1,2", headers={"Content-Type": "text/csv"})
+    await assert_proved(site, browser.copy(kind))
+
+
+@BOTH
+async def test_each_answer_has_the_token_for_the_next_request(
+    site: Site, browser: Browser, kind: str
+) -> None:
+    @site.on("GET /nonce|POST /login|POST /notes")
+    def answer(ask: Ask) -> Answer:
+        if ask.body and site.sessions.pop(ask.headers["Nonce"], None) is None:
+            return REFUSED
+        status = 200 if ask.path != "/notes" or site.save(ask.json["title"]) else 500
+        return Answer(status, {}, (("Replay-Nonce", site.issue()),))
+
+    given = browser.fetch("GET", "/nonce")
+    for path, data in (("/login", {"password": PASSWORD}), ("/notes", {"title": TYPED})):
+        given = browser.fetch("POST", path, json=data, headers={"Nonce": given.headers["Replay-Nonce"]})
+    await assert_proved(site, browser.copy(kind))

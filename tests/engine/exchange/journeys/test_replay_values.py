@@ -8,6 +8,7 @@ import pytest
 from tests.engine.exchange.journeys.replaying import BOTH, assert_proved, prove
 from tests.engine.exchange.journeys.sites import (
     PASSWORD,
+    REFUSED,
     TYPED,
     Ask,
     Browser,
@@ -193,4 +194,89 @@ async def test_a_later_request_goes_to_the_url_in_a_location(site: Site, browser
         return Answer(201 if is_open and site.save(ask.json["title"]) else 404, b"")
 
     browser.fetch("PUT", browser.fetch("POST", "/v2/uploads/").headers["location"], json={"title": TYPED})
+    await assert_proved(site, browser.copy(kind))
+
+
+@BOTH
+async def test_passes_that_must_change_one_revision_are_not_proved(
+    site: Site, browser: Browser, kind: str
+) -> None:
+    revisions: dict[str, str] = {"plan": token()}
+    site.on("GET /db/(.+)")(
+        lambda ask, key: {"_rev": revisions[key]} if key in revisions else Answer(404, {})
+    )
+
+    @site.on("PUT /db/(.+)")
+    def change(ask: Ask, key: str) -> Answer:
+        if revisions.get(key) != ask.json["_rev"]:
+            return Answer(409, {"error": "conflict"})
+        revisions[key] = token()
+        return site.create(ask.json["title"])
+
+    browser.fetch("PUT", "/db/plan", json={"title": TYPED} | browser.fetch("GET", "/db/plan").json())
+    proof = await prove(site, browser.copy(kind))
+    assert proof.error.startswith("Two passes at the same time fail. PUT /db/plan: status 409")
+
+
+@BOTH
+async def test_the_id_is_read_beside_the_own_entry_of_a_list(site: Site, browser: Browser, kind: str) -> None:
+    tasks = ["An old task", "Another old task"]
+    site.on("POST /tasks")(lambda ask: tasks.append(ask.form["title"]) or redirect("/"))
+    site.on("GET /")(
+        lambda ask: page(
+            "Tasks",
+            form("/tasks", "title")
+            + items([f"{text} {form(f'/tasks/{i}/done')}" for i, text in enumerate(tasks, 11)]),
+        )
+    )
+    site.on(r"POST /tasks/(\d+)/done")(
+        lambda ask, n: redirect("/") if site.save(tasks[int(n) - 11]) else Answer(500, "")
+    )
+    browser.open("/")
+    browser.submit({"title": TYPED})
+    browser.fetch("POST", "/tasks/13/done")
+    await assert_proved(site, browser.copy(kind))
+
+
+@BOTH
+async def test_a_new_account_is_made_in_each_pass(site: Site, browser: Browser, kind: str) -> None:
+    taken: set[str] = set()
+
+    @site.on("POST /api/users")
+    def register(ask: Ask) -> Answer:
+        own = {ask.json["username"], ask.json["email"].partition("@")[0] + "@"}
+        if own & taken:
+            return Answer(422, {"errors": {"body": ["has already been taken"]}})
+        taken.update(own)
+        return Answer(201, {"user": {"token": site.issue()}})
+
+    site.on("POST /api/articles")(
+        lambda ask: (
+            site.create(ask.json["title"]) if ask.headers["Authorization"][6:] in site.sessions else REFUSED
+        )
+    )
+    given = browser.fetch(
+        "POST", "/api/users", json={"username": "anna", "email": "a@example.test", "password": PASSWORD}
+    ).json()
+    browser.fetch(
+        "POST",
+        "/api/articles",
+        json={"title": TYPED},
+        headers={"Authorization": f"Token {given['user']['token']}"},
+    )
+    await assert_proved(site, browser.copy(kind))
+
+
+@BOTH
+async def test_an_order_is_paid_by_its_id_in_a_body(site: Site, browser: Browser, kind: str) -> None:
+    orders: dict[str, str] = {}
+
+    @site.on("POST /api/checkout")
+    def order(ask: Ask) -> Any:
+        orders[number := f"ORD-{1001 + len(orders)}"] = ask.json["note"]
+        return {"orderNumber": number, "total": 5}
+
+    site.on("POST /api/pay")(lambda ask: site.create(orders[ask.json["order"]]))
+    browser.fetch("POST", "/api/checkout", json={"note": TYPED})
+    browser.fetch("POST", "/api/pay", json={"order": "ORD-1001", "amount": 5})
     await assert_proved(site, browser.copy(kind))
