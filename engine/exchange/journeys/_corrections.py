@@ -98,9 +98,9 @@ def fetched_anew(script: Script, seen: Seen) -> list[Problem]:
             again = Draft(Call("", "GET", page), source.service, source.to)
             again.headers = {} if source.writes else dict(source.headers)
             for name in names:
-                _misplaced.rename(
-                    draft, f"{{{name}}}", kept.keep(again, name, source.keep[name], script.drafts)
-                )
+                new = kept.keep(again, name, source.keep[name], script.drafts)
+                for value in [value for value in draft.values() if name in templates.names(value.text)]:
+                    draft.replace(value, value.text.replace(f"{{{name}}}", new))
             script.steps.insert(script.steps.index(draft), again)
             return [
                 Problem(again.line, "Each pass now fetches this page, since its token is good only once.")

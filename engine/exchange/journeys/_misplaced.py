@@ -5,9 +5,9 @@ from collections.abc import Iterator
 
 from engine.errors import Problem
 from engine.exchange.journeys import _stale, kept, marking
-from engine.exchange.journeys._reply import Offer, Reply, varies
+from engine.exchange.journeys._reply import Reply, varies
 from engine.exchange.journeys._script import Script, Seen
-from engine.exchange.journeys.draft import Draft, Value
+from engine.exchange.journeys.draft import Value
 
 _ID = re.compile(r"\d+|[\da-f-]{20,}")
 _ID = re.compile(r"\d+|[\da-f-]{20,}")
@@ -34,7 +34,6 @@ def placed(script: Script, seen: Seen) -> Iterator[Problem]:
                         del draft.keep[name]
                         source.keep[name] = offer.expression
                         yield Problem(source.line, f"{{{name}}} is now kept from {_shown(offer.expression)}.")
-                        _follow_suit(script, expression, offer, name)
                         break
 
 
@@ -48,22 +47,6 @@ def _of_own_form(script: Script, seen: Seen, name: str, expression: str, page: R
     )
     is_other = own and any(o.expression == expression and o.value != own.value for o in page.offers)
     return own.expression if own and is_other else ""
-
-
-def _follow_suit(script: Script, wrong: str, offer: Offer, right: str) -> None:
-    """The later requests that guessed the same cookie were wrong, too."""
-    for draft in script.drafts if wrong.startswith("cookie:") else ():
-        for name in [name for name, expression in draft.keep.items() if expression == wrong]:
-            if offer.expression.startswith("cookie:"):
-                draft.keep[name] = offer.expression
-                continue
-            del draft.keep[name]
-            for other in script.drafts:
-                rename(other, f"{{{name}}}", f"{{{right}}}")
-
-
-def rename(draft: Draft, old: str, new: str) -> None:
-    draft.rewrite(lambda value: value.text.replace(old, new) if old in value.text else None)
 
 
 def _shown(expression: str) -> str:

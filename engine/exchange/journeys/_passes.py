@@ -16,6 +16,7 @@ from engine.journeys.player import Pass, Player
 from engine.journeys.sending import Sent
 from engine.journeys.trial import Trial, perform
 from engine.json_object import Json
+from engine.samples import Status
 from engine.target import Target
 
 MAX_PASSES = 20  # after which no further correction is tried
@@ -66,7 +67,7 @@ class Passes:
         return Played(trial, seen, sent[-1].values if sent else {})
 
     async def two(self, document: Json, *, at_once: bool = True, users: int = 1) -> Seen:
-        """By one user or by two, as in a run. Passes `at_once` begin each step together."""
+        """By one user or by two, as in a run. Passes `at_once` begin each step together, and must share the login."""
         journey, sent = journeys.read(document | {"effects": [], "users": users}), list[Sent]()
         player, marks = Player(journey, self.services, sent.append), Marks.new()
         self.sent += 2
@@ -86,6 +87,10 @@ class Passes:
         finally:
             await player.close()
         failed = next((outcome for outcome in outcomes if not outcome.ok), None)
+        refused = next((one for one in sent if one.answer and one.answer.status >= 400), None)
+        if refused and not failed and at_once and users == 1 and player.users[0].logins > 1:
+            position = next(i for i, request in enumerate(journey.requests) if request is refused.request)
+            failed = Pass(Status.BAD, False, position, f"{refused.request.line}: a new login was needed")
         return Seen.of_sent(journey, sent, failed.request if failed else None, failed.error if failed else "")
 
     async def with_effects(self, document: Json) -> Trial:

@@ -201,3 +201,27 @@ async def test_each_answer_has_the_token_for_the_next_request(
     for path, data in (("/login", {"password": PASSWORD}), ("/notes", {"title": TYPED})):
         given = browser.fetch("POST", path, json=data, headers={"Nonce": given.headers["Replay-Nonce"]})
     await assert_proved(site, browser.copy(kind))
+
+
+@pytest.mark.parametrize(("kind", "is_good_once"), [("curl", False), ("har", True)])
+async def test_the_page_after_the_login_has_the_token_of_each_change(
+    site: Site, browser: Browser, kind: str, is_good_once: bool
+) -> None:
+    site.on("POST /login")(lambda ask: redirect("/"))
+    site.on("GET /")(lambda ask: page("Notes", "", f'<meta name="csrf-token" content="{site.issue()}">'))
+
+    @site.on("POST /(visits|notes)")
+    def save(ask: Ask, what: str) -> Answer:
+        if (given := ask.headers["X-CSRF-Token"]) not in site.sessions:
+            return REFUSED
+        if is_good_once and what == "notes":
+            del site.sessions[given]
+        return site.create(ask.json["title"]) if what == "notes" else Answer(204, b"")
+
+    browser.fetch("POST", "/login", data={"user": "anna", "password": PASSWORD})
+    headers = {"X-CSRF-Token": browser.find(r'content="(\w+)')}
+    if not is_good_once:
+        browser.fetch("POST", "/visits", headers=headers)
+    browser.fetch("POST", "/notes", json={"title": TYPED}, headers=headers)
+    document = await assert_proved(site, browser.copy(kind))
+    assert ("get" in document["steps"][0]) == is_good_once

@@ -1,6 +1,7 @@
 """Each pass works on what it has made itself, and sends values of its own where the service wants them unique."""
 
 import uuid
+from itertools import cycle
 from typing import Any
 
 import pytest
@@ -280,3 +281,24 @@ async def test_an_order_is_paid_by_its_id_in_a_body(site: Site, browser: Browser
     browser.fetch("POST", "/api/checkout", json={"note": TYPED})
     browser.fetch("POST", "/api/pay", json={"order": "ORD-1001", "amount": 5})
     await assert_proved(site, browser.copy(kind))
+
+
+async def test_the_id_is_read_from_the_own_entry_of_a_json_list(site: Site, browser: Browser) -> None:
+    tasks = [{"id": 40, "title": "An old task"}]
+    site.on("POST /add")(lambda ask: tasks.append({"id": 40 + len(tasks)} | ask.json) or {"ok": True})
+    site.on("GET /tasks")(lambda ask: {"tasks": tasks})
+    site.on(r"POST /tasks/(\d+)/done")(lambda ask, n: site.create(str(tasks[int(n) - 40]["title"])))
+    browser.fetch("POST", "/add", json={"title": TYPED})
+    browser.open("/tasks")
+    browser.fetch("POST", "/tasks/41/done")
+    await assert_proved(site, browser.copy("har"))
+
+
+async def test_a_redirect_may_name_another_thing_of_the_same_kind(site: Site, browser: Browser) -> None:
+    rooms = cycle(["attic", "cellar"])
+    site.on("POST /book")(
+        lambda ask: redirect(f"/rooms/{next(rooms)}" if site.save(ask.form["note"]) else "/full")
+    )
+    site.on("GET /.*")(lambda ask: page("Hotel"))
+    browser.fetch("POST", "/book", data={"note": TYPED})
+    await assert_proved(site, browser.copy("har"))
