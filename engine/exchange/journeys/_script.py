@@ -56,8 +56,8 @@ class Seen:
         first_step = 1 + max((one.number for one in exchanges if one.part == "setup"), default=-1)
         placed = [(one.number + first_step * (one.part == "steps"), one) for one in exchanges]
         replies = _joined((i, Reply(one.status, one.headers, one.body)) for i, one in placed if one.status)
-        failed = next(((i, one.error) for i, one in placed if one.error), (None, ""))
-        return cls(replies, *failed, trial.mark)
+        failed, error = next(((i, one.error) for i, one in placed if one.error), (None, ""))
+        return cls(replies, failed, error, trial.mark)
 
     @classmethod
     def of_sent(cls, journey: Journey, sent: Sequence[Sent], failed: int | None, error: str) -> "Seen":
