@@ -103,7 +103,7 @@ class _Reader:
         return self.paste
 
     def _item(self, item: Json, outer: _Scope) -> None:
-        request = {"url": item["request"]} if isinstance(item["request"], str) else item["request"]
+        request: Json = {"url": item["request"]} if isinstance(item["request"], str) else item["request"]
         self.scope, tests = outer.of(item, request.get("auth")), _script(item, "test")
         if not request.get("url"):
             return self.paste.note(self.place, "Left out: no URL.")
