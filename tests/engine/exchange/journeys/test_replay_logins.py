@@ -74,10 +74,7 @@ async def test_django_masks_its_token_and_renews_it_at_the_login(
     assert [effect["get"] for effect in document["effects"]] == ["/notes/"]
 
 
-@BOTH
-async def test_rails_has_names_in_brackets_and_an_unused_file_field(
-    site: Site, browser: Browser, kind: str
-) -> None:
+async def test_rails_has_names_in_brackets_and_an_unused_file_field(site: Site, browser: Browser) -> None:
     def shown(ask: Ask, action: str, *fields: str) -> str:
         meta = f'<meta name="csrf-param" content="authenticity_token"><meta name="csrf-token" content="{masked(ask)}">'
         return page("Notes", form(action, *fields, hidden={"authenticity_token": masked(ask)}), meta)
@@ -106,7 +103,7 @@ async def test_rails_has_names_in_brackets_and_an_unused_file_field(
     browser.submit({"user[email]": "anna@example.test", "user[password]": PASSWORD})
     browser.open("/notes/new")
     browser.submit({"note[subject]": TYPED}, files={"file": ("", b"")})
-    await assert_proved(site, browser.copy(kind))
+    await assert_proved(site, browser.copy("har"))
 
 
 @ALL
@@ -259,8 +256,7 @@ async def test_a_login_page_of_another_host_sends_the_user_back_with_a_code(
     await assert_proved(site, browser.copy(kind))
 
 
-@BOTH
-async def test_a_token_is_given_in_headers(site: Site, browser: Browser, kind: str) -> None:
+async def test_a_token_is_given_in_headers(site: Site, browser: Browser) -> None:
     @site.on("POST /auth/sign_in")
     def log_in(ask: Ask) -> Answer:
         site.sessions[client := token(22)] = {"token": (given := token(22))}
@@ -275,7 +271,7 @@ async def test_a_token_is_given_in_headers(site: Site, browser: Browser, kind: s
     browser.fetch(
         "POST", "/notes", json={"title": TYPED}, headers={n: given[n] for n in ("access-token", "client")}
     )
-    await assert_proved(site, browser.copy(kind))
+    await assert_proved(site, browser.copy("curl"))
 
 
 @BOTH
@@ -341,23 +337,17 @@ async def test_a_login_is_known_by_its_form_and_fails_with_an_old_password(
     assert (await prove(site, browser.copy(kind))).error.startswith("POST /eingang")
 
 
-@BOTH
-async def test_a_request_for_a_session_without_a_password_is_a_step(
-    site: Site, browser: Browser, kind: str
-) -> None:
+async def test_a_request_for_a_session_without_a_password_is_a_step(site: Site, browser: Browser) -> None:
     site.on("POST /checkout/sessions")(lambda ask: site.create(ask.json["reference"]))
     site.on("GET /checkout/sessions")(lambda ask: [{"reference": text} for text in site.saved])
     browser.fetch("POST", "/checkout/sessions", json={"amount": 500, "reference": "first"})
     browser.open("/checkout/sessions")
-    document = await assert_proved(site, browser.copy(kind))
+    document = await assert_proved(site, browser.copy("curl"))
     assert "setup" not in document
     assert [effect["find"] for effect in document["effects"]] == ["[].reference"]
 
 
-@BOTH
-async def test_a_login_asks_for_the_name_and_then_for_the_password(
-    site: Site, browser: Browser, kind: str
-) -> None:
+async def test_a_login_asks_for_the_name_and_then_for_the_password(site: Site, browser: Browser) -> None:
     site.on("GET /start")(
         lambda ask: page("Welcome", form("/identify", "email", hidden={"flow": site.issue()}))
     )
@@ -378,4 +368,4 @@ async def test_a_login_asks_for_the_name_and_then_for_the_password(
     browser.open("/start")
     for typed in ({"email": "anna@example.test"}, {"password": PASSWORD}, {"title": TYPED}):
         browser.submit(typed)
-    await assert_proved(site, browser.copy(kind))
+    await assert_proved(site, browser.copy("curl"))

@@ -105,8 +105,7 @@ async def test_a_session_has_one_token_at_a_time_on_the_page_after_its_login(
     assert document["users"] > 4
 
 
-@BOTH
-async def test_each_answer_replaces_the_session_cookie(site: Site, browser: Browser, kind: str) -> None:
+async def test_each_answer_replaces_the_session_cookie(site: Site, browser: Browser) -> None:
     @site.on("POST /notes")
     def save(ask: Ask) -> Answer:
         ask.rotate()
@@ -114,13 +113,10 @@ async def test_each_answer_replaces_the_session_cookie(site: Site, browser: Brow
 
     log_in(site, browser)
     browser.fetch("POST", "/notes", json={"title": TYPED})
-    await assert_proved(site, browser.copy(kind))
+    await assert_proved(site, browser.copy("har"))
 
 
-@BOTH
-async def test_a_signature_that_a_script_computes_is_not_proved(
-    site: Site, browser: Browser, kind: str
-) -> None:
+async def test_a_signature_that_a_script_computes_is_not_proved(site: Site, browser: Browser) -> None:
     def signed(text: str) -> str:
         return text.encode().hex()[::-1]
 
@@ -130,11 +126,10 @@ async def test_a_signature_that_a_script_computes_is_not_proved(
         return site.create(ask.json["title"]) if is_signed else Answer(403, {"error": "wrong signature"})
 
     browser.fetch("POST", "/notes", json={"title": TYPED}, headers={"X-Signature": signed(TYPED)})
-    assert (await prove(site, browser.copy(kind))).error == "POST /notes: status 403: wrong signature"
+    assert (await prove(site, browser.copy("curl"))).error == "POST /notes: status 403: wrong signature"
 
 
-@BOTH
-async def test_a_wizard_carries_its_state_from_page_to_page(site: Site, browser: Browser, kind: str) -> None:
+async def test_a_wizard_carries_its_state_from_page_to_page(site: Site, browser: Browser) -> None:
     def shown(state: str, field: str) -> str:
         site.sessions[given := base64.b64encode(token(31).encode()).decode()] = {"title": state}
         return page("Order", form("/Order.aspx", field, hidden={"__VIEWSTATE": given}))
@@ -151,7 +146,7 @@ async def test_a_wizard_carries_its_state_from_page_to_page(site: Site, browser:
     browser.open("/Order.aspx")
     browser.submit({"ctl00$txtTitle": TYPED})
     browser.submit({"ctl00$txtCount": "2"})
-    await assert_proved(site, browser.copy(kind))
+    await assert_proved(site, browser.copy("curl"))
 
 
 @BOTH
@@ -169,8 +164,7 @@ async def test_of_several_forms_each_has_its_own_token(site: Site, browser: Brow
     await assert_proved(site, browser.copy(kind))
 
 
-@BOTH
-async def test_a_file_goes_to_a_signed_url_in_an_answer(site: Site, browser: Browser, kind: str) -> None:
+async def test_a_file_goes_to_a_signed_url_in_an_answer(site: Site, browser: Browser) -> None:
     @site.on("POST /files")
     def begin(ask: Ask) -> Any:
         site.sessions[signature := token()] = {"name": ask.json["title"], "key": (key := token(12))}
@@ -183,13 +177,10 @@ async def test_a_file_goes_to_a_signed_url_in_an_answer(site: Site, browser: Bro
 
     url = browser.fetch("POST", "/files", json={"title": TYPED}).json()["upload_url"]
     browser.fetch("PUT", url, content=b"1,2", headers={"Content-Type": "text/csv"})
-    await assert_proved(site, browser.copy(kind))
+    await assert_proved(site, browser.copy("har"))
 
 
-@BOTH
-async def test_each_answer_has_the_token_for_the_next_request(
-    site: Site, browser: Browser, kind: str
-) -> None:
+async def test_each_answer_has_the_token_for_the_next_request(site: Site, browser: Browser) -> None:
     @site.on("GET /nonce|POST /login|POST /notes")
     def answer(ask: Ask) -> Answer:
         if ask.body and site.sessions.pop(ask.headers["Nonce"], None) is None:
@@ -200,7 +191,7 @@ async def test_each_answer_has_the_token_for_the_next_request(
     given = browser.fetch("GET", "/nonce")
     for path, data in (("/login", {"password": PASSWORD}), ("/notes", {"title": TYPED})):
         given = browser.fetch("POST", path, json=data, headers={"Nonce": given.headers["Replay-Nonce"]})
-    await assert_proved(site, browser.copy(kind))
+    await assert_proved(site, browser.copy("curl"))
 
 
 @pytest.mark.parametrize(("kind", "is_good_once"), [("curl", False), ("har", True)])

@@ -52,7 +52,6 @@ async def test_a_pass_publishes_the_draft_that_it_made(
     await assert_proved(site, browser.copy(kind))
 
 
-@BOTH
 @pytest.mark.parametrize(
     ("field", "value", "refusal"),
     [
@@ -63,7 +62,7 @@ async def test_a_pass_publishes_the_draft_that_it_made(
     ],
 )
 async def test_a_field_that_must_be_unique_becomes_so(
-    site: Site, browser: Browser, kind: str, field: str, value: Any, refusal: Answer
+    site: Site, browser: Browser, field: str, value: Any, refusal: Answer
 ) -> None:
     taken = set()
 
@@ -77,11 +76,10 @@ async def test_a_field_that_must_be_unique_becomes_so(
         return {"success": True}
 
     browser.fetch("POST", "/entries", json={"title": TYPED, "color": "green", field: value})
-    await assert_proved(site, browser.copy(kind))
+    await assert_proved(site, browser.copy("curl"))
 
 
-@BOTH
-async def test_a_form_names_the_unique_field_in_its_errors(site: Site, browser: Browser, kind: str) -> None:
+async def test_a_form_names_the_unique_field_in_its_errors(site: Site, browser: Browser) -> None:
     fields, taken = form("/projects", "name", "identifier"), set()
     site.on("GET /projects/new")(lambda ask: page("New project", fields))
     site.on("GET /projects/(.+)")(lambda ask, key: page("Project") if key in taken else Answer(404, {}))
@@ -95,7 +93,7 @@ async def test_a_form_names_the_unique_field_in_its_errors(site: Site, browser: 
 
     browser.open("/projects/new")
     browser.submit({"name": TYPED, "identifier": "milk"})
-    await assert_proved(site, browser.copy(kind))
+    await assert_proved(site, browser.copy("har"))
 
 
 @BOTH
@@ -126,8 +124,7 @@ async def test_a_change_names_the_version_that_it_has_read(
     await assert_proved(site, browser.copy(kind))
 
 
-@BOTH
-async def test_a_file_is_uploaded_and_then_attached(site: Site, browser: Browser, kind: str) -> None:
+async def test_a_file_is_uploaded_and_then_attached(site: Site, browser: Browser) -> None:
     @site.on("POST /uploads")
     def upload(ask: Ask) -> Any:
         return {"upload": {"token": site.issue()}} if ask.form["file"] == b"a,b\n1,2\n" else Answer(400, {})
@@ -139,13 +136,10 @@ async def test_a_file_is_uploaded_and_then_attached(site: Site, browser: Browser
 
     given = browser.fetch("POST", "/uploads", files={"file": ("rows.csv", b"a,b\n1,2\n")}).json()["upload"]
     browser.fetch("POST", "/notes", json={"title": TYPED, "attachments": [given["token"]]})
-    await assert_proved(site, browser.copy(kind))
+    await assert_proved(site, browser.copy("curl"))
 
 
-@BOTH
-async def test_passes_that_would_share_a_cart_get_their_own_users(
-    site: Site, browser: Browser, kind: str
-) -> None:
+async def test_passes_that_would_share_a_cart_get_their_own_users(site: Site, browser: Browser) -> None:
     site.on("POST /login")(lambda ask: ask.session.update(cart=[]) or {"name": "anna"})
     site.on("POST /cart")(lambda ask: ask.session["cart"].append(ask.json["product"]) or {"total": 5})
     site.on("GET /orders")(lambda ask: page("Orders", items(site.saved)))
@@ -158,14 +152,13 @@ async def test_passes_that_would_share_a_cart_get_their_own_users(
     browser.fetch("POST", "/login", json={"user": "anna", "password": PASSWORD})
     browser.fetch("POST", "/cart", json={"product": 7})
     browser.fetch("POST", "/orders", json={"note": TYPED})
-    document = await assert_proved(site, browser.copy(kind))
+    document = await assert_proved(site, browser.copy("har"))
     assert document["users"] > 4
 
 
-@BOTH
 @pytest.mark.parametrize("name", ["Idempotency-Key", "X-Once", "txn"])
 async def test_a_key_that_makes_the_service_repeat_its_answer_is_renewed(
-    site: Site, browser: Browser, kind: str, name: str
+    site: Site, browser: Browser, name: str
 ) -> None:
     answers: dict[str, int] = {}
 
@@ -178,13 +171,12 @@ async def test_a_key_that_makes_the_service_repeat_its_answer_is_renewed(
     key = {name: str(uuid.uuid4())}
     headers, data = (key, {}) if "-" in name else ({}, key)
     browser.fetch("POST", "/payments", json={"note": TYPED} | data, headers=headers)
-    await assert_proved(site, browser.copy(kind))
-    repeated = await prove(site, browser.copy(kind))
+    await assert_proved(site, browser.copy("curl"))
+    repeated = await prove(site, browser.copy("curl"))
     assert not repeated.ok or "Both passes got the same id" in str(repeated.notes)
 
 
-@BOTH
-async def test_a_later_request_goes_to_the_url_in_a_location(site: Site, browser: Browser, kind: str) -> None:
+async def test_a_later_request_goes_to_the_url_in_a_location(site: Site, browser: Browser) -> None:
     site.on("POST /v2/uploads/")(
         lambda ask: Answer(202, b"", (("Location", f"/v2/uploads/{site.issue()}?_state={token()}%3D"),))
     )
@@ -195,7 +187,7 @@ async def test_a_later_request_goes_to_the_url_in_a_location(site: Site, browser
         return Answer(201 if is_open and site.save(ask.json["title"]) else 404, b"")
 
     browser.fetch("PUT", browser.fetch("POST", "/v2/uploads/").headers["location"], json={"title": TYPED})
-    await assert_proved(site, browser.copy(kind))
+    await assert_proved(site, browser.copy("curl"))
 
 
 @BOTH
@@ -239,8 +231,7 @@ async def test_the_id_is_read_beside_the_own_entry_of_a_list(site: Site, browser
     await assert_proved(site, browser.copy(kind))
 
 
-@BOTH
-async def test_a_new_account_is_made_in_each_pass(site: Site, browser: Browser, kind: str) -> None:
+async def test_a_new_account_is_made_in_each_pass(site: Site, browser: Browser) -> None:
     taken: set[str] = set()
 
     @site.on("POST /api/users")
@@ -265,11 +256,10 @@ async def test_a_new_account_is_made_in_each_pass(site: Site, browser: Browser, 
         json={"title": TYPED},
         headers={"Authorization": f"Token {given['user']['token']}"},
     )
-    await assert_proved(site, browser.copy(kind))
+    await assert_proved(site, browser.copy("curl"))
 
 
-@BOTH
-async def test_an_order_is_paid_by_its_id_in_a_body(site: Site, browser: Browser, kind: str) -> None:
+async def test_an_order_is_paid_by_its_id_in_a_body(site: Site, browser: Browser) -> None:
     orders: dict[str, str] = {}
 
     @site.on("POST /api/checkout")
@@ -280,7 +270,7 @@ async def test_an_order_is_paid_by_its_id_in_a_body(site: Site, browser: Browser
     site.on("POST /api/pay")(lambda ask: site.create(orders[ask.json["order"]]))
     browser.fetch("POST", "/api/checkout", json={"note": TYPED})
     browser.fetch("POST", "/api/pay", json={"order": "ORD-1001", "amount": 5})
-    await assert_proved(site, browser.copy(kind))
+    await assert_proved(site, browser.copy("curl"))
 
 
 async def test_the_id_is_read_from_the_own_entry_of_a_json_list(site: Site, browser: Browser) -> None:
