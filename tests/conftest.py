@@ -34,26 +34,40 @@ SYSTEMS = {
     "etcd",
     "victim",
 }
-# The tests of systems in these files and folders get the mark `timing`. They begin in this order, the longest first.
+# The tests of systems in these files and folders get the mark `timing`. They begin in this order: the longest first,
+# and those that start several servers between those that mostly wait.
 TIMING = (
-    "tests/engine/twins/test_twins.py",
-    # While one process runs the twins, the other runs these, which mostly wait.
-    "tests/engine/run/",
-    # Each of these starts several servers or runs at once.
-    "tests/engine/refusals/",
-    "tests/engine/effects/",
-    "tests/engine/twins/",
-    "tests/engine/opensearch/test_cluster.py",
-    "tests/engine/clients/test_mysql_servers.py",
-    "tests/engine/drivers/test_patroni.py",
-    "tests/test_wheel.py",
-    "tests/engine/rabbitmq/test_cluster.py",
+    "tests/engine/twins/test_applications.py",
+    "tests/engine/run/test_evidence.py",
     "tests/promises/test_stored_assessments.py",
-    "tests/engine/mongodb/test_replica_set.py",
+    "tests/engine/opensearch/test_cluster.py",
+    "tests/engine/effects/",
+    "tests/test_wheel.py",
+    "tests/engine/run/test_runner.py",
+    "tests/engine/run/test_outgoing.py",
+    "tests/engine/rabbitmq/test_cluster.py",
+    "tests/engine/run/test_redirects.py",
+    "tests/engine/twins/",
+    "tests/engine/clients/test_mysql_servers.py",
+    "tests/engine/run/test_search_command.py",
+    "tests/engine/drivers/test_patroni.py",
+    "tests/engine/refusals/",
     "tests/engine/lab/test_patroni.py",
+    "tests/engine/mongodb/test_replica_set.py",
     "tests/engine/plugins/test_example.py",
+    "tests/engine/run/",
     "tests/engine/journeys/",
 )
+# Tests that go through a whole registry, with the cases that CI runs. The others get the mark `sweep`.
+SWEEPS = {
+    "test_the_weak_twin_fails_and_the_sound_one_passes": (
+        "backend-fails",
+        "database-crashes",
+        "leader-fails",
+    ),
+    "test_not_started_and_then_failed": ("http", "postgres", "redis"),
+    "test_with_an_empty_inject_a_run_does_not_pass": ("kill", "latency", "cpu", "isolate", "grpc-abort"),
+}
 # In each phase, these files begin first, in this order: begun late, one of them would leave the cores idle at the end.
 LONGEST = (
     "tests/whole/test_main_job.py",
@@ -123,6 +137,9 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> Generator[None, N
             item.add_marker(pytest.mark.systems)
         if item.get_closest_marker("systems") and item.nodeid.startswith(TIMING):
             item.add_marker(pytest.mark.timing)
+        name, _, case = item.name.removesuffix("]").partition("[")
+        if case not in SWEEPS.get(name, (case,)):
+            item.add_marker(pytest.mark.sweep)
     yield  # pytest-django moves the tests with a database to the front
     items.sort(key=_rank)
     gc.freeze()  # all modules and tests are loaded, and stay

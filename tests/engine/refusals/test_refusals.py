@@ -11,9 +11,18 @@ from engine.clients import REGISTRY as CLIENTS
 from tests.engine.refusals.servers import SERVERS
 from tests.engine.refusals.sweep import sweep
 
+KINDS = sorted(set(CLIENTS.names()) - {"memory"})  # which has no server
+
+
+def server_of(kind):
+    return SERVERS.get(kind) or import_module(f"{__package__}.{kind.replace('-', '_')}").server
+
+
+def test_each_client_has_a_server_that_refuses():
+    assert [kind for kind in KINDS if not callable(server_of(kind))] == []
+
 
 @pytest.mark.systems
-@pytest.mark.parametrize("kind", sorted(set(CLIENTS.names()) - {"memory"}))  # which has no server
+@pytest.mark.parametrize("kind", KINDS)
 def test_not_started_and_then_failed(kind, tmp_path, monkeypatch):
-    server = SERVERS.get(kind) or import_module(f"{__package__}.{kind.replace('-', '_')}").server
-    sweep(kind, server, tmp_path, monkeypatch)
+    sweep(kind, server_of(kind), tmp_path, monkeypatch)

@@ -14,6 +14,10 @@ ON_APPLICATIONS = {case.template for case in CASES.values()} - TWINS.keys()  # s
 NAMES = [name for name in NAMES if name.values[0] not in ON_APPLICATIONS]
 
 
+def test_each_template_has_twins():
+    assert {name.values[0] for name in NAMES} == TWINS.keys()
+
+
 @pytest.mark.systems
 @pytest.mark.parametrize("name", NAMES)
 def test_the_weak_twin_fails_and_the_sound_one_passes(name, tmp_path):
