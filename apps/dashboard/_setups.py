@@ -13,7 +13,6 @@ from dataclasses import replace
 from itertools import compress
 
 from celery import current_app
-from django.conf import settings
 from django.contrib.auth.models import User
 from django.db import DatabaseError, connection
 from django.db.models import QuerySet
@@ -28,7 +27,6 @@ from apps.audit.origin import acting
 from apps.dashboard.models import LOST_AFTER, Setup
 from apps.journeys import services as journeys
 from apps.live.answers import BROKER_ERRORS
-from apps.live.publish import reachable
 from apps.targets import calls, discovery
 from apps.targets.dependencies import complete, dependencies
 from apps.targets.models import Target
@@ -132,19 +130,10 @@ def start(setup: Setup, chosen: Collection[int]) -> None:
         return
     if changing := [request["line"] for request in requests if request["chosen"] and request["changes_data"]]:
         record(Entry.Action.STARTED, "recording", setup.target.name, difference({}, {"requests": changing}))
-    if not _send(setup.pk):
-        row.update(state=State.CHOOSING, error=NO_WORKER)
-
-
-def _send(pk: int) -> bool:
-    """Whether the broker took the message, which has nothing but the key."""
-    if settings.REDIS_URL and not reachable():  # Celery would try for six seconds
-        return False
     try:
-        current_app.send_task("dashboard.set_up", args=[pk], queue=sites.queue("runs", ""), retry=False)
+        current_app.send_task("dashboard.set_up", args=[setup.pk], queue=sites.queue("runs", ""), retry=False)
     except BROKER_ERRORS:
-        return False
-    return True
+        row.update(state=State.CHOOSING, error=NO_WORKER)
 
 
 def perform(pk: int) -> None:

@@ -87,8 +87,8 @@ class Editor:
             number, _, key = rest.partition(".")
             key = key.partition(".")[0]
             if row := self._rows.get(f"{part}.{number}"):
-                named = {**dict.fromkeys(KINDS, "body"), row.cleaned_data.get("source"): "address"}.get(
-                    key, key
+                named = (
+                    "body" if key in KINDS else "address" if key == row.cleaned_data.get("source") else key
                 )
                 row.add_error(named if named in row.fields else None, problem.message)
             elif not self.as_yaml and problem.where in self.form.fields:

@@ -186,8 +186,8 @@ def _show(
     **more: Any,
 ) -> HttpResponse:
     context = {"target": target, "journey": row, "editor": editor, "notes": notes}
-    context |= {"is_proposed": "proposed" in request.POST, **more}
-    return render(request, "journeys/edit.html", context, status=status)
+    more.setdefault("is_proposed", "proposed" in request.POST)
+    return render(request, "journeys/edit.html", context | more, status=status)
 
 
 @page

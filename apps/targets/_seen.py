@@ -77,7 +77,7 @@ class Call:
 
 
 @transaction.atomic
-@everything()
+@everything()  # type: ignore[untyped-decorator]  # it returns Any
 def store(target: Target, learnt: Learnt) -> None:
     """Keeps the earlier calls, since other traffic shows other calls."""
     keys = dict(Target.objects.values_list("name", "pk"))
