@@ -8,13 +8,13 @@ from engine.assessment.result import CLEAR, FOUND, NOT_TESTED, KindState
 from engine.assessment.rules import REGISTRY
 
 
-def states(reading: Reading, latest: Sequence[Checked]) -> tuple[KindState, ...]:
+def states(reading: Reading, latest: Sequence[Checked], *, is_quick: bool) -> tuple[KindState, ...]:
     """`latest` are the checks of the last run of each question."""
-    every = (_state(kind, reading, latest) for kind in REGISTRY.names())
+    every = (_state(kind, reading, latest, is_quick) for kind in REGISTRY.names())
     return tuple(sorted(every, key=lambda each: (FOUND, CLEAR, NOT_TESTED).index(each.state)))
 
 
-def _state(kind: str, reading: Reading, latest: Sequence[Checked]) -> KindState:
+def _state(kind: str, reading: Reading, latest: Sequence[Checked], is_quick: bool) -> KindState:
     rule = REGISTRY.get(kind)()
     if any(finding.kind == kind for finding in reading.findings):
         return KindState(kind, FOUND)
@@ -26,4 +26,4 @@ def _state(kind: str, reading: Reading, latest: Sequence[Checked]) -> KindState:
     clear = (checked.observation for checked in latest if any(kind in each.kinds for each in checked.cleared))
     if any(map(rule.is_tested_by, clear)):
         return KindState(kind, CLEAR)
-    return KindState(kind, NOT_TESTED, f"Needs {rule.needs}")
+    return KindState(kind, NOT_TESTED, f"Needs {'the full assessment, or ' * is_quick}{rule.needs}")

@@ -56,7 +56,7 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
             unconfirmed=tuple(unconfirmed),
             tested=tuple(gaps.fully_measured(every)),
             pace=pacing.sentence,
-            kinds=_coverage.states(read, latest),
+            kinds=_coverage.states(read, latest, is_quick=bool(plan.time_limit)),
             fail_on=plan.fail_on,
             cleared=tuple(dict.fromkeys(cleared for checked in latest for cleared in checked.cleared)),
         )

@@ -251,8 +251,17 @@ def _is_peer(caller: Party, connect: Connect) -> bool:
     )
 
 
+def _has_terminal(pid: int) -> bool:
+    """psutil knows only the terminals that existed at its first call."""
+    with open(f"/proc/{pid}/stat", "rb") as stat:
+        return stat.read().rpartition(b")")[2].split()[4] != b"0"
+
+
 def _runs_code_of(pid: int, other: int) -> bool:
-    """Whether both have one runtime, and one directory or one user of their own."""
+    """Whether both have one runtime, and one directory or one user of their own.
+
+    In a terminal it may be a person's console or script, so only the name of a worker counts there.
+    """
     with suppress(psutil.Error, OSError):
         one, two = psutil.Process(pid), psutil.Process(other)
         if len({re.split(r"[^a-z]", os.path.basename(each.exe()))[0] for each in (one, two)}) > 1:
@@ -263,5 +272,8 @@ def _runs_code_of(pid: int, other: int) -> bool:
         is_own_user = user not in (0, os.getuid()) and user in {
             each.uids().real for each in (two, *two.children())
         }
-        return one.cwd() == two.cwd() != "/" or (is_own_user and workers.is_named_worker(one.cmdline()))
+        is_beside = one.cwd() == two.cwd() != "/"
+        if workers.is_named_worker(one.cmdline()):
+            return is_beside or is_own_user
+        return is_beside and not _has_terminal(pid)
     return False

@@ -61,3 +61,5 @@ def test_a_quick_assessment_stops_at_its_limit_only_with_a_defect():
     sound, weak = ([tried(plan, "api -> recommendations", changes, "1")] for changes in ({}, WEAK))
     assert [course.next_action(plan, tries).kind for tries in (sound, weak)] == [course.RUN, course.DONE]
     assert course.OUT_OF_TIME in [gap.reason for gap in report(plan, weak).not_tested]
+    reasons = {each.kind: each.reason for each in report(plan, weak).kinds}
+    assert reasons["single-point"] == "Needs the full assessment, or a node that can be killed"

@@ -1,8 +1,10 @@
 """Dependencies are learnt from real connections, in network namespaces of the test's own."""
 
 import json
+import os
 import socketserver
 import subprocess
+import sys
 import threading
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -18,6 +20,7 @@ from engine.host import networks as host_networks
 from engine.host import ports, processes
 from engine.host._first_packets import server_name
 from engine.inspection import _backends, _calls, discover
+from engine.inspection._call_map import _runs_code_of
 from engine.inspection._serving import serving
 from engine.inspection.programs import plain_name, service_name
 from engine.target import Node, Target
@@ -25,6 +28,8 @@ from tests.support import calling_stack as stack
 from tests.support import name_server, networks
 from tests.support.calling_stack import MAIL, PROVIDER, STORE, WEB
 from tests.support.deadline import until
+
+WAITS = "import fcntl, os, termios; os.isatty(0) and fcntl.ioctl(0, termios.TIOCSCTTY); print(flush=True); input()"
 
 
 def learnt(*command: str) -> Any:
@@ -98,6 +103,33 @@ def test_nothing_of_a_watch_outlasts_kill_9() -> None:
         )
         web.kill()
         web.communicate()
+
+
+@pytest.mark.parametrize(
+    ("word", "in_terminal", "is_worker"),
+    [("jobs", False, True), ("worker", True, True), ("shell", True, False)],
+)
+def test_a_console_beside_the_application_is_no_worker(
+    word: str, in_terminal: bool, is_worker: bool, tmp_path: Path
+) -> None:
+    with ExitStack() as started:
+
+        def start(word: str, *, in_terminal: bool) -> int:
+            ends = os.openpty() if in_terminal else os.pipe()[::-1]
+            started.callback(lambda: [*map(os.close, ends)])
+            line = [sys.executable, "-c", WAITS, word]
+            process = started.enter_context(
+                subprocess.Popen(
+                    line, cwd=tmp_path, stdin=ends[1], stdout=subprocess.PIPE, start_new_session=True
+                )
+            )
+            started.callback(process.kill)
+            assert process.stdout
+            process.stdout.readline()
+            return process.pid
+
+        web = start("web", in_terminal=False)
+        assert _runs_code_of(start(word, in_terminal=in_terminal), web) == is_worker
 
 
 def test_a_service_out_of_sight_is_said_to_be_unwatched() -> None:
