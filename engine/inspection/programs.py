@@ -13,6 +13,7 @@ from engine.probes import Probe
 
 # shop.web:app
 APPLICATION = re.compile(r"(?:^|[\s\[])((?:[A-Za-z_]\w*\.)*[A-Za-z_]\w*):[A-Za-z_]\w*(?![\w/:.-])")
+_WSGI_MODULE = re.compile(r"\s([A-Za-z_]\w*)\.[aw]sgi(?!\S)")  # as in `gunicorn shop.wsgi`
 PYTHON_SERVERS = ("gunicorn", "uvicorn", "hypercorn", "granian", "daphne", "waitress-serve", "uwsgi")
 INTERPRETERS = re.compile(r"(python|pypy|node|nodejs|deno|bun|ruby|java|perl|php|dotnet|beam\.smp)[\d.]*")
 # options of interpreters
@@ -121,7 +122,8 @@ def service_name(
         return plain_name(program)
     line = " ".join(words)
     given = re.search(r"(?:spring\.application|otel\.service)\.name=(\S+)", line)
-    application = any(server in line for server in PYTHON_SERVERS) and APPLICATION.search(line)
+    is_served = any(server in line for server in PYTHON_SERVERS)
+    application = is_served and (APPLICATION.search(line) or _WSGI_MODULE.search(line))
     known = kind_of(words) if program in ("java", "beam.smp") else ""
     names = (
         *map((environment or {}).get, NAMING),

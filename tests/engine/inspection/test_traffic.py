@@ -126,6 +126,7 @@ def test_settings_name_their_ports() -> None:
         ("python3 -m billing.main", "/", "billing"),
         ("python3 -m gunicorn -b 0.0.0.0:80 app:app", "/srv/billing/src", "billing"),
         ("gunicorn billing.wsgi:application", "/", "billing"),
+        ("gunicorn billing.wsgi --workers 4", "/srv/site", "billing"),
         ("python3 /srv/venv/bin/flask run", "/srv/billing", "billing"),
         ("python3 -c pass", "/", "python3"),
         ("node dist/index.js", "/srv/billing", "billing"),
