@@ -62,6 +62,10 @@ class Ids:
     def has_any(self, values: Iterable[int | str]) -> bool:
         return not self._passes().keys().isdisjoint(values)
 
+    def passes_of(self, values: Iterable[int | str]) -> list[int]:
+        passes = self._passes()
+        return [number for value in values for number in passes.get(str(value), ())]
+
     def finder(self) -> Callable[[str], list[str]]:
         """Returns a function that finds the long ids in a text, in upper or lower case."""
         by_last_word = defaultdict(list)

@@ -60,6 +60,7 @@ class EffectReader:
     def __init__(self, effect: Effect, player: Player, marks: Marks) -> None:
         self.effect = effect
         self.waits_for_limits = False  # whether it asks again for a page that got a 429
+        self.awaited: Collection[int] = ()  # passes without which no reading stops before the last page
         self.page = 0  # entries in the latest answer, if that was the only page
         self.has_more = False  # whether that answer announced further entries
         self._player = player
@@ -237,6 +238,8 @@ class EffectReader:
             seen.add(read.content)
             listed += read.marks
             last_marked = page if read.is_marked else last_marked
+            if page >= last_marked + MAX_FOREIGN_HTML_PAGES and self._lacks_awaited([*listed, *html.marks]):
+                last_marked = page  # a list in another order than by time has them on any page
             following = self._following(answer)
             if not (following or counts or self._next or "next" in used):
                 following = read.next if page < last_marked + MAX_FOREIGN_PAGES else ""
@@ -251,6 +254,10 @@ class EffectReader:
             raise Failure(f"more than {MAX_PAGES:,} pages")
         own = {mark: times for mark, times in html.counts().items() if self._ids or isinstance(mark, int)}
         return listed + Counter(own)
+
+    def _lacks_awaited(self, found: list[Mark]) -> bool:
+        numbers = self._ids.passes_of(found) if self._ids else found
+        return not {*self.awaited} <= {*numbers}
 
     def _html_page(self, answer: Response, html: Rows, url: str) -> _Page:
         """Its marks go to `html`, which counts them when it has all pages."""

@@ -129,7 +129,7 @@ async def perform(
 
 
 async def _look_for(number: int, reader: EffectReader, wait: float) -> EffectTrial:
-    effect = reader.effect
+    effect, reader.awaited = reader.effect, [number]
     wait = min(wait, effect.patience)
     found, error = 0, f"not read within {wait:g} s"
     try:

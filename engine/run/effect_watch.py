@@ -42,6 +42,7 @@ class EffectWatch:
     async def prove(self, numbers: Sequence[int], journey: str) -> None:
         """Raises EngineError unless the effect lists each of these passes in time, and as often as it should."""
         effect, failures = self._effect, 0
+        self._reader.awaited = numbers
         subject, end = f"Effect {effect.name} of {journey}", now_ns() + int(effect.patience * NS)
         while True:
             began = now_ns()
@@ -88,6 +89,7 @@ class EffectWatch:
         If it still drains after MAX_DRAINING, the missing marks stay undecided.
         """
         effect, previous, late = self._effect, None, 0
+        self._reader.awaited = () if effect.may_be_lost else acknowledged.tolist()
         end, latest = (now_ns() + int(seconds * NS) for seconds in (effect.patience, MAX_DRAINING))
         earliest = rolled_back + int(effect.within * NS) if effect.within and not effect.may_repeat else 0
         arriving_until = 0

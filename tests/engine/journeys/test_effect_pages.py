@@ -64,6 +64,26 @@ async def test_html_pages_are_followed_and_their_sidebar_counts_once(app: Applic
     assert await read(app, get="/list") == [1, 2, 3, 4, 5, 6, 6, 7]
 
 
+@pytest.mark.parametrize(("awaited", "found", "pages"), [([1], [1], 11), ([1, 2], [1, 2], 30)])
+async def test_a_list_in_any_order_is_read_until_it_has_shown_each_awaited_pass(
+    app: Application, awaited: list[int], found: list[int], pages: int
+) -> None:
+    def page(asked: Asked) -> Answer:
+        number = int(query_of(asked).get("page", 1))
+        entry = {1: MARKS.mark(1), 20: MARKS.mark(2)}.get(number, f"old {number}")
+        return Answer(200, f'<html><ul><li>{entry}</ul><a rel="next" href="?page={number + 1}">'.encode())
+
+    app.routes["GET /list"] = page
+    journey = journeys.read({**JOURNEY, "steps": [ORDER], "effects": [{"name": "seen", "get": "/list"}]})
+    player = Player(journey, [app.service()])
+    reader = EffectReader(journey.effects[0], player, MARKS)
+    reader.awaited = awaited
+
+    assert sorted(await reader.read()) == found
+    await player.close()
+    assert sum(line.startswith("GET /list") for line in app.lines) == pages
+
+
 @pytest.mark.parametrize(
     "page",
     [
