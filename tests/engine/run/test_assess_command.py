@@ -55,7 +55,7 @@ def replay(monkeypatch: pytest.MonkeyPatch, tries: list[Try]) -> None:
         assert step.key == tries[0].step
         return tries.pop(0)
 
-    monkeypatch.setattr(assess_command, "_plan", lambda *_: small_plan())
+    monkeypatch.setattr(assess_command, "_plan", lambda *_, **__: small_plan())
     monkeypatch.setattr(assess_command, "_run", run)
 
 
@@ -114,7 +114,7 @@ def test_the_option_or_else_the_file_says_whether_risks_fail(
     _, tries = driven(small_plan(), {f"{DB}#down": Taken(failing=BOTH, blind=True)})
     replay(monkeypatch, tries * 3)
     monkeypatch.setattr(
-        assess_command, "_plan", lambda _, options: replace(small_plan(), fail_on=options.fail_on)
+        assess_command, "_plan", lambda _, options, **__: replace(small_plan(), fail_on=options.fail_on)
     )
     assert (assess(), assess("--resume", "--fail-on", "defects")) == (1, 0)
     (folder / "app.yaml").write_text(json.dumps({"targets": [SIMULATED], "fail_on": "defects"}))
