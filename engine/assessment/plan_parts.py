@@ -163,6 +163,7 @@ class Service(JsonObject):
     failover_setting: Annotated[str, "the setting that shortens it"] = ""
     has_driver: Annotated[bool, "whether a driver controls its nodes, and so sees their exits"] = True
     has_socket: Annotated[bool, "whether it also listens on a Unix socket"] = False
+    port_only: Annotated[bool, "whether its checks only connect"] = False
 
 
 @dataclass(frozen=True)

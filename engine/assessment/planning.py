@@ -94,6 +94,7 @@ def plan(
                 s.connection.path,
                 *planner.failovers[s.name],
                 has_driver=any(node.control for node in s.nodes),
+                port_only=s.connection.port_only,
                 has_socket=rehearse and s is not entry and _seen_calls.has_socket(s),
             )
             for s in scope.services

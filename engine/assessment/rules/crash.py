@@ -12,6 +12,7 @@ from engine.judge.journey_result import FAILED
 ORDERLY_SIGNALS = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP")  # with which a manager stops a process
 ORDERLY_STATUSES = (None, 0, 130, 143)  # the last two follow SIGINT and SIGTERM
 RESTART_TIME = 3.0  # seconds in which a recycled process is back
+KILLED_AFTER = 25.0  # seconds of a hang, from which a master kills its worker, as gunicorn does after 30 s
 AT_ONCE = 1.5  # seconds after a fault's first hit
 
 
@@ -19,6 +20,7 @@ class Crash(Rule):
     """A process exits because a dependency fails, even if a supervisor starts it again.
 
     Workers that end in an orderly way, and processes that end in the same way without a fault, are being recycled.
+    A worker that is ended after it has hung for 25 s lacks a timeout.
     """
 
     title = "Crash"
@@ -57,7 +59,7 @@ class Crash(Rule):
 
 
 def _crashes(observation: Observation, service: str, history: History) -> list[Json]:
-    exits = observation.crashes(service)
+    exits = [row for row in observation.crashes(service) if row not in stuck_workers(observation, service)]
     usual = set(map(_manner, _without_fault(service, history))) if exits else set()
     first_hit = (observation.calls and observation.calls.first_at) or observation.fault.injected_at
 
@@ -71,6 +73,21 @@ def _crashes(observation: Observation, service: str, history: History) -> list[J
         return is_abnormal(row) or is_prompt
 
     return list(filter(is_crash, exits))
+
+
+def stuck_workers(observation: Observation, service: str) -> list[Json]:
+    """Returns the exits of workers late in a hang. A master may need a moment after the rollback to end one."""
+    if not any(map(observation.has, Trait.SILENT | Trait.SILENCES_OPEN)):
+        return []
+    first, last = observation.fault.injected_at + KILLED_AFTER, observation.end + RESTART_TIME
+    return [
+        row
+        for row in observation.crashes(service)
+        if row.get("worker")
+        and is_abnormal(row)
+        and not row.get("out_of_memory")
+        and first <= row["at"] <= last
+    ]
 
 
 def _without_fault(service: str, history: History) -> Iterator[Json]:

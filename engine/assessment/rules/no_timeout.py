@@ -3,11 +3,11 @@ from engine.assessment import kinds, paths
 from engine.assessment.call_signs import NO_TIMEOUT, endless_wait, why_no_wait_is_known
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
-from engine.assessment.rules import OUTAGE, Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules import OUTAGE, Clear, Found, History, NotMeasured, Outcome, Rule, crash
 from engine.assessment.sign import worst_first
 from engine.judge.journey_result import FAILED
 
-KILLED_AFTER = 25.0  # seconds
+KILLED_AFTER = crash.KILLED_AFTER
 
 
 class NoTimeout(Rule):
@@ -33,6 +33,14 @@ class NoTimeout(Rule):
             )
             if journeys or (is_worker and not _gave_up(observation)):
                 return _found(observation, journeys, waited)
+        for caller in observation.step.callers:
+            if stuck := crash.stuck_workers(observation, caller):
+                after = text.seconds(stuck[0]["at"] - observation.fault.injected_at)
+                sentence = (
+                    f"{caller} waited for {observation.dependency} until a worker was ended, after {after}"
+                )
+                failed = worst_first([j for j in observation.journeys if j.under.impact == FAILED])
+                return Found(caller, sentence, failed, chart=kinds.LATENCY)
         if observation.has(Trait.BLOCKS_CONNECTS):
             if observation.calls and observation.calls.connect_timeout:
                 return Clear()

@@ -1,9 +1,9 @@
 from engine import text
-from engine.assessment import kinds
+from engine.assessment import kinds, paths
 from engine.assessment.observations import Observation, Seen, probes_of
 from engine.assessment.outage_signs import is_back
 from engine.assessment.questions import Trait
-from engine.assessment.rules import RECOVERY, Clear, Found, History, Outcome, Rule
+from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.sign import key, named
 
 SLOW = 12.0  # seconds: above the 10 s of nginx's fail_timeout and of many circuit breakers
@@ -38,6 +38,9 @@ class SlowRecovery(Rule):
         if not late:
             return Clear()
         caller, name = observation.caller(late[0]), observation.dependency
+        if observation.on_nodes and paths.service(observation.plan, name).port_only:
+            why = f"Recovery: {name} may have opened its port before it could answer"
+            return NotMeasured(why, f"Replace port_only of {name} by a health page or a login.")
         return Found(
             caller,
             f"Errors of {named(late)} went on for {text.seconds(delays[late[0].name])} after {name} was back",

@@ -56,6 +56,21 @@ def test_a_worker_that_is_killed_for_waiting_has_no_timeout():
     assert list(defects({HANG: Taken(33, ["browse"], waiting=32.8, exits=[killed])})) == ["no-timeout"]
 
 
+@pytest.mark.parametrize(("at", "kind"), [(30.5, "no-timeout"), (2, "crash")])
+def test_a_worker_that_is_killed_late_in_a_hang_has_no_timeout_also_if_its_wait_was_not_seen(at, kind):
+    killed = {"worker": True, "signal": "SIGKILL", "at": at}
+    assert list(defects({HANG: Taken(33, ["browse"], exits=[killed])})) == [kind]
+
+
+def test_a_caller_is_not_blamed_for_a_dependency_of_which_only_the_port_is_checked():
+    services = tuple(replace(each, port_only=each.name == "db") for each in PLAN.services)
+    found = report(replace(PLAN, services=services), twice({"db": Taken(6, BOTH, until=34)}))
+    assert found.defects == []
+    assert "Recovery: db may have opened its port before it could answer" in [
+        g.reason for g in found.not_tested
+    ]
+
+
 def test_a_cached_error_is_a_slow_recovery_and_a_breaker_that_tries_again_within_seconds_is_sound():
     assert defects({DOWN: Taken(6, ["order"], until=34.1)}) == {
         "slow-recovery": "Errors of journey order went on for 28.0 s after db was back."
