@@ -195,7 +195,8 @@ def test_containers_that_share_its_network_or_pids_work_again(
     stopped = engine.run("stopped", network_mode="container:vpn")
     stopped.kill()
     record = inject(state, engine, "vpn", kind)
-    assert undo.read_back(record).gone == (kind == "restart")
+    # After a restart, the policy may still be starting the container.
+    until(lambda: undo.read_back(record).gone == (kind == "restart"))
 
     assert "also running: " in rolled_back(state, record)
 
