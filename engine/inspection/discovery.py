@@ -109,6 +109,8 @@ def _without_clients(found: Sequence[Discovered]) -> tuple[Discovered, ...]:
             return False
         if any(service.name in other.service.depends_on for other in found):  # it serves a Unix socket
             return False
+        if "pid_file" in node.control_params:  # pm2 runs it
+            return False
         named = is_named_worker([service.name, str(node.control_params.get("match", ""))])
         return not named and all(kind_of[name] == "http" for name in service.depends_on)
 

@@ -19,7 +19,7 @@ from engine.errors import BadInput
 from engine.host import networks as host_networks
 from engine.host import ports, processes
 from engine.host._first_packets import server_name
-from engine.inspection import _backends, _calls, discover
+from engine.inspection import Discovered, _backends, _calls, discover, discovery
 from engine.inspection._call_map import _runs_code_of
 from engine.inspection._serving import serving
 from engine.inspection.programs import plain_name, service_name
@@ -130,6 +130,18 @@ def test_a_console_beside_the_application_is_no_worker(
 
         web = start("web", in_terminal=False)
         assert _runs_code_of(start(word, in_terminal=in_terminal), web) == is_worker
+
+
+@pytest.mark.parametrize(
+    ("found_by", "is_offered"), [({"pid_file": "mailer.pid"}, True), ({"match": "a.py"}, False)]
+)
+def test_an_app_of_pm2_that_calls_only_web_services_is_no_script(
+    found_by: dict[str, str], is_offered: bool
+) -> None:
+    node = Node("mailer", "", control="process", control_params=found_by)
+    mailer = Discovered(Target("mailer", (node,), "worker", depends_on=("web",)), "Processes", "")
+    web = Discovered(stack.target("web", WEB), "Processes", "")
+    assert (mailer in discovery._without_clients([web, mailer])) == is_offered
 
 
 def test_a_service_out_of_sight_is_said_to_be_unwatched() -> None:
