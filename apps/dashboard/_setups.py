@@ -159,7 +159,7 @@ def perform(pk: int) -> None:
         held.update(state=State.CHOOSING, error="\n".join(problem.message for problem in error.problems))
     except EngineError as error:
         held.update(state=State.CHOOSING, error=str(error))
-    except Exception:
+    except Exception:  # the page must show an end, and the log has the cause
         log.exception("setup %s failed", pk)
         held.update(state=State.CHOOSING, error="chaosboard crashed. Report this with the worker's log.")
 

@@ -11,7 +11,7 @@ def set_up(pk: int) -> None:
     _setups.perform(pk)
 
 
-@shared_task(name="dashboard.sweep")  # type: ignore[untyped-decorator]
+@shared_task(name="dashboard.sweep")  # type: ignore[untyped-decorator]  # Celery has no types
 def sweep() -> None:
     """Also deletes the recordings that never became a journey."""
     Setup.objects.filter(heard_at__lt=timezone.now() - KEPT).delete()

@@ -76,7 +76,7 @@ class Site:
         self.sessions: dict[str, dict[str, Any]] = {}
         self._routes: dict[str, Route] = {}
         self._lock = application.lock
-        application.answer = self._answer  # type: ignore[method-assign]
+        application.answer = self._answer  # type: ignore[method-assign]  # this site answers instead
 
     def on(self, pattern: str) -> Callable[[Route], Route]:
         """The groups of a pattern such as `GET /notes/(\\d+)` are further arguments of the route."""
