@@ -98,6 +98,8 @@ bench: $(TOOLS) redis browser
 	@.ci/package kubectl $(VENV)/servers/bin/kubectl 'the bench of Kubernetes' kubernetes-client
 	@.ci/package containerd containerd 'the bench of Kubernetes'
 	@.ci/package containernetworking-plugins /usr/lib/cni/bridge 'the bench of Kubernetes'
+	@.ci/package nftables nft 'the bench of Kubernetes'
+	@.ci/package '' coredns 'the bench of Kubernetes' coredns
 	@.ci/package golang-go go 'the bench of recall'
 	@.ci/package maven mvn 'the bench of recall'
 	@.ci/package puma puma 'the bench of recall'

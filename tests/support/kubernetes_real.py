@@ -2,7 +2,7 @@
 
 Its programs run in namespaces of their own, so the kernel ends all of them with the first one. The nodes share a network
 there, and a bridge on which the pods of both have addresses. The only image is made of busybox and Valkey, and serves a
-page. There is no DNS, no proxy for services, and nothing that enforces network policies.
+page. One kube-proxy and one CoreDNS serve both nodes. Nothing enforces network policies.
 """
 
 import base64
@@ -50,15 +50,32 @@ KUBECTL = Program(  # Debian's is too old
 CONTAINERD = Program("containerd", ("containerd",), "containerd")
 PLUGINS = "/usr/lib/cni"  # of networks of containers
 BRIDGE = Program("bridge for containers", (), "containernetworking-plugins", elsewhere=(f"{PLUGINS}/bridge",))
-PROGRAMS = (ETCD, SERVER, KUBELET, KUBECTL, CONTAINERD, BRIDGE)
+COREDNS = Program("CoreDNS", ("coredns",), "", "coredns")
+NFT = Program("nft", ("nft",), "nftables")  # kube-proxy calls it
+PROGRAMS = (ETCD, SERVER, KUBELET, KUBECTL, CONTAINERD, BRIDGE, COREDNS, NFT)
 NODES = {"node-1": "10.88.0.1", "node-2": "10.88.0.2"}
 URL = "https://10.88.0.1:6443"
+SERVICES = "10.96.0.0/16"
+# A kubelet writes these, and no namespace keeps them from the host. So it gets plain files in their place.
+HOST_SETTINGS = (
+    "vm/overcommit_memory",
+    "vm/panic_on_oom",
+    "kernel/panic",
+    "kernel/panic_on_oops",
+    "kernel/keys/root_maxkeys",
+    "kernel/keys/root_maxbytes",
+)
 # $1 is a folder. It is in memory, as etcd waits for a disk at every write.
-SCRIPT = """
+SCRIPT = f"""
 for hidden in /run /var/lib /var/log "$1"; do mount -t tmpfs none "$hidden" || exit; done
+for setting in {" ".join(HOST_SETTINGS)}; do
+  copy="$1/$(basename $setting)"
+  cat /proc/sys/$setting > "$copy" && mount --bind "$copy" /proc/sys/$setting || exit
+done
 ip link set lo up &&
 ip link add pods type bridge && ip addr add 10.88.0.1/16 dev pods && ip addr add 10.88.0.2/16 dev pods &&
-ip link set pods up && echo 1 > /proc/sys/net/ipv4/ip_forward && touch "$1/ready" && exec sleep infinity
+ip link set pods up && ip route add {SERVICES} dev pods &&
+echo 1 > /proc/sys/net/ipv4/ip_forward && touch "$1/ready" && exec sleep infinity
 """
 
 
@@ -98,6 +115,7 @@ class RealCluster:
             self._start_control()
             for name in NODES:
                 self._start_node(name)
+            self._start_services()
         except BaseException:
             self.end()
             raise
@@ -185,13 +203,12 @@ class RealCluster:
             secure_port=6443,
             cert_dir=f"{home}/certificates",
             advertise_address="10.88.0.1",
-            endpoint_reconciler_type="none",
             authorization_mode="Node,RBAC",
             token_auth_file=tokens,
             service_account_issuer=URL,
             service_account_key_file=keys,
             service_account_signing_key_file=keys,
-            service_cluster_ip_range="10.96.0.0/16",
+            service_cluster_ip_range=SERVICES,
             allow_privileged="true",
             kubelet_preferred_address_types="InternalIP",
         )
@@ -208,6 +225,24 @@ class RealCluster:
             **common,
         )
         self.start(str(server.with_name("kube-scheduler")), "scheduler", **common)
+
+    def _start_services(self) -> None:
+        self.start(
+            str(Path(SERVER.get()).with_name("kube-proxy")),
+            "proxy",
+            kubeconfig=self.config,
+            proxy_mode="nftables",
+            hostname_override="node-1",
+            cluster_cidr="10.88.0.0/16",
+            conntrack_max_per_core=0,  # 0 leaves each of these settings of the host as it is
+            conntrack_min=0,
+            conntrack_tcp_timeout_established="0s",
+            conntrack_tcp_timeout_close_wait="0s",
+            oom_score_adj=0,
+        )
+        names = f"kubernetes cluster.local in-addr.arpa {{\nkubeconfig {self.config} tests\n}}"
+        corefile = f".:53 {{\nbind {NODES['node-1']}\nerrors\n{names}\n}}\n"
+        self.start(COREDNS.get(), "dns", conf=self.write("Corefile", corefile))
 
     def kubeconfig(self, token: str) -> str:
         authority = base64.b64encode(self.inside("certificates/apiserver.crt").read_bytes()).decode()
@@ -240,6 +275,7 @@ class RealCluster:
             "name": "pods",
             "type": "bridge",
             "bridge": "pods",
+            "hairpinMode": True,  # a pod may call its own Service
             "ipam": {
                 "type": "host-local",
                 "dataDir": f"{home}/addresses",
@@ -283,6 +319,8 @@ conf_dir = "{home}/networks"
             "containerRuntimeEndpoint": f"unix://{socket}",
             "makeIPTablesUtilChains": False,
             "resolvConf": "",
+            "clusterDNS": [NODES["node-1"]],
+            "clusterDomain": "cluster.local",
             "evictionHard": {"memory.available": "0%"},
             "localStorageCapacityIsolation": False,
         }
