@@ -49,7 +49,18 @@ def _findings() -> list[str]:
     for name in sorted(rules.REGISTRY.built_in(), key=lambda name: -rules.named(name).harm):
         rule = rules.named(name)
         fix = rule.fix.format(service="web", dependency="db")
-        parts += [f"## {name}", f"**{rule.title}.** {inspect.getdoc(rule)}", f"Usual fix: {fix}"]
+        meaning, _, rest = (inspect.getdoc(rule) or "").partition("\n\nCause: ")
+        cause, _, example = rest.partition("\n\nExample: ")
+        assert example, f'End the docstring of the rule {name} with "Cause: …" and "Example: …".'
+        facts = {
+            "Cause": cause,
+            "Example": example,
+            "Fix": fix,
+            "Testing it needs": f"{rule.needs}.",
+            "One finding for each": f"{' and '.join(rule.identity)}.",
+        }
+        rows = (f"- **{title}:** {' '.join(text.split())}" for title, text in facts.items())
+        parts += [f"## {name}", f"**{rule.title}.** {meaning}", "\n".join(rows)]
     return parts
 
 

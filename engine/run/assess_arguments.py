@@ -9,7 +9,7 @@ def add_arguments(parser: Any) -> None:
     add(
         "file",
         metavar="FILE_OR_SERVICE",
-        help="a file with targets, journeys and target; on a board also a service",
+        help="a file with targets, journeys and target; or a service of the dashboard",
     )
     add("--json", type=Path, metavar="OUT", help="write the findings and the matrix to this file")
     add("--junit", type=Path, metavar="OUT", help="write them as JUnit XML")

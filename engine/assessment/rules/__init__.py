@@ -58,7 +58,10 @@ Outcome = Found | Clear | NotMeasured
 
 @dataclass(frozen=True)
 class Rule(ABC):
-    """One kind of weakness. The docstring of a subclass is its entry in the manual."""
+    """One kind of weakness.
+
+    The docstring of a subclass is its entry in the manual. It ends with the paragraphs "Cause: …" and "Example: …".
+    """
 
     title: ClassVar[str]
     harm: ClassVar[int]  # from 0 to 90. A finding adds up to 9 for the share of passes that it hit

@@ -16,9 +16,14 @@ BLIND_TIME = 2.0  # seconds that a health check gets to notice, after the first 
 
 
 class BlindHealthCheck(Rule):
-    """The page in `connection.path` stays healthy while a required dependency fails 90% of a journey's passes.
+    """The page in `connection.path` stays healthy while a failing required dependency breaks 90% of a journey's passes.
 
     This is a risk. Liveness pages, such as `/livez`, are exempt.
+
+    Cause: The health page answers without using the dependency, so monitoring that reads only this page misses the
+    outage.
+
+    Example: The database is down and every order gets status 500, but `/health` still answers 200.
     """
 
     title = "Blind health check"

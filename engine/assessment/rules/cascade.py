@@ -10,7 +10,13 @@ SATURATED = 0.5  # calls for each pass of the journeys that usually make one or 
 
 
 class Cascade(Rule):
-    """A journey fails while a dependency hangs that it never calls: waiting calls have taken all threads or connections."""
+    """A journey fails while a dependency hangs that this journey never calls.
+
+    Cause: Calls that wait for the dependency have taken all threads or pooled connections, or they block the event
+    loop.
+
+    Example: A shop has 8 threads. All of them wait for a hanging payment provider, so the product list fails too.
+    """
 
     title = "Cascading failure"
     harm = 55

@@ -19,8 +19,13 @@ AT_ONCE = 1.5  # seconds after a fault's first hit
 class Crash(Rule):
     """A process exits because a dependency fails, even if a supervisor starts it again.
 
-    Workers that end in an orderly way, and processes that end in the same way without a fault, are being recycled.
-    A worker that is ended after it has hung for 25 s lacks a timeout.
+    A worker that ends in an orderly way is no crash. Neither is a process that ends in the same way without a fault. If
+    a master ends a worker that has hung for 25 s, the finding is `no-timeout`.
+
+    Cause: Nothing catches the error of a call, or the error event of an idle connection.
+
+    Example: A Node.js service has no listener for `error` on its PostgreSQL pool. The database restarts, and the
+    service exits with status 1.
     """
 
     title = "Crash"

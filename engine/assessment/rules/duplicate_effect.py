@@ -12,7 +12,14 @@ WITHOUT_FAULT = "Find the second write by its mark, and prevent it, as with a un
 
 
 class DuplicateEffect(Rule):
-    """An effect lists a pass twice."""
+    """One pass of a journey has its effect twice, such as two charges for one order.
+
+    Cause: A caller retries a request whose response was lost, or a queue delivers a job again. The receiver does the
+    work both times.
+
+    Example: A shop sends `POST /charges`, and the connection breaks before the response. The shop retries, and the
+    customer pays twice.
+    """
 
     title = "Duplicate effect"
     harm = 90

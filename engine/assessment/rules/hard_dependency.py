@@ -11,7 +11,14 @@ SHORTER_TIMEOUT = "Give the calls from {} to {} a timeout below what users wait,
 
 
 class HardDependency(Rule):
-    """A journey keeps failing for a fault on or behind an `optional` dependency."""
+    """A journey keeps failing while a dependency that is marked `optional` has a fault.
+
+    A fault in a service that the optional dependency calls counts too.
+
+    Cause: The caller passes the dependency's error on to the user, and has no fallback.
+
+    Example: The cache is down. The product page answers with status 500, although the database has all its data.
+    """
 
     title = "Hard dependency"
     harm = 50

@@ -18,9 +18,15 @@ PER_ERROR = 0.4  # connections; the first errors use up those that were idle
 
 
 class Leak(Rule):
-    """After repeated errors a service never gives connections back: its pool is exhausted, or they grow with each error.
+    """After repeated errors, a service's pool stays exhausted, or its connections grow with each error.
 
-    A pool that grows to its size is sound. So are idle connections, one for each thread, and sockets that are closed soon.
+    A pool that grows to its size is sound. So are one idle connection for each thread, and sockets that are closed
+    soon.
+
+    Cause: The code releases a connection or closes a response only when the call succeeds.
+
+    Example: A query fails, and the exception skips `client.release()`. After 10 errors the pool is empty, and all
+    requests wait.
     """
 
     title = "Connection leak"

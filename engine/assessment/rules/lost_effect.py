@@ -15,7 +15,13 @@ OF_KILLED_WORKER = (
 
 
 class LostEffect(Rule):
-    """Acknowledged passes lack an effect that a caller or a worker has dropped."""
+    """The user got a confirmation, but a caller or a worker has dropped the work, so its effect is missing.
+
+    Cause: A worker acknowledges a job before it has done it, or a caller ignores a failed write.
+
+    Example: A worker takes a job from the queue and is killed before it sends the mail. The job is gone, and the mail
+    never arrives.
+    """
 
     title = "Lost effect"
     harm = 80

@@ -11,7 +11,13 @@ from engine.target import WORKER
 
 
 class LostWrites(Rule):
-    """A store has forgotten acknowledged passes in a failover, or its latest ones when its only node ended."""
+    """A store has lost writes that it had acknowledged, in a failover or when its only node ended.
+
+    Cause: The store acknowledges a write before a replica or the disk has it.
+
+    Example: A Redis primary acknowledges orders while it is cut off from its replicas. Then a replica without these
+    orders takes over.
+    """
 
     title = "Lost writes"
     harm = 90

@@ -6,7 +6,16 @@ from engine.assessment.rules._outages import still_failed, unrecovered, was_over
 
 
 class Metastable(Rule):
-    """Journeys don't recover from a stall until the load drops: at the usual load, or above the tipping point."""
+    """After a short stall, journeys keep failing until the load drops.
+
+    That can happen at the usual load, or only at a higher one, which the search for the tipping point finds.
+
+    Cause: The service works on queued requests whose callers have left, and retries add more. So the queue never
+    shrinks.
+
+    Example: The database stalls for 5 s at 15 orders a second. From then on, each request waits in the queue for longer
+    than its timeout.
+    """
 
     title = "Metastable failure"
     harm = 60

@@ -25,7 +25,13 @@ AFTER_OWN_RESTART = "Keep sessions and other state of {} outside its processes, 
 
 
 class NoReconnect(Rule):
-    """A journey still fails 60 s after the dependency is back, or an effect no longer arrives."""
+    """A journey still fails 60 s after the dependency is back, or an effect no longer arrives.
+
+    Cause: The service opens its connection or subscription once, and never replaces it.
+
+    Example: A service keeps one global database connection. After a restart of the database, each query fails until the
+    service restarts too.
+    """
 
     title = "No reconnect"
     harm = 70

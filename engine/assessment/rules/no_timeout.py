@@ -11,9 +11,13 @@ KILLED_AFTER = crash.KILLED_AFTER
 
 
 class NoTimeout(Rule):
-    """A call still waits after 30 s, and so do users or a worker.
+    """A call to a hanging dependency still waits after 30 s, and so do the users or a worker.
 
     A wait of 25 s counts too if the death of the process ended it. A shorter timeout is only shown in the matrix.
+
+    Cause: The client has no timeout, which is the default of many libraries, or it limits only the time to connect.
+
+    Example: `requests.get(url)` calls a server that accepts the connection and never answers. The thread waits forever.
     """
 
     title = "No timeout"

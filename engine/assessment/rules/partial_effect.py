@@ -9,9 +9,15 @@ from engine.judge.journey_result import LOST, MAX_MARKS, PARTIAL, EffectResult
 
 
 class PartialEffect(Rule):
-    """A failed pass leaves an effect without the one that it requires, such as a charge without an order.
+    """A failed pass leaves one effect without another that it requires, such as a charge without an order.
 
     A pending order without a charge is sound, and so is a refund within the effect's `within`.
+
+    Cause: The service changes two systems in turn, and nothing completes or reverses the first change when the second
+    fails.
+
+    Example: A shop charges the card and then inserts the order. The database is down, so the customer has paid and has
+    no order.
     """
 
     title = "Partial effect"

@@ -15,7 +15,16 @@ LOOP_RATE, WORKER_LOOP_RATE = 50, 150  # calls per second; a worker retries all 
 
 
 class RetryStorm(Rule):
-    """A pass makes 6 times its usual calls or more, or 5 times without backoff. Or calls repeat in a loop of their own."""
+    """While a dependency fails, its caller sends it far more calls than usual.
+
+    The limit is 6 times the usual calls of a pass, or 5 times if the caller does not back off. Calls that repeat in a
+    loop of their own count too.
+
+    Cause: Retries have no limit or no pause, or several layers each retry.
+
+    Example: The application tries 3 times, and its HTTP client tries each of these 3 times. One request becomes 9
+    calls.
+    """
 
     title = "Retry storm"
     harm = 30

@@ -14,10 +14,15 @@ LAST_PASSES = 1.0  # seconds before the rollback
 
 
 class SinglePoint(Rule):
-    """Journeys fail without the only node of a required service, which is a risk.
+    """Journeys fail when one node of a required service is gone.
 
-    With several nodes it is a defect: journeys keep failing without one, for longer than a failover may take and at least 15 s.
-    A frozen node is harder to notice than a dead one, so the limit for it is 40 s.
+    If it is the only node, this is a risk. With several nodes it is a defect, once journeys keep failing for longer
+    than a failover may take, and for at least 15 s. A frozen node is harder to notice than a dead one, so the limit for
+    it is 40 s.
+
+    Cause: No other node can take over, or the clients know only one of the nodes.
+
+    Example: The only PostgreSQL server is killed, and no order succeeds until it is back.
     """
 
     title = "Single point of failure"

@@ -10,7 +10,15 @@ SLOW = 25.0  # seconds
 
 
 class SlowFailover(Rule):
-    """Another node takes over, but journeys fail for 25 s or more until then. This is a risk."""
+    """Another node takes over, but journeys fail for 25 s or more until then.
+
+    This is a risk.
+
+    Cause: The cluster waits long before it declares a node dead.
+
+    Example: Redis Sentinel has `down-after-milliseconds 30000`. After the primary is killed, writes fail for more than
+    30 s.
+    """
 
     title = "Slow failover"
     harm = 15

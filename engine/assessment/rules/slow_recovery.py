@@ -13,6 +13,11 @@ class SlowRecovery(Rule):
     """A journey fails for more than 12 s after the dependency is back, and then recovers by itself.
 
     A circuit breaker that tries again within seconds is sound.
+
+    Cause: The service caches an error, or waits long before its next attempt.
+
+    Example: A service caches each answer of its price API for 30 s, errors included. Users get the error long after the
+    API is back.
     """
 
     title = "Slow recovery"

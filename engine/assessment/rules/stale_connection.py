@@ -21,6 +21,11 @@ class StaleConnection(Rule):
     """Requests fail on connections that were reset while idle, or a caller keeps a silent connection for 30 s.
 
     One timeout on each silent connection is sound. So is a subscriber with TCP keepalive or pings.
+
+    Cause: A pool hands out connections without checking them, or keeps one after it has timed out.
+
+    Example: A firewall resets the idle connections to the database. The next request on each of them fails, although
+    the database is up.
     """
 
     title = "Stale connection"

@@ -20,9 +20,14 @@ LIMITS = {
 
 
 class StartOrder(Rule):
-    """A service that starts while a dependency is away stays down, or never connects, after that is back.
+    """A service that starts while a dependency is away stays down or never connects, even after the dependency is back.
 
-    It may connect lazily, retry, or exit until its supervisor has brought it back.
+    A sound service connects on first use, retries, or exits and is restarted by its supervisor.
+
+    Cause: The service tries to connect once at its start, and nothing tries again.
+
+    Example: After a reboot, the application starts before its database. Its pool raises an error, the process exits,
+    and nothing restarts it.
     """
 
     title = "Start order"

@@ -35,6 +35,11 @@ class UncleanShutdown(Rule):
     """A graceful restart cuts off requests that the node has read, or loses acknowledged jobs.
 
     Refused connections, the listen backlog and idle connections don't count.
+
+    Cause: The process exits at the stop signal without waiting for its open work.
+
+    Example: A deployment sends SIGTERM to a server without a handler for it. Each open request ends with a closed
+    connection.
     """
 
     title = "Unclean shutdown"

@@ -9,9 +9,15 @@ from engine.judge.journey_result import ChangedAnswers
 
 
 class WrongAnswer(Rule):
-    """A step succeeds without a required dependency, but its answer is empty, has lost a value, or is an error.
+    """While a required dependency fails, a request succeeds, but its answer is empty, lacks a value, or is an error page.
 
-    A fallback for an optional dependency is sound. So are cached data, a queued write, and an answer that calls itself degraded.
+    A fallback for an optional dependency is sound. So are cached data, a queued write, and an answer that calls itself
+    degraded.
+
+    Cause: The code catches the error and answers with a default value and a good status.
+
+    Example: The database is down, and `GET /orders` answers 200 with `[]`. Customers believe that their orders are
+    gone.
     """
 
     title = "Wrong answer"
