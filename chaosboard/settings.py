@@ -177,7 +177,7 @@ CHAOSBOARD_PROXIES = environment.networks("CHAOSBOARD_PROXIES")
 # Where each entry of the audit log is sent too: host:514, by UDP, or a socket such as /dev/log
 CHAOSBOARD_SYSLOG = environment.text("CHAOSBOARD_SYSLOG")
 
-# What chaosboard does with its own rights for those who have the permission, see SECURITY.md; empty: nothing.
+# What chaosboard does with its own rights for those who have the permission, see docs/security.md; empty: nothing.
 # Programs, as a service or a fault names them; modules of Chaos Toolkit extensions; hosts of the ssh driver
 CHAOSBOARD_COMMANDS = environment.texts("CHAOSBOARD_COMMANDS")
 CHAOSBOARD_ACTIONS = environment.texts("CHAOSBOARD_ACTIONS")

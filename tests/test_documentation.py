@@ -88,3 +88,33 @@ def test_the_messages_that_troubleshooting_explains_are_in_the_code() -> None:
     messages = [message for cell in first_cells for message in re.findall(r"`(.*?)`", cell)]
     assert len(messages) > 50
     assert [m for m in messages if not all(part.strip() in source for part in m.split("…"))] == []
+
+
+MANUAL = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").glob("*.md"))]
+
+
+@pytest.mark.parametrize(
+    ("page", "files"),
+    [("tutorial", ["tutorial/shop.yaml"]), ("ci", ["ci/github.yml", "ci/gitlab.yml"])],
+)
+def test_a_page_shows_the_example_files_as_they_are(page: str, files: list[str]) -> None:
+    assert blocks(page, "yaml") == [(ROOT / "examples" / file).read_text() for file in files]
+
+
+def test_the_tutorial_shows_a_part_of_its_program() -> None:
+    (shown,) = blocks("tutorial", "python")
+    assert "def product" in shown
+    assert shown in (ROOT / "examples" / "tutorial" / "shop.py").read_text()
+
+
+def blocks(page: str, language: str) -> list[str]:
+    return re.findall(rf"```{language}\n(.*?)```", (ROOT / "docs" / f"{page}.md").read_text(), re.DOTALL)
+
+
+def test_no_page_includes_a_file_that_the_web_page_of_a_repository_would_not_show() -> None:
+    assert [page.name for page in MANUAL if re.search(r"```\{(literal)?include\}", page.read_text())] == []
+
+
+def test_the_page_on_drivers_names_each_driver() -> None:
+    tables = (ROOT / "docs" / "drivers.md").read_text().partition("\n## ")[0]
+    assert [name for name in drivers.REGISTRY.built_in() if f"`{name}`" not in tables] == []

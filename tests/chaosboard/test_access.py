@@ -148,7 +148,7 @@ def let_in(response: HttpResponse) -> bool:
 
 
 def needed(method: str, path: str) -> str:
-    """The least role for a call, in the words of SECURITY.md."""
+    """The least role for a call, in the words of docs/security.md."""
     if path.startswith(("/audit/", "/people/", "/services/environments/700000/")):
         return "administrator"
     if path in READS_BY_POST or path.startswith(("/account/", "/weekly/")):

@@ -27,7 +27,7 @@ class Command(BaseCommand):
         parser.add_argument(
             "--use-host",
             choices=("yes", "no"),
-            help="whether chaosboard runs programs and logs in to hosts for this user, as SECURITY.md describes",
+            help="whether chaosboard runs programs and logs in to hosts for this user, as docs/security.md describes",
         )
 
     def handle(
