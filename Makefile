@@ -62,6 +62,7 @@ test-systems: $(TOOLS) browser
 	@.ci/package '' $(VENV)/servers/packages/conda-mysql-server/bin/mysqld 'the lab' mysql-server
 	@.ci/package '' mongod 'the lab' mongodb
 	@.ci/package '' opensearch 'the lab' opensearch
+	@$(BIN)/python -m engine lab fetch kafka --into $(VENV)/servers || [ "$$CI" != true ]
 	@.ci/package memcached memcached 'the test of the example plug-in'
 	@.ci/package default-jdk-headless javac 'the tests of stacks'
 	@.ci/package kubernetes-client kubectl 'the tests of the kubernetes driver' kubernetes-client

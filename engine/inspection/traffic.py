@@ -27,7 +27,6 @@ BY_SOFTWARE = {  # of software without a kind: ports that other software may use
     "consul": (8300, 8301, 8302),
     "envoy": (8001, 19000),
     "haproxy": (1024, 1936, 5555, 7000, 8405),
-    "kafka": (9999,),
     "keycloak": (9000, 9990),
     "kong": (8001, 8002, 8100, 8444, 8445),
     "minio": (9001,),

@@ -2,6 +2,7 @@
 
 import asyncio
 import re
+import time
 from array import array
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable
@@ -12,6 +13,7 @@ from typing import Any, NamedTuple
 
 import orjson
 
+from engine.clock import NS, now_ns
 from engine.errors import EngineError
 from engine.journeys import (
     MARKS,
@@ -144,7 +146,9 @@ class EffectReader:
             return await self._all_pages(self.sender)
         if effect.command:
             return self._marks_in(self._entries(await stores.output_of(effect.command, prefix)))
-        return self._marks_in(await stores.entries(effect, self._player.sites.service(self._service), prefix))
+        service = self._player.sites.service(self._service)
+        since = time.time() - (now_ns() - self._marks.origin) / NS
+        return self._marks_in(await stores.entries(effect, service, prefix, since))
 
     def _marks_in(self, entries: list[Any]) -> Counter[Mark]:
         if self._ids:

@@ -108,6 +108,8 @@ class Kind:
     knock: ClassVar[Knock | None] = None  # for a server that waits for its client, and speaks no HTTP
     front_page: ClassVar[bytes] = b""  # a pattern in the head or body of its answer to `GET /`
     admin_page: ClassVar[bytes] = b""  # a pattern in the body of `GET /`, on a port that is not for clients
+    # Its nodes send clients to the addresses of all nodes, which `Session.advertised` reads.
+    advertises: ClassVar[bool] = False
     meshed: ClassVar[bool] = False  # servers that are connected to each other are nodes of one service
     # Names an async function of the kind's name and all ports that were found, which returns these ports changed.
     regroup: ClassVar[str] = ""

@@ -4,6 +4,7 @@ import argparse
 import json
 import os
 import sys
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +12,7 @@ from engine import document
 from engine.errors import BadInput, EngineError, Problem
 from engine.installation import ENGINE
 from engine.json_object import Json
-from engine.lab import labs, loopback, records
+from engine.lab import CannotRun, fetching, labs, loopback, programs, records
 from engine.lab.records import Record
 from engine.lab.segment import CLIENTS
 from engine.lab.spaces import space
@@ -52,6 +53,12 @@ def _actions(commands: Any) -> None:
     command.set_defaults(lab=up)
     command = commands.add_parser("systems", help="list the systems, and the packages that this host lacks")
     command.set_defaults(lab=systems)
+    command = commands.add_parser("fetch", help="get the programs that this host lacks for a system")
+    command.add_argument("system", help="as for up")
+    command.add_argument(
+        "--into", type=Path, metavar="FOLDER", help="default: programs in the state directory"
+    )
+    command.set_defaults(lab=fetch)
     command = commands.add_parser("list", help="list the running labs, and clean up after dead ones")
     command.set_defaults(lab=list_)
     command = commands.add_parser("down", help="end a lab, and all that runs in it")
@@ -67,6 +74,8 @@ def _actions(commands: Any) -> None:
 def up(options: Any) -> int:
     names, system = _system(options)
     name = options.name or options.system
+    if system:
+        _fetch_jars(options.system, programs.folder())
     if options.loopback or options.links:
         if system is None:
             raise BadInput([Problem("--loopback", f"is for systems, and {EMPTY} is none")])
@@ -85,6 +94,25 @@ def up(options: Any) -> int:
         except KeyboardInterrupt:
             labs.down(record)
     return 0
+
+
+def fetch(options: Any) -> int:
+    from engine.lab.systems import REGISTRY
+
+    _fetch(REGISTRY.get(options.system, "system").missing(), options.into or programs.folder())
+    return 0
+
+
+def _fetch_jars(system: str, folder: Path) -> None:
+    """No package has these, so people can't be told to install one."""
+    from engine.lab.systems import REGISTRY
+
+    _fetch([program for program in REGISTRY.get(system, "system").missing() if program.maven], folder)
+
+
+def _fetch(wanted: list[programs.Program], folder: Path) -> None:
+    if errors := fetching.fetch(wanted, folder.absolute(), partial(print, file=sys.stderr, flush=True)):
+        raise CannotRun(" ".join(errors.values()))
 
 
 def _system(options: Any) -> tuple[list[str], Json | None]:

@@ -19,7 +19,8 @@ FETCHED = "{fetched}"  # in `elsewhere`: each folder with fetched programs
 class Program:
     """`commands` are looked for on the PATH, then `elsewhere` (globs) on the disk; the first that is found is used.
 
-    `package` (Debian) and `conda` (conda-forge) contain it; each is "" where there is none.
+    `package` (Debian) and `conda` (conda-forge) contain it; each is "" where there is none. `maven` are the
+    artifacts of a Java program that neither has, as `group:artifact:version`.
     """
 
     name: str
@@ -27,6 +28,7 @@ class Program:
     package: str
     conda: str = ""
     elsewhere: tuple[str, ...] = ()
+    maven: tuple[str, ...] = ()
 
     def find(self) -> str | None:
         for command in self.commands:
@@ -47,6 +49,8 @@ class Program:
 
     @property
     def remedy(self) -> str:
+        if self.maven:
+            return "install Maven and Java 17 or newer, with which `lab up` fetches it"
         if not self.package:
             return f"install {self.conda} from conda-forge"
         conda = f", or {self.conda} from conda-forge" if self.conda else ""
@@ -91,7 +95,8 @@ POSTGRES = Program(
 NATS = Program("NATS", ("nats-server",), "nats-server")
 HAPROXY = Program("HAProxy", ("haproxy",), "haproxy")
 NGINX = Program("nginx", ("nginx",), "nginx-light")
-JAVA = Program("Java", ("java",), "default-jre-headless")
+JAVA = Program("Java", ("java",), "default-jre-headless", "openjdk")
+MAVEN = Program("Maven", ("mvn",), "maven", "maven")
 ZOOKEEPER = Program("ZooKeeper", (), "zookeeper", elsewhere=("/usr/share/java/zookeeper.jar",))
 RABBITMQ = Program(
     "RabbitMQ",

@@ -86,6 +86,10 @@ class Session(ABC):
         """A text that all members of the node's cluster share; "" if the node does not tell. Raises WireError."""
         return ""
 
+    async def advertised(self) -> list[str]:
+        """The `host:port` of all nodes, as this one tells them to its clients. Raises WireError."""
+        return []
+
     async def failover(self) -> Failover | None:
         """How long a failover may take by the node's settings; None if it does not tell. Raises WireError."""
         return None

@@ -26,7 +26,6 @@ LOG_ERRORS = "Log the errors of its calls with their stack."
 _NO_RIGHTS = "reading its process is not permitted. Run chaosboard as root, with CAP_SYS_PTRACE."
 _NO_ANSWER = "its process ended or did not answer. Run the test again."
 _OTHER_STORES = (
-    "kafka.Kafka",
     "CassandraDaemon",
     "PulsarBrokerStarter",
     "-Dsolr.solr.home",

@@ -2,12 +2,14 @@
 
 A kind's `stores` names a function `async (effect, node)`, which returns the node's rank and its entries, or raises Failure.
 Under a key other than `sql` and `redis`, the effect's text is `effect.query`. The function's module may then have
-`why_not_valid(query)`, which is asked when a journey is read.
+`why_not_valid(query)`, which is asked when a journey is read. Where no single node has all entries, the module sets
+`READS_SERVICE`: its function then gets the service and the Unix time of the first pass, and returns only the entries.
 """
 
 import asyncio
 import os
 import pkgutil
+import sys
 import tempfile
 from dataclasses import replace
 from typing import Any
@@ -58,7 +60,7 @@ def why_not_valid(key: str, query: str) -> str:
     return str(check(query)) if check else ""
 
 
-async def entries(effect: Effect, service: Target, prefix: str) -> list[Any]:
+async def entries(effect: Effect, service: Target, prefix: str, since: float = 0.0) -> list[Any]:
     """The rows or elements, from the leader if one answers: a replica may be behind. Raises Failure or Refused."""
     refuse_forbidden(service.nodes)
     effect = replace(
@@ -68,6 +70,8 @@ async def entries(effect: Effect, service: Target, prefix: str) -> list[Any]:
         query=effect.query.replace("{prefix}", prefix),
     )
     read = pkgutil.resolve_name(kinds.of(service.kind).stores[effect.store_key])
+    if getattr(sys.modules[read.__module__], "READS_SERVICE", False):
+        return list(await read(effect, service, since))
     readings, errors = [], []
     for node in service.nodes:
         try:

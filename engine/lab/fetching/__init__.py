@@ -1,4 +1,4 @@
-"""Gets the programs that this machine lacks, in Debian's or conda-forge's builds. Needs only the standard library.
+"""Gets the programs that this machine lacks, from Debian, conda-forge or Maven. Needs only the standard library.
 
 Root installs Debian's packages. Other users get them unpacked into a folder: the files of each package in
 `packages/NAME`, and what starts them in `bin`, where `engine.lab.programs` looks.
@@ -14,9 +14,9 @@ from typing import IO
 
 from engine import state
 from engine.lab import CannotRun
-from engine.lab.fetching import apt, conda, unpacked
+from engine.lab.fetching import apt, conda, maven, unpacked
 from engine.lab.fetching.commands import Commands, Interrupted
-from engine.lab.programs import Program
+from engine.lab.programs import MAVEN, Program
 
 SWITCH = "CHAOSBOARD_FETCH"
 LOCK_POLL_INTERVAL = 0.2  # seconds
@@ -52,6 +52,8 @@ def _error(program: Program, why: str, *, may_pass: bool) -> str:
 
 
 def _has_source(program: Program) -> bool:
+    if program.maven:
+        return bool(MAVEN.find()) or _has_source(MAVEN)
     return bool(program.package and apt.available()) or bool(program.conda and conda.manager())
 
 
@@ -70,7 +72,7 @@ class _Session:
         if self.waited and program.find():
             return ""
         reasons = []
-        for source in (self._from_debian, self._from_conda):
+        for source in (self._from_debian, self._from_conda, self._from_maven):
             try:
                 if source(program):
                     return ""
@@ -107,6 +109,20 @@ class _Session:
         self.commands.say(f"Fetching {program.conda} of conda-forge into {tree} (once)")
         conda.create(self.commands, manager, program.conda, tree)
         self._publish(program, conda.links(tree, self.scratch / f"{program.conda}.links"))
+        return True
+
+    def _from_maven(self, program: Program) -> bool:
+        if not program.maven:
+            return False
+        if not MAVEN.find() and (why := self.get(MAVEN)):
+            raise CannotRun(f"it needs Maven, and {why}")
+        _, artifact, version = program.maven[0].split(":")
+        tree = self.folder / "packages" / f"maven-{artifact}"
+        self.commands.say(f"Fetching {artifact} {version} with Maven into {tree} (once)")
+        mvn = MAVEN.find() or str(self.folder / "bin" / "mvn")
+        jars = maven.download(self.commands, mvn, program.maven, self.scratch / artifact)
+        shutil.rmtree(tree, ignore_errors=True)
+        jars.rename(tree)
         return True
 
     def _publish(self, program: Program, launchers: list[Path]) -> None:

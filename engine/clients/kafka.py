@@ -1,0 +1,239 @@
+import asyncio
+from collections import deque
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Any, ClassVar
+
+from engine.calls import Answer, Call, DataSpec
+from engine.clients import LIFETIME, Client, Dataset, Failed, Session, Unknown
+from engine.parameters import param
+from engine.target import Target
+from engine.target.client_options.kafka import kafka_cluster
+from engine.wire import NotSent, WireError
+from engine.wire import kafka_records as records
+from engine.wire.kafka import (
+    NOT_LEADER,
+    OUT_OF_RANGE,
+    UNKNOWN_TOPIC,
+    Broker,
+    Metadata,
+    Partition,
+    ServerError,
+)
+
+ADMIN_TIMEOUT = 5000  # ms
+TOPIC_EXISTS = 36
+# What a leader answers before it appends: corrupt, too large, too few replicas, denied, bad timestamp, invalid.
+NOT_APPENDED = (2, 10, 18, 19, 29, 32, 87)
+# With acks=all, a leader also answers these when it is deposed while it waits for the replicas, which may have the record.
+NOT_APPENDED_ALONE = (UNKNOWN_TOPIC, NOT_LEADER)
+Entry = tuple[int, int]  # the offset of a record, and its number
+
+
+@dataclass(frozen=True)
+class Kafka(Client):
+    """A topic of its own with one partition. Each record is sent once, and read without a consumer group.
+
+    Delivery is at least once. An acknowledged record must arrive, and duplicates and any order are allowed.
+    """
+
+    acks: str = param(
+        "all", choices=("all", "1"), help="all: the replicas in sync acknowledge; 1: the leader alone."
+    )
+    replication_factor: int | None = param(
+        None,
+        help="Replicas of the partition. Default: 3, or all brokers if there are fewer.",
+        least=1,
+        most=99,
+    )
+    min_insync_replicas: int | None = param(
+        None, help="min.insync.replicas of the topic. Default: that of the cluster.", least=1, most=99
+    )
+    unclean_election: bool | None = param(
+        None, help="unclean.leader.election.enable of the topic. Default: that of the cluster."
+    )
+    keeps: ClassVar[frozenset[str]] = frozenset({"queue", "set"})
+    replicas: ClassVar[str] = "only the leader of a partition is read; remove read_from"
+    redelivers: ClassVar[bool] = True
+
+    def why_not_supported(self, use: DataSpec) -> str:
+        if self.replication_factor and (self.min_insync_replicas or 0) > self.replication_factor:
+            return "min_insync_replicas is more than replication_factor; lower it"
+        return super().why_not_supported(use)
+
+    def open(self, target: Target, use: DataSpec) -> Dataset:
+        return _Dataset(target, use, self, records.own_topic(use.prefix.removeprefix("chaosboard/")))
+
+
+@dataclass(eq=False)
+class _Dataset(Dataset):
+    """All clients share one position in the partition, as the members of a group do."""
+
+    client: Kafka
+    topic: str
+    position: int = 0
+    fetched: deque[Entry] = field(default_factory=deque)  # and not yet delivered
+    delivered: set[Entry] = field(default_factory=set)
+
+    def session(self, number: int, *, last: bool = False) -> "_Session":
+        return _Session(self, number)
+
+    async def prepare(self) -> None:
+        await self._administer(self._create)
+
+    async def remove(self) -> None:
+        await self._administer(lambda broker, _: _delete(broker, [self.topic]))
+
+    async def _administer(self, act: Callable[[Broker, Metadata], Awaitable[None]]) -> None:
+        """A cluster with ZooKeeper takes these requests only at its controller."""
+        with kafka_cluster(self.target.nodes) as cluster:
+            try:
+                known = await cluster.metadata(None, next(self.attempts) % len(cluster.nodes))
+                async with cluster.broker(known.controller, known) as broker:
+                    await act(broker, known)
+            except WireError as error:
+                raise (Failed if isinstance(error, ServerError | NotSent) else Unknown)(str(error)) from None
+
+    async def _create(self, broker: Broker, known: Metadata) -> None:
+        """Kafka expires records, but no topics. So this also deletes those that killed runs have left."""
+        from aiokafka.protocol.admin import CreateTopicsRequest
+
+        client = self.client
+        replicas = client.replication_factor or min(
+            len(known.brokers), max(3, client.min_insync_replicas or 0)
+        )
+        if (client.min_insync_replicas or 0) > replicas:
+            raise Failed(f"min_insync_replicas is more than the number of brokers, which is {replicas}")
+        settings = {
+            "cleanup.policy": "delete",
+            "retention.ms": LIFETIME * 1000,
+            "retention.bytes": -1,
+            "message.timestamp.type": "CreateTime",
+            "min.insync.replicas": client.min_insync_replicas,
+            "unclean.leader.election.enable": client.unclean_election,
+        }
+        given = [(name, str(value)) for name, value in settings.items() if value is not None]
+        answer = await broker.ask(
+            CreateTopicsRequest([(self.topic, 1, replicas, [], given)], ADMIN_TIMEOUT, False)
+        )
+        _, code, words = answer.topic_errors[0]
+        if code not in (0, TOPIC_EXISTS):
+            raise ServerError(code, f"topic {self.topic}", words)
+        if old := [topic for topic in known.topics if (records.age_of(topic) or 0) > LIFETIME]:
+            with suppress(ServerError):
+                await _delete(broker, old)
+
+
+async def _delete(broker: Broker, topics: list[str]) -> None:
+    from aiokafka.protocol.admin import DeleteTopicsRequest
+
+    for topic, code in (await broker.ask(DeleteTopicsRequest(topics, ADMIN_TIMEOUT))).topic_error_codes:
+        if code not in (0, UNKNOWN_TOPIC):
+            raise ServerError(code, f"topic {topic}")
+
+
+class _Session(Session):
+    """Keeps to a leader until that fails, and then asks the node whose turn it is for the new one."""
+
+    def __init__(self, dataset: _Dataset, number: int) -> None:
+        self.dataset = dataset
+        self.place = dataset.place(number)
+        self.cluster = kafka_cluster(dataset.target.nodes)
+        self.known: Metadata | None = None
+        self.sent = False  # the running call may have appended its record
+
+    async def call(self, call: Call) -> Answer:
+        self.sent = False
+        try:
+            if self.known is None:
+                node = self.place.next()
+                self.asked = self.dataset.target.nodes[node].name
+                self.known = await self.cluster.metadata([self.dataset.topic], node)
+            (partition,) = self.known.partitions(self.dataset.topic)
+            self._note_leader(partition)
+            async with self.cluster.leader(partition, self.known) as leader:
+                self._note_leader(partition)
+                return Answer(await OPERATIONS[call.f](self, leader, partition, call.value))
+        except WireError as error:
+            self._forget()
+            raise (Unknown if self.sent and not self._is_refusal(error) else Failed)(str(error)) from None
+        except asyncio.CancelledError:
+            self._forget()
+            if self.sent:
+                raise
+            raise Failed("no answer in time") from None
+
+    def _note_leader(self, partition: Partition) -> None:
+        route = self.cluster.routes.get(partition.leader)
+        if route in self.cluster.nodes:
+            self.asked = self.dataset.target.nodes[self.cluster.nodes.index(route)].name
+
+    def _is_refusal(self, error: WireError) -> bool:
+        if isinstance(error, ServerError):
+            return error.code in NOT_APPENDED or (
+                self.dataset.client.acks == "1" and error.code in NOT_APPENDED_ALONE
+            )
+        return isinstance(error, NotSent)
+
+    def _forget(self) -> None:
+        self.known = None
+        self.place.failed()
+
+    async def append(self, leader: Broker, partition: Partition, value: int) -> int:
+        self.sent = True
+        await records.append(
+            leader, partition, str(value).encode(), 1 if self.dataset.client.acks == "1" else records.ALL
+        )
+        return value
+
+    async def dequeue(self, leader: Broker, partition: Partition, _: None) -> int | None:
+        dataset = self.dataset
+        if not dataset.fetched:
+            try:
+                fetched = await records.fetch(leader, partition, dataset.position)
+            except ServerError as error:
+                if error.code == OUT_OF_RANGE:  # the new leader lacks records that were read
+                    dataset.position = 0
+                raise
+            new = (entry for entry in _entries(fetched.records) if entry[0] >= dataset.position)
+            dataset.fetched.extend(entry for entry in new if entry not in dataset.delivered)
+            dataset.position = max(dataset.position, fetched.following)
+        if not dataset.fetched:
+            return None
+        dataset.delivered.add(entry := dataset.fetched.popleft())
+        return entry[1]
+
+    async def drain(self, leader: Broker, partition: Partition, _: None) -> list[int]:
+        """From the start: after a truncation, new records may have offsets that the position has passed."""
+        dataset = self.dataset
+        entries = [entry for entry in await self._whole(leader, partition) if entry not in dataset.delivered]
+        dataset.delivered.update(entries)
+        dataset.fetched.clear()
+        return [number for _, number in entries]
+
+    async def read(self, leader: Broker, partition: Partition, _: None) -> list[int]:
+        return sorted(number for _, number in await self._whole(leader, partition))
+
+    async def _whole(self, leader: Broker, partition: Partition) -> list[Entry]:
+        """Up to a record of its own. A deposed leader answers reads, but its replicas acknowledge nothing."""
+        return _entries(
+            await records.read(leader, partition, 0, await records.append(leader, partition, b"end"))
+        )
+
+    async def close(self) -> None:
+        self.cluster.close()
+
+
+def _entries(found: list[Any]) -> list[Entry]:
+    """Without the records of the probe and of last reads."""
+    return [(record.offset, int(record.value)) for record in found if (record.value or b"").isdigit()]
+
+
+OPERATIONS: dict[str, Callable[[_Session, Broker, Partition, Any], Awaitable[Any]]] = {
+    "enqueue": _Session.append,
+    "add": _Session.append,
+    "dequeue": _Session.dequeue,
+    "drain": _Session.drain,
+    "read": _Session.read,
+}

@@ -1,0 +1,60 @@
+from engine.json_object import Json
+from engine.kinds import Extra, Failover, Kind, Knock, Remedy, Scheme, Url
+
+API_VERSIONS = b"\0\0\0\x14\0\x12\0\0cbrd\0\x0achaosboard"  # version 0, with the correlation id cbrd
+SAFE = "acks=all, replication.factor=3, min.insync.replicas=2"
+
+
+def session_timeout(milliseconds: float | None = None) -> Failover:
+    """A killed controller is replaced first, and its successor then waits for a whole session."""
+    return Failover.by(1.125 * (milliseconds or 9000) / 1000 + 7, "broker.session.timeout.ms", milliseconds)
+
+
+class Kafka(Kind):
+    """Brokers of a Kafka cluster. The leader is that of one partition."""
+
+    label = "Kafka"
+    schemes = {"kafka": Scheme(9092), "kafka+ssl": Scheme(9093, tls=True)}
+    options = ("topic", "partition", "sasl_mechanism")
+    has_users = True
+    extra = Extra("Kafka", "aiokafka", "aiokafka[lz4]>=0.15.0,<0.16")
+
+    ports = (9092,)
+    programs = ("kafka.Kafka",)
+    images = ("kafka", "kafka-native", "cp-kafka", "cp-server", "confluent-local")
+    tools = ("kcat", "kafkacat", "kaf", "kafkactl")
+    knock = Knock(API_VERSIONS, rb"(?s)\0\0..cbrd\0\0")
+    advertises = True
+    auxiliary_ports = {"kafka": (9999,)}
+
+    has_heartbeats = True
+    failover = session_timeout()
+
+    templates = ("database-crashes",)
+    workload = "queue"
+    advice = {
+        "failover": Remedy(
+            "Acknowledge a record only when two replicas have it, and elect only replicas that are in sync.",
+            f"{SAFE}, unclean.leader.election.enable=false",
+        ),
+        "crash": Remedy(
+            "Kafka acknowledges a record before it is on disk. Keep replicas on other hosts, or flush each record.",
+            f"{SAFE}, or flush.messages=1",
+        ),
+        "slow-failover": Remedy(
+            "Let the controllers give up a silent broker sooner. The default is 9 s.",
+            "broker.session.timeout.ms=4000, broker.heartbeat.interval.ms=1000",
+        ),
+        "no-recovery": Remedy(
+            "Check that a majority of the controllers runs, and that each partition has enough replicas in sync.",
+            "kafka-topics.sh --describe --under-min-isr-partitions",
+        ),
+    }
+    stores = {"kafka": "engine.journeys.stores.kafka:read"}
+
+    def read_url(self, url: Url) -> tuple[Json, dict[str, str]]:
+        """The path is a topic."""
+        given, rest = super().read_url(url)
+        if topic := given.pop("database"):
+            given["options"].setdefault("topic", topic)
+        return given, rest

@@ -1,0 +1,59 @@
+"""Which partition stands for a Kafka cluster: that of a running workload, or else a named one."""
+
+import time
+from collections import Counter
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+from engine.wire import WireError
+from engine.wire import kafka_records as records
+from engine.wire.kafka import Metadata, Partition
+from engine.wire.kafka_cluster import Cluster
+
+LISTING_PAUSE = 0.5  # seconds at least, and
+LISTING_SHARE = 0.02  # of the time at most: a cluster may have thousands of topics
+IDLE = 120.0  # seconds without a workload's record, after which its topic counts as left by a killed run
+
+
+@dataclass
+class Topics:
+    """As one node knows them. Its methods raise WireError."""
+
+    cluster: Cluster
+    named: str
+    tested: str = ""  # the topic of a running workload
+    busiest: int = -1  # the broker that leads the most partitions; of several, that with the lowest id
+    _left: set[str] = field(default_factory=set)
+    _next_listing: float = 0.0
+
+    async def metadata(self) -> Metadata:
+        """Has `tested` and `named`, where they exist."""
+        if time.monotonic() >= self._next_listing:
+            return await self._list()
+        known = await self.cluster.metadata([topic for topic in (self.tested, self.named) if topic])
+        if self.tested not in known.topics:
+            self.tested = ""
+        return known
+
+    async def _list(self) -> Metadata:
+        began = time.process_time()
+        known = await self.cluster.metadata(None)
+        pause = max(LISTING_PAUSE, (time.process_time() - began) / LISTING_SHARE)
+        led = Counter(partition.leader for topic in known.topics.values() for partition in topic)
+        self.busiest = max(sorted(known.brokers), key=led.__getitem__, default=-1)
+        newest = max(filter(records.OWN_TOPIC.fullmatch, known.topics.keys() - self._left), default="")
+        if newest and newest != self.tested and await self._is_left(known.topics[newest][0], known):
+            self._left.add(newest)
+            newest = ""
+        self.tested, self._next_listing = newest, time.monotonic() + min(pause, 5.0)
+        if self.named and self.named not in known.topics:  # a listing does not say why
+            known.errors.update((await self.cluster.metadata([self.named])).errors)
+        return known
+
+    async def _is_left(self, partition: Partition, known: Metadata) -> bool:
+        if (records.age_of(partition.topic) or 0) > IDLE:
+            with suppress(WireError):
+                async with self.cluster.leader(partition, known) as leader:
+                    since = round((time.time() - IDLE) * 1000)
+                    return (await records.offsets(leader, [partition], since))[partition] < 0
+        return False

@@ -1,0 +1,183 @@
+import time
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import ClassVar
+
+from engine import extras
+from engine.errors import Refused
+from engine.kinds import NO_FAILOVER, Failover
+from engine.kinds.kafka import session_timeout
+from engine.parameters import param
+from engine.probes import (
+    GOOD,
+    Leads,
+    Probe,
+    Reading,
+    Session,
+    View,
+    identity,
+    nodes_param,
+    unanswered,
+    untested,
+)
+from engine.probes._kafka_topics import IDLE, Topics
+from engine.target import Node
+from engine.target.client_options.kafka import kafka_cluster
+from engine.target.connection import Connection
+from engine.wire import Lost, WireError, kafka_groups
+from engine.wire import kafka_records as records
+from engine.wire.kafka import DENIED, LoginError, Metadata, Partition, ServerError
+from engine.wire.kafka_cluster import Cluster
+
+CREATION = 10.0  # seconds in which the leader of a new topic may not know of it yet
+DELETED = 30.0  # seconds for which the last leader of a deleted workload's topic still counts
+SESSION_TIMEOUT = "broker.session.timeout.ms"
+
+
+@dataclass(frozen=True)
+class Kafka(Probe):
+    """Check a Kafka broker, and the leaders that it names.
+
+    The service's leader is that of the workload's partition. Without a workload, it is that of `partition` of `topic`.
+    Without a topic, it is the broker that leads the most partitions.
+    """
+
+    check: str = param(
+        "partitions",
+        choices=("partitions", "metadata", "lag"),
+        help="partitions: each leader of `topic` responds, and the workload's topic takes a record with acks=all; "
+        "metadata: the broker responds; lag: `group` is at most `max_lag` records behind.",
+    )
+    topic: str = param("", help="Topic to check. It is only read. Default: the connection's option `topic`.")
+    group: str = param("", help="Consumer group whose lag is checked.")
+    max_lag: int = param(
+        1000, help="Records that the group may be behind, in all partitions together.", least=0
+    )
+    nodes: str = nodes_param()
+    leads: ClassVar[bool] = True
+    needs_quorum: ClassVar[bool] = True
+
+    def __post_init__(self) -> None:
+        if (self.check == "lag") != bool(self.group):
+            raise ValueError("group: Set both `check: lag` and `group`, or neither.")
+        if self.topic and not records.TOPIC.fullmatch(self.topic):
+            raise ValueError(f"topic: {records.TOPIC_RULE}")
+
+    def reach(self) -> Probe:
+        return replace(self, check="metadata", group="")
+
+    def line(self, connection: Connection) -> str:
+        return {"lag": f"lag of {self.group}", "metadata": "Metadata"}.get(
+            self.check, "Metadata, and the leaders"
+        )
+
+    def session(self, node: Node) -> Session:
+        extras.require("kafka")
+        options = node.connection.options
+        topic, number = self.topic or str(options.get("topic", "")), str(options.get("partition", "0"))
+        if topic and not records.TOPIC.fullmatch(topic):
+            raise Refused("The option topic is not valid.", records.TOPIC_RULE)
+        if not number.isdecimal():
+            raise Refused(f"partition: {number} is not a number.", "Write 0 for the first partition.")
+        cluster = kafka_cluster([node])
+        return _Session(self, node, cluster, Topics(cluster, topic), int(number))
+
+
+@dataclass
+class _Session(Session, Leads):
+    probe: Kafka
+    node: Node
+    client: Cluster
+    topics: Topics
+    partition: int
+    me: str = ""  # its advertised address
+    written: str = ""  # the last topic that took a check's record
+    coordinator: int | None = None
+    last: tuple[str | None, float] = (None, 0.0)  # the leader of the workload's partition, and until when
+
+    async def look(self) -> Reading:
+        try:
+            if self.probe.check == "lag":
+                return await self._lag()
+            if self.probe.check == "metadata":
+                await self.client.metadata([])
+            else:
+                await self._partitions(await self.topics.metadata())
+        except (ServerError, LoginError) as error:
+            return Reading(False, str(error))
+        except WireError as error:
+            return unanswered(error)
+        return GOOD
+
+    async def _partitions(self, known: Metadata) -> None:
+        if tested := known.topics.get(self.topics.tested):
+            await self._write(tested[0], known)
+        if self.topics.named:
+            await records.all_offsets(self.client, known, known.partitions(self.topics.named))
+
+    async def _write(self, partition: Partition, known: Metadata) -> None:
+        """The record is dated back, so that checks don't make the topic of a killed run look used."""
+        async with self.client.leader(partition, known) as leader:
+            try:
+                await records.append(leader, partition, b"check", at=round((time.time() - IDLE) * 1000))
+            except ServerError as error:
+                is_new = self.written != partition.topic and (records.age_of(partition.topic) or 0) < CREATION
+                if error.code == DENIED or is_new:
+                    return
+                if partition.topic in (await leader.metadata([partition.topic])).topics:  # else the run ended
+                    raise
+        self.written = partition.topic
+
+    async def _lag(self) -> Reading:
+        group, most = self.probe.group, self.probe.max_lag
+        known = await self.client.metadata([])
+        broker, self.coordinator = self.coordinator, None
+        if broker is None and (broker := await kafka_groups.coordinator(self.client, known, group)) is None:
+            return untested(f"there is no group {group}, or the user may not describe it")
+        lag = await kafka_groups.lag(self.client, known, broker, group, self.probe.topic)
+        self.coordinator = broker
+        if lag is None:
+            return untested(f"group {group} has committed no offset")
+        return GOOD if lag <= most else Reading(False, f"group {group} is more than {most:,} records behind")
+
+    async def view(self) -> View:
+        """By the advertised addresses."""
+        known = await self.topics.metadata()
+        if not self.me and (number := await self.client.id_at(self.client.nodes[0])) in known.brokers:
+            self.me = identity(known.brokers[number])
+        leader = self._leader(known)
+        return View(self.me or identity(self.node.address), leader and identity(leader))
+
+    def _leader(self, known: Metadata) -> str | None:
+        if tested := known.topics.get(self.topics.tested):
+            self.last = known.brokers.get(tested[0].leader), time.monotonic() + DELETED
+        if time.monotonic() < self.last[1]:  # the end of a run is no change of the leader
+            return self.last[0]
+        if not self.topics.named:
+            return known.brokers.get(self.topics.busiest)
+        partitions = known.partitions(self.topics.named)
+        if self.partition >= len(partitions):
+            raise Lost(f"topic {self.topics.named} has no partition {self.partition}")
+        return known.brokers.get(partitions[self.partition].leader)
+
+    async def cluster(self) -> str:
+        return (await self.client.metadata([])).cluster
+
+    async def advertised(self) -> list[str]:
+        return list((await self.client.metadata([])).brokers.values())
+
+    async def failover(self) -> Failover | None:
+        """Only a node that is also a controller has the setting that counts."""
+        known, node = await self.client.metadata([]), self.client.nodes[0]
+        if len(known.brokers) == 1:
+            return NO_FAILOVER
+        if (number := await self.client.id_at(node)) is not None:
+            with suppress(ServerError):
+                async with self.client.at(node) as broker:
+                    said = await broker.settings(number, "process.roles", SESSION_TIMEOUT)
+                if "controller" in (said.get("process.roles") or ""):
+                    return session_timeout(float(said[SESSION_TIMEOUT]))
+        return None
+
+    async def close(self) -> None:
+        self.client.close()

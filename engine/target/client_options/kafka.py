@@ -1,0 +1,22 @@
+from collections.abc import Sequence
+
+from engine.errors import Refused
+from engine.target import Node
+from engine.wire.kafka import MECHANISMS, Settings
+from engine.wire.kafka_cluster import Cluster
+
+
+def kafka_cluster(nodes: Sequence[Node]) -> Cluster:
+    """A client for nodes of one service. It needs the extra. Raises Refused for a bad option."""
+    import aiokafka  # noqa: F401 - here, so that the first request does not take its time
+
+    connection = nodes[0].connection
+    mechanism = str(connection.options.get("sasl_mechanism", "")).upper()
+    if mechanism and mechanism not in MECHANISMS:
+        raise Refused(
+            f"sasl_mechanism: {mechanism} is not supported.", f"Use one of {', '.join(MECHANISMS)}."
+        )
+    if connection.token:
+        raise Refused("A token can't log in to Kafka.", "Enter user and password, or a client certificate.")
+    settings = Settings(connection.context(), *connection.login(), (mechanism,) if mechanism else MECHANISMS)
+    return Cluster([(node.host, node.port) for node in nodes], settings)

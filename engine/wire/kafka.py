@@ -1,0 +1,255 @@
+"""One connection to a Kafka broker. aiokafka encodes the messages and computes the logins.
+
+Its producer and consumer are not used: they repeat requests, and then can't tell whether an earlier one was applied.
+"""
+
+import asyncio
+import io
+import ssl
+import struct
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple, Self
+
+from engine.wire import WRONG_PASSWORD, Diagnosis, Lost, NotConnected, WireError, reason
+from engine.wire.dial import open_connection
+
+MECHANISMS = ("SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN")  # of SASL, the strongest first
+MAX_ANSWER = 128 << 20  # bytes; text and TLS alerts read as a larger size
+NOT_KAFKA = "not the answer of a Kafka broker"
+CONTROLLER = "it is the port of a KRaft controller; use that of the broker's listener for clients"
+WANTS_SASL = Diagnosis("it wants a SASL login; fill in user and password in the service's connection", "user")
+NO_SASL = Diagnosis("this listener has no SASL; remove the user from the service's connection", "options")
+OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, DENIED = 1, 3, 6, 29
+ILLEGAL_SASL_STATE = 34
+METADATA_API = 3
+
+
+class ServerError(WireError):
+    """The broker answered with an error code."""
+
+    def __init__(self, code: int, about: str = "", words: str | None = None) -> None:
+        from aiokafka.errors import UnknownError, for_code
+
+        known = for_code(code)
+        name = f"error {code}" if known is UnknownError or not hasattr(known, "message") else known.message
+        super().__init__(": ".join(filter(None, (about, name, words))))
+        self.code = code
+
+
+@dataclass
+class Settings:
+    """`mechanisms` are those that may be tried. The one that worked moves to the front."""
+
+    tls: ssl.SSLContext | None = None
+    user: str = ""
+    password: str = field(default="", repr=False)
+    mechanisms: Sequence[str] = MECHANISMS
+
+
+class Partition(NamedTuple):
+    topic: str
+    number: int
+    leader: int  # the id of a broker; -1 if there is none
+    is_whole: bool = True  # all replicas are in sync
+
+    def __str__(self) -> str:
+        return f"{self.topic}-{self.number}"
+
+
+class Metadata(NamedTuple):
+    """A cluster as one broker knows it."""
+
+    cluster: str
+    brokers: dict[int, str]  # the advertised address of each live one, by its id
+    topics: dict[str, list[Partition]]
+    errors: dict[str, int]  # of the topics that were asked for and are not in `topics`
+    controller: int = -1  # the broker that takes administrative requests; with KRaft, any one
+
+    def partitions(self, topic: str) -> list[Partition]:
+        """Raises ServerError where the topic does not exist, or may not be seen."""
+        if topic not in self.topics:
+            raise ServerError(self.errors.get(topic, UNKNOWN_TOPIC), f"topic {topic}")
+        return self.topics[topic]
+
+
+class Broker:
+    """Takes one request at a time, and sends it once. After Lost or a cancellation, it is closed."""
+
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self._reader, self._writer = reader, writer
+        self._versions: dict[int, tuple[int, int]] = {}
+        self._requests = 0
+        self.known = Metadata("", {}, {}, {})  # without topics, when the connection was opened
+
+    @classmethod
+    async def open(cls, host: str, port: int, settings: Settings) -> Self:
+        """Connects and logs in. Raises NotConnected."""
+        try:
+            if settings.user:
+                return await cls._logged_in(host, port, settings)
+            return await cls._anonymous(host, port, settings)
+        except Lost as error:
+            raise NotConnected(*error.args) from None
+
+    @classmethod
+    async def _greeted(cls, host: str, port: int, settings: Settings) -> Self:
+        from aiokafka.protocol.admin import ApiVersionRequest
+
+        try:
+            broker = cls(*await open_connection(host, port, settings.tls))
+        except OSError as error:
+            raise NotConnected(reason(error)) from None
+        answer = await broker.ask(ApiVersionRequest())
+        broker._versions = {key: (least, most) for key, least, most in answer.api_versions}
+        if METADATA_API not in broker._versions:
+            broker.close()
+            raise NotConnected(CONTROLLER)
+        return broker
+
+    @classmethod
+    async def _anonymous(cls, host: str, port: int, settings: Settings) -> Self:
+        """A listener with SASL closes the connection without a word."""
+        from aiokafka.protocol.admin import SaslHandShakeRequest
+
+        broker = await cls._greeted(host, port, settings)
+        try:
+            broker.known = await broker.metadata([])
+        except Lost:
+            with await cls._greeted(host, port, settings) as other:
+                if (await other.ask(SaslHandShakeRequest(MECHANISMS[0]))).enabled_mechanisms:
+                    raise LoginError(WANTS_SASL) from None
+            raise
+        return broker
+
+    @classmethod
+    async def _logged_in(cls, host: str, port: int, settings: Settings) -> Self:
+        """Tries each mechanism that the broker offers. Without TLS, PLAIN never follows a refused SCRAM."""
+        from aiokafka.protocol.admin import SaslHandShakeRequest
+
+        offered: Sequence[str] = MECHANISMS
+        refusal = None
+        for name in settings.mechanisms:
+            if name not in offered or (refusal and name == "PLAIN" and not settings.tls):
+                continue
+            broker = await cls._greeted(host, port, settings)
+            try:
+                answer = await broker.ask(SaslHandShakeRequest(name))
+                if answer.error_code == ILLEGAL_SASL_STATE:
+                    raise LoginError(NO_SASL)
+                offered = answer.enabled_mechanisms
+                if not answer.error_code and not (refusal := await broker._log_in(name, settings)):
+                    broker.known = await broker.metadata([])
+                    settings.mechanisms = sorted(settings.mechanisms, key=name.__ne__)
+                    return broker
+            except BaseException:
+                broker.close()
+                raise
+            broker.close()
+        if refusal:
+            raise LoginError(WRONG_PASSWORD.quoting(refusal))
+        tried = " or ".join(settings.mechanisms)
+        raise LoginError(Diagnosis(f"it offers SASL {', '.join(offered)}, and not {tried}", "options"))
+
+    async def _log_in(self, mechanism: str, settings: Settings) -> str:
+        """Why the login was refused; "" if it was not."""
+        from aiokafka.conn import SaslPlainAuthenticator, ScramAuthenticator
+        from aiokafka.protocol.admin import SaslAuthenticateRequest
+
+        login = {"sasl_plain_username": settings.user, "sasl_plain_password": settings.password}
+        loop, said = asyncio.get_running_loop(), None
+        if mechanism == "PLAIN":
+            steps = SaslPlainAuthenticator(loop=loop, **login)
+        else:
+            steps = ScramAuthenticator(loop=loop, sasl_mechanism=mechanism, **login)
+        try:
+            while step := await steps.step(said):
+                answer = await self.ask(SaslAuthenticateRequest(step[0]))
+                if answer.error_code:
+                    return str(answer.error_message or "authentication failed")
+                said = answer.sasl_auth_bytes
+        except (ValueError, KeyError, AssertionError):
+            return "the broker does not prove that it knows the password"
+        return ""
+
+    @property
+    def is_open(self) -> bool:
+        return not (self._writer.is_closing() or self._reader.at_eof())
+
+    async def ask(self, request: Any) -> Any:
+        """The answer to a request of `aiokafka.protocol`. Raises NotConnected or Lost."""
+        from aiokafka.errors import IncompatibleBrokerVersion
+
+        if not self.is_open:
+            raise NotConnected("connection closed")
+        try:
+            message = request.prepare(self._versions)
+        except (IncompatibleBrokerVersion, NotImplementedError) as error:
+            raise NotConnected(f"the client does not support this broker's version: {error}") from None
+        self._requests += 1
+        data = message.build_request_header(self._requests, "chaosboard").encode() + message.encode()
+        try:
+            self._writer.write(len(data).to_bytes(4) + data)
+            return await self._answer(message)
+        except BaseException:
+            self.close()
+            raise
+
+    async def _answer(self, message: Any) -> Any:
+        try:
+            size, number = struct.unpack(">II", head := await self._reader.readexactly(8))
+            if size > MAX_ANSWER or number != self._requests:
+                raise Lost(NOT_KAFKA)
+            body = io.BytesIO(head[4:] + await self._reader.readexactly(size - 4))
+            message.parse_response_header(body)
+            return message.RESPONSE_TYPE.decode(body)
+        except EOFError:
+            raise Lost("the connection was closed before the answer") from None
+        except OSError as error:
+            raise Lost(reason(error)) from None
+        except (ValueError, struct.error):
+            raise Lost(NOT_KAFKA) from None
+
+    async def metadata(self, topics: list[str] | None) -> Metadata:
+        """Of these topics, or of all for None. It never creates one."""
+        from aiokafka.protocol.metadata import MetadataRequest
+
+        answer = await self.ask(MetadataRequest(topics, allow_auto_topic_creation=False))
+        if answer.API_VERSION < 4:  # which would have ignored the flag; the first request names no topic
+            raise NotConnected("the broker is older than Kafka 0.11")
+        brokers = {number: address(host, port) for number, host, port, _ in answer.brokers}
+        known = Metadata(answer.cluster_id or "", brokers, {}, {}, answer.controller_id)
+        for code, name, _, rows in answer.topics:
+            if code:
+                known.errors[name] = code
+            else:
+                listed = (Partition(name, row[1], row[2], len(row[3]) == len(row[4])) for row in rows)
+                known.topics[name] = sorted(listed)
+        return known
+
+    async def settings(self, broker: int, *names: str) -> dict[str, str]:
+        """Raises ServerError if this is not the broker with that id, or the user may not describe the cluster."""
+        from aiokafka.protocol.admin import DescribeConfigsRequest
+
+        answer = await self.ask(DescribeConfigsRequest([(4, str(broker), list(names))]))
+        code, words, _, _, entries = answer.resources[0]
+        if code:
+            raise ServerError(code, words=words)
+        return {entry[0]: entry[1] for entry in entries}
+
+    def close(self) -> None:
+        self._writer.transport.abort()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.close()
+
+
+class LoginError(NotConnected):
+    """The broker works, but not with the login of the connection."""
+
+
+def address(host: str, port: int) -> str:
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
