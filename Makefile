@@ -65,6 +65,7 @@ test-systems: $(TOOLS) browser
 	@$(BIN)/python -m engine lab fetch kafka --into $(VENV)/servers || [ "$$CI" != true ]
 	@.ci/package memcached memcached 'the test of the example plug-in'
 	@.ci/package default-jdk-headless javac 'the tests of stacks'
+	@.ci/package maven mvn 'the test of Spring Boot'
 	@.ci/package kubernetes-client kubectl 'the tests of the kubernetes driver' kubernetes-client
 	@.ci/package prometheus promtool 'the test of alerts'
 	@.ci/package prometheus-alertmanager prometheus-alertmanager 'the test of alerts'

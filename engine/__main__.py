@@ -250,6 +250,8 @@ def discover(arguments: Any) -> int:
             print(f"  entry address: {service.entry}")
         if discovered.other_ports:
             print(f"  other ports: {', '.join(map(str, discovered.other_ports))}")
+        if discovered.health_paths:
+            print(f"  health paths: {', '.join(discovered.health_paths)}")
         if service.depends_on:
             print(f"  depends on: {', '.join(service.depends_on)}")
         if discovered.missing:

@@ -24,6 +24,9 @@ class DiscoveredService(Schema):
     answers: Annotated[bool, "whether all nodes answered a check"]
     advice: Annotated[str, "what to do if its nodes are out of reach"]
     other_ports: Annotated[list[int], "ports of its nodes that are not offered, such as those of metrics"]
+    health_paths: Annotated[
+        list[str], "health paths of Spring Boot's Actuator that answer; `service` has the first"
+    ]
     registered: Annotated[int | None, "id of the service if it was added already"]
 
 

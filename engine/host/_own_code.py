@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from itertools import islice, pairwise
 from pathlib import Path
+from typing import NamedTuple
 
 import psutil
 
@@ -51,6 +52,32 @@ class _Process:
             return file.read(MAX_READ)
 
 
+class JavaCommand(NamedTuple):
+    """How a JVM was started. `options` stand before the main class or `jar`, and `arguments` after it."""
+
+    process: _Process
+    main: str
+    class_path: list[Path]
+    jar: str = ""  # the name of the file after -jar
+    options: Sequence[str] = ()
+    arguments: Sequence[str] = ()
+
+    @property
+    def own_entries(self) -> list[Path]:
+        """The folders of the class path, and its jar with the main class."""
+        if self.jar:
+            return self.class_path
+        main = self.main.replace(".", "/") + ".class"
+        jars = (entry for entry in self.class_path if entry.is_file() and main in _classes(entry))
+        return [*filter(Path.is_dir, self.class_path), *islice(jars, 1)]
+
+
+def java_command(pid: int) -> JavaCommand | None:
+    """Returns None for any other program. Raises what `packages` catches."""
+    process = _Process(pid)
+    return _command(process) if os.path.basename(process.words[0]) == "java" else None
+
+
 def _python(process: _Process) -> Iterator[str]:
     """A server is told the application's module. The program itself counts only if it came from no index."""
     words = process.words
@@ -79,7 +106,7 @@ def _python(process: _Process) -> Iterator[str]:
 
 
 def _java(process: _Process) -> Iterator[str]:
-    main, entries = _main_class(process)
+    main, entries = _command(process)[1:3]
     if main.endswith(".java"):
         yield from re.findall(r"^package ([\w.]+)", process.read(main), re.MULTILINE)[:1]
     elif java.is_launcher(main):
@@ -96,14 +123,15 @@ def _java(process: _Process) -> Iterator[str]:
                 return
 
 
-def _main_class(process: _Process) -> tuple[str, list[Path]]:
-    """Returns the class path too."""
+def _command(process: _Process) -> JavaCommand:
     expanded = (
         process.read(w[1:]).replace('"', "").split() if w[:1] == "@" else [w] for w in process.words[1:]
     )
     words = (word for group in expanded for word in group)
     class_path, is_jar = process.environment.get("CLASSPATH", "."), False
+    options: list[str] = []
     for word in words:
+        options.append(word)
         is_jar |= word == "-jar"
         if _TAKES_VALUE.fullmatch(word):
             value = next(words, "")
@@ -112,12 +140,16 @@ def _main_class(process: _Process) -> tuple[str, list[Path]]:
             class_path = word.partition("=")[2]
         elif not word.startswith("-"):
             if is_jar:
-                return _in_manifest(process.path(word)), [process.path(word)]
+                jar = process.path(word)
+                return JavaCommand(
+                    process, _in_manifest(jar), [jar], os.path.basename(word), options, list(words)
+                )
             entries: list[Path] = []
             for entry in map(process.path, class_path.split(":")):
                 entries += sorted(entry.parent.glob("*.jar")) if entry.name == "*" else [entry]
-            return word if word.endswith(".java") else word.rpartition("/")[2], entries
-    return "", []
+            main = word if word.endswith(".java") else word.rpartition("/")[2]
+            return JavaCommand(process, main, entries, "", options, list(words))
+    return JavaCommand(process, "", [])
 
 
 def _in_manifest(jar: Path) -> str:

@@ -14,12 +14,13 @@ from engine.host import _socket_owners, host_names, listening, networks, process
 from engine.host._call_record import Connect, Listener, Record
 from engine.host.listening import EVERYWHERE
 from engine.host.segments import packed
-from engine.inspection import _backends
+from engine.inspection import _backends, _spring
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.sources import processes as of_processes
 from engine.inspection.sources.containers import Containers
 from engine.target import Node, split_address
 
+MAX_JAVA_DEPTH = 4  # of the processes of a service, in which a JVM is looked for: it may be a script's child
 _HOST_NAME = re.compile(r"[a-z0-9_][a-z0-9_.-]{0,252}")
 
 
@@ -115,7 +116,12 @@ class Places:
         )
 
     def configured(self, pids: Sequence[int]) -> Iterator[Connect]:
-        """Yields the Unix sockets that a web server passes requests to, which needs no traffic."""
+        """Yields the Unix sockets that a web server passes requests to, and what Spring Boot's settings name.
+
+        That needs no traffic.
+        """
+        for pid in pids[:MAX_JAVA_DEPTH]:
+            yield from self._of_spring(pid)
         for pid in pids[:1] if self._record.listeners else ():
             for path in _backends.sockets_of(pid):
                 network = networks.home(pid)
@@ -126,6 +132,21 @@ class Places:
                         and _backends.is_same_socket(pid, path, each.path)
                     ):
                         yield Connect([pid], network, each.host)
+
+    def _of_spring(self, pid: int) -> Iterator[Connect]:
+        """Leaves out local addresses without a server, as of a feature that is turned off."""
+        for host, port in _spring.of_process(pid).calls:
+            number, key = packed(host), (pid, host)
+            if not number and key not in self._looked_up:
+                self._looked_up[key] = host_names.look_up(*key)
+            for address in sorted([number] if number else self._looked_up[key], key=lambda a: (len(a), a))[
+                :1
+            ]:
+                connect = Connect(
+                    [pid], networks.home(pid), str(ip_address(address)), port, "" if number else host
+                )
+                if not self.is_refused(connect):
+                    yield connect
 
     def endpoints(self, connect: Connect) -> list[Endpoint]:
         """Returns those of the called server, as discovery has them. A Unix socket stands for all ports of its server."""

@@ -9,8 +9,10 @@ from engine.host import listening, processes
 from engine.inspection import _places, discovery
 from engine.inspection.discovery import Discovered
 from engine.inspection.endpoint import Endpoint
+from engine.inspection.protocols import answered, healthy_pages
 from engine.inspection.sources import processes as of_processes
 from engine.inspection.sources.containers import Containers
+from engine.json_object import Json
 from engine.target import Target
 
 
@@ -32,6 +34,13 @@ def serving(url: str) -> Discovered:
         return replace(found, service=service, missing=(), answers=True)
     name = f"service-{node.port}" if not node.host.strip("0123456789.") or ":" in node.host else node.host
     return Discovered(replace(plain, name=name, nodes=(replace(node, name=name),)), "Address", node.address)
+
+
+def health_pages(service: Target) -> list[Json]:
+    """The pages that the settings of its process name and that answer well, as fields of its connection."""
+    node = service.nodes[0]
+    pages = next((endpoint.health_pages for endpoint in _endpoints(node.host, node.port)), ())
+    return answered(healthy_pages(node.address, service.connection, pages)) if pages else []
 
 
 def _endpoints(host: str, port: int) -> list[Endpoint]:

@@ -35,7 +35,7 @@ class Discovered:
     `source` says where it was found, `about` what runs there, `project` what it belongs to; `missing` are fields that
     only people know. `answers` tells whether its nodes answered a check, and `advice` what to do if they are out of
     reach. `other_ports` are ports of its nodes that no service is offered for, such as those of metrics.
-    `calls` are the addresses that a worker is connected to.
+    `calls` are the addresses that a worker is connected to. `health_paths` are those of Actuator that answer.
     """
 
     service: Target
@@ -47,6 +47,7 @@ class Discovered:
     advice: str = ""
     other_ports: tuple[int, ...] = ()
     calls: tuple[str, ...] = ()
+    health_paths: tuple[str, ...] = ()
 
     def document(self) -> Json:
         """As it is registered; the environment and its limits stay as they are."""
@@ -58,6 +59,7 @@ class Discovered:
             "missing": list(self.missing),
             "other_ports": list(self.other_ports),
             "calls": list(self.calls),
+            "health_paths": list(self.health_paths),
         }
         return {**vars(self), **lists, "service": self.document()}
 
@@ -262,6 +264,9 @@ def _service(name: str, group: Group, needed: Sequence[Target], sources: Mapping
         for number, (endpoint, _) in enumerate(group, 1)
     ]
     connection = build(Connection, spoken.connection)
+    health_ports = {page.get("port") for endpoint, _ in group for page in endpoint.health_pages[:1]}
+    if connection.port and len(health_ports) > 1:  # one port can't stand for all nodes
+        connection = replace(connection, port=None, path="", port_only=True)
     behind = next((other.connection for other in needed if other.kind == spoken.kind), None)
     if first.balances and behind and not connection.user:
         connection = replace(connection, user=behind.user, database=behind.database)
@@ -279,6 +284,7 @@ def _service(name: str, group: Group, needed: Sequence[Target], sources: Mapping
         missing=tuple(name for name in spoken.missing if name != "user" or not connection.user),
         answers=all(spoken.well for _, spoken in group),
         project=first.project,
+        health_paths=spoken.health_paths if connection.path else (),
         calls=tuple(sorted({call for e, _ in group if not e.address for call in e.calls if ":" in call})),
         advice=next(
             (e.advice for e, spoken in group if e.advice and not (spoken.well or spoken.missing)), ""

@@ -46,6 +46,7 @@ class Endpoint:
     node: str = ""  # its name in its cluster, if that tells one
     # Where its node listens and is connected to. None if that can't be seen, or if its `group` is more than a guess.
     sockets: frozenset[str] | None = None
+    health_pages: tuple[Json, ...] = ()  # fields of the connection that its settings suggest, the best first
 
     @property
     def key(self) -> str:

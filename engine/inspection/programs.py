@@ -109,11 +109,15 @@ def _names(word: str) -> tuple[str, str]:
 
 
 def service_name(
-    program: str, words: Sequence[str], folder: str = "", environment: Mapping[str, str] | None = None
+    program: str,
+    words: Sequence[str],
+    folder: str = "",
+    environment: Mapping[str, str] | None = None,
+    built_as: str = "",
 ) -> str:
     """What people may call the service: its application, script, package or directory, or else the program.
 
-    `folder` is the working directory of the process.
+    `folder` is the working directory of the process. `built_as` is a name that its files give it.
     """
     if name := _name_in_pm2(environment or {}):
         return name
@@ -129,6 +133,7 @@ def service_name(
         *map((environment or {}).get, NAMING),
         given and given[1],
         known != "http" and known,
+        built_as,
         application and _telling(application[1].split(".")),
         INTERPRETERS.fullmatch(program) and _script(words[1:], folder),
         _package(folder),

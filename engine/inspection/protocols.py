@@ -33,6 +33,7 @@ SILENT_TURNS = 15  # without any answer, after which the silent ports are given 
 DEADLINE = 10.0  # seconds for all ports
 GREETING_TIMEOUT = 0.1  # seconds in which a server that speaks first does so
 HEALTH_PATHS = ("/health", "/healthz", "/-/healthy", "/ready", "/status", "/ping", "/actuator/health")
+IS_UP = {"json": "status == 'UP'"}
 MISSING = {  # fields that people are asked for, by the one that an answer names
     "user": ("user", "password"),
     "password": ("password",),
@@ -47,7 +48,7 @@ class Spoken:
     """What a port speaks. `connection` is how it is reached; `missing` are fields of it that only people know.
 
     `heard` tells whether it takes connections, and `auxiliary` what its pages show of its purpose. `cluster` is
-    what the node calls its cluster, if it tells.
+    what the node calls its cluster, if it tells. `health_paths` are those of its settings that answered well.
     """
 
     kind: str
@@ -57,6 +58,7 @@ class Spoken:
     heard: bool = False
     auxiliary: Auxiliary = Auxiliary.NO
     cluster: str = ""
+    health_paths: tuple[str, ...] = ()
 
     @property
     def rank(self) -> int:
@@ -111,6 +113,8 @@ async def recognize(endpoints: Sequence[Endpoint]) -> list[tuple[Endpoint, Spoke
 def _silent(endpoint: Endpoint) -> Spoken:
     if not endpoint.address:
         return Spoken(WORKER, well=True)
+    if endpoint.health_pages:
+        return Spoken("http", {**endpoint.connection, **endpoint.health_pages[0]})
     kind = endpoint.kind or "tcp"
     return Spoken(kind, _connection(kind, endpoint), () if endpoint.port else ("port",))
 
@@ -267,6 +271,9 @@ async def _web(endpoint: Endpoint) -> Spoken:
     """HTTP with the first path that answers well, gRPC, or else the port alone."""
     connection, answer = await _settle("http", endpoint.address, endpoint.connection)
     spoken = replace(_spoken("http", connection, answer), heard=True)
+    if pages := await healthy_pages(endpoint.address, build(Connection, connection), endpoint.health_pages):
+        paths = tuple(page["path"] for page in pages if page.get("port") == pages[0].get("port"))
+        return Spoken("http", {**connection, **pages[0]}, well=True, heard=True, health_paths=paths)
     if spoken.well or "password" in spoken.missing:
         return spoken
     if answer.field == "http2":
@@ -277,6 +284,13 @@ async def _web(endpoint: Endpoint) -> Spoken:
         if (await _settle("http", endpoint.address, reached))[1].health is Health.UP:
             return Spoken("http", reached, well=True, heard=True)
     return spoken if answer.health is Health.FAILING else Spoken("tcp", endpoint.connection, heard=True)
+
+
+async def healthy_pages(address: str, connection: Connection, pages: Sequence[Json]) -> list[Json]:
+    """Those that answer as Actuator does when all is well. A login page may answer 200 at any path."""
+    nodes = (Node("", address, kind="http", connection=connection.over(page | IS_UP)) for page in pages)
+    answers = await asyncio.gather(*(ask(probe_for("http"), node, DEADLINE, views=False) for node in nodes))
+    return [page for page, answer in zip(pages, answers, strict=True) if answer.health is Health.UP]
 
 
 def best(candidates: Iterable[tuple[Endpoint, Spoken]]) -> tuple[Endpoint, Spoken]:

@@ -7,12 +7,14 @@ from urllib.parse import urljoin
 from engine.errors import Unreachable
 from engine.experiment import journeys
 from engine.host.processes import is_local
+from engine.inspection import _serving
 from engine.inspection.checks import unreachable
 from engine.inspection.protocols import HEALTH_PATHS
 from engine.journeys import templates, trial
 from engine.journeys.sites import split_url
 from engine.json_object import Json
 from engine.target import Target
+from engine.text import join
 from engine.wire.words import without_secrets
 
 MAX_REDIRECTS = 10
@@ -31,7 +33,7 @@ class FrontPage(NamedTuple):
 def find(service: Target, *, may_look_around: bool) -> FrontPage:
     """Follows redirects within the service. With `may_look_around`, a page that fails gives way to a usual health page.
 
-    Raises Unreachable.
+    Actuator's health page replaces the start page, and any page that fails. Raises Unreachable.
     """
     notes: tuple[str, ...] = ()
     if service.connection.tls and is_local(service.nodes[0].host) and _has_unknown_certificate(service):
@@ -40,6 +42,8 @@ def find(service: Target, *, may_look_around: bool) -> FrontPage:
     given = service.connection.path or "/"
     path, answer = _follow(service, given)
     status = answer.status or 0
+    if (given == "/" or status >= 300) and (pages := _serving.health_pages(service)):
+        return _of_actuator(service, pages, path, status, notes)
     if status >= 500:
         raise Unreachable(f"{answer.url} answers {status}.", "Fix the application, or enter another page.")
     if status < 300:  # a query, such as the way back from a login, may be valid only once
@@ -52,6 +56,20 @@ def find(service: Target, *, may_look_around: bool) -> FrontPage:
     note = f"{without_secrets(answer.url)} answers {status}, which counts as healthy. Set `path` to a better page."
     checked = with_connection(service, path=_plain(path), status=[str(status)])
     return FrontPage(checked, _request(path) | {"status": status}, False, (*notes, note))
+
+
+def _of_actuator(
+    service: Target, pages: list[Json], path: str, status: int, notes: tuple[str, ...]
+) -> FrontPage:
+    best = pages[0]
+    if others := [page["path"] for page in pages[1:] if page.get("port") == best.get("port")]:
+        notes += (f"{service.name} is checked at {best['path']}. For `path`, it also offers {join(others)}.",)
+    is_health = status >= 300 and "port" not in best
+    request = _request(best["path"] if is_health else path)
+    is_good = is_health or status < 300
+    return FrontPage(
+        with_connection(service, **best), request if is_good else request | {"status": status}, is_good, notes
+    )
 
 
 def _request(path: str) -> Json:

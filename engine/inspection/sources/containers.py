@@ -14,7 +14,7 @@ from engine.drivers._docker.reach import Reach, tcp_ports
 from engine.errors import Unreachable
 from engine.host import callers, networks
 from engine.host.processes import tree
-from engine.inspection import workers
+from engine.inspection import _spring, workers
 from engine.inspection.balancers import routes_of
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.logins import logins
@@ -23,7 +23,7 @@ from engine.inspection.sources import DEADLINE, Source
 from engine.inspection.sources.processes import BALANCERS
 from engine.inspection.traffic import port_names
 from engine.json_object import Json
-from engine.target import WORKER
+from engine.target import WORKER, split_address
 
 COMPOSE = "com.docker.compose."  # begins the labels by which compose knows its containers
 SWARM_SERVICE = "com.docker.swarm.service.name"
@@ -58,6 +58,7 @@ def _inspected(api: Any, container: Json) -> Json:
             pids = [process["pid"] for process in tree(pid)]
             seen = {"Listens": networks.listening(pids, pid), "Calls": callers.calls_of(pids, pid)}
             seen["Routes"] = next(filter(None, map(routes_of, pids)), {})
+            seen["Spring"] = next((b for b in map(_spring.of_process, pids) if b != _spring.Boot()), None)
     ports.update(seen.get("Listens", ()))
     if not any(network.get("IPAddress") for network in container["NetworkSettings"]["Networks"].values()):
         ports = set()
@@ -108,7 +109,13 @@ def _endpoints(container: Any, reach: Reach) -> Iterator[Endpoint]:
         outward = [call for call in container["Calls"] if not call.startswith(("127.", "[::1]"))]
         calls = frozenset(_calls(container | {"Calls": outward}))
         member = replace(member, sockets=calls.union(listens, published))
+    boot = container.get("Spring") or _spring.Boot()
     for address, port in addresses:
+        beside = {
+            n: split_address(at)[1]
+            for at, n in addresses
+            if split_address(at)[0] == split_address(address)[0]
+        }
         yield replace(
             member,
             address=address,
@@ -119,7 +126,8 @@ def _endpoints(container: Any, reach: Reach) -> Iterator[Endpoint]:
             balances=not programs.isdisjoint(BALANCERS),
             route=container.get("Routes", {}).get(port),
             inside=port,
-            port_name=named.get(port, ""),
+            port_name=(named | boot.port_names()).get(port, ""),
+            health_pages=boot.health_pages(port, beside),
             software=image,
             logins=logins(environment),
         )

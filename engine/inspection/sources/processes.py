@@ -16,7 +16,7 @@ from engine.host import callers, listening, processes
 from engine.host.listening import Server
 from engine.host.managers import pm2
 from engine.host.ports import is_among
-from engine.inspection import _socket_calls, workers
+from engine.inspection import _socket_calls, _spring, workers
 from engine.inspection._backends import backends_of
 from engine.inspection.balancers import MAX_CONFIGURATION as MAX_CONFIGURATION
 from engine.inspection.balancers import routes_of
@@ -119,10 +119,15 @@ def _offered(server: Server) -> bool:
 def _endpoints(
     server: Server, unit: Unit | None, is_wanted: Callable[[int], bool] | None = None
 ) -> Iterator[Endpoint]:
+    boot = _boot(server)
     calls = frozenset() if server.program in OBSERVERS else frozenset(server.calls | _configured(server))
+    calls |= _calls_of(boot)
     folder, environment = _surroundings(server.pid)
-    name = _unit_name(unit) or service_name(server.program, server.words, folder, environment)
+    name = boot.name or _unit_name(unit) or _program_name(server, boot, folder, environment)
     named, routes = port_names(server.words, environment), routes_of(server.pid) if server.pid else {}
+    named |= boot.port_names()
+    held = [split_address(at)[1] for at in listening.addresses([server.pid])] if boot.health_paths else []
+    reached = {port: port for port in held if (is_wanted or may_ask)(port)}
     sockets = _sockets(server) if server.pid else None
     for address in server.listens:
         port = split_address(address)[1]
@@ -143,7 +148,22 @@ def _endpoints(
                 logins=logins(environment),
                 route=routes.get(port),
                 sockets=sockets,
+                health_pages=boot.health_pages(port, reached),
             )
+
+
+def _boot(server: Server) -> _spring.Boot:
+    return _spring.of_process(server.pid) if server.program == "java" else _spring.Boot()
+
+
+def _program_name(server: Server, boot: _spring.Boot, folder: str, environment: dict[str, str]) -> str:
+    return service_name(server.program, server.words, folder, environment, boot.built_as)
+
+
+def _calls_of(boot: _spring.Boot) -> frozenset[str]:
+    """A pool may open its first connection only for the first request."""
+    hosts = (("127.0.0.1" if host == "localhost" else host, port) for host, port in boot.calls)
+    return frozenset(listening.reached(host, port) for host, port in hosts if may_ask(port))
 
 
 def _sockets(server: Server) -> frozenset[str]:
@@ -166,8 +186,9 @@ def _calls(caller: Server) -> frozenset[str]:
 
 
 def _worker(caller: Server, unit: Unit | None) -> Endpoint:
-    named = service_name(caller.program, caller.words, *_surroundings(caller.pid))
-    name = _unit_name(unit) or workers.worker_name(named, caller.words)
+    boot = _boot(caller)
+    named = _program_name(caller, boot, *_surroundings(caller.pid))
+    name = boot.name or _unit_name(unit) or workers.worker_name(named, caller.words)
     match = workers.lasting_part(caller.words)
     return Endpoint(
         service=name,
@@ -178,7 +199,7 @@ def _worker(caller: Server, unit: Unit | None) -> Endpoint:
         program=caller.program.partition(" ")[0].partition(":")[0].lstrip("["),  # without its title
         kind=WORKER,
         driver=_unit_driver(unit) if unit else {"process": _found_by(caller.pid, match)},
-        calls=_calls(caller),
+        calls=_calls(caller) | _calls_of(boot),
     )
 
 
