@@ -195,6 +195,7 @@ class Fault(TypedDict):
     untested: Annotated[NotRequired[str], "why it did not test what it is for; empty if it did"]
     effect: Annotated[NotRequired[str], "what was measured at the target so far; empty if not measured"]
     own_wait: Annotated[NotRequired[float], "seconds that the rollback waited for a supervisor in vain"]
+    lasted: Annotated[NotRequired[dict[str, float]], "seconds, for each node on which it ended early"]
     observed: Annotated[NotRequired[dict[str, Any]], "by node, the raw data of the measurement `restarts`"]
     records: Annotated[list[str], "the rollback records"]
     links: Annotated[NotRequired[list[list[str]]], "blocked, as pairs: from, to"]

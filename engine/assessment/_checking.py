@@ -83,6 +83,8 @@ def _outcomes(kind: str, observation: Observation, history: History) -> list[Out
     outcomes = [returned] if isinstance(returned, Outcome) else list(returned or ())
     if not all(isinstance(outcome, Outcome) for outcome in outcomes):
         raise TypeError("check must return Found, Clear, NotMeasured or None")
+    if observation.fault.ended_by_restart:  # the rest of the fault might have shown the weakness
+        return [outcome for outcome in outcomes if not isinstance(outcome, Clear)]
     return outcomes
 
 

@@ -16,6 +16,8 @@ MAX_EXCERPTS = 3  # of each type
 MAX_ERROR = 160  # characters of a logged error in `cause`
 LAST_WORDS = 4.0  # seconds between an exit and the time at which its last log lines were read
 STILL_FAILING = 2.0  # seconds after a rollback, from which on an error is no longer one of the fault
+FAILURES = ("Killing", "Evicted", "FailedPreStopHook", "Unhealthy", "BackOff")  # reasons of events
+STOPPING = ("Stopping container", "PreStopHook")  # how the events of a deleted pod begin
 LEVELS = ("error", "warning", "info")
 
 
@@ -53,7 +55,10 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     telling = _telling(finding, observation, exits, stacks, logs)
     source = next((each for each in telling if each.location), telling[0] if telling else None)
     sources = sorted([*stacks, *logs], key=lambda each: (each is not source, each not in telling))
-    evidence = _limited([*map(_exit, exits), *(each.excerpt for each in sources), *responses])
+    events = _events(observation, finding.service)
+    evidence = _limited([*events, *map(_exit, exits), *(each.excerpt for each in sources), *responses])
+    if finding.kind == "liveness-restart":  # its cause is in the pod's spec
+        return replace(finding, evidence=evidence)
     finding = replace(
         finding,
         evidence=evidence,
@@ -145,6 +150,16 @@ def _exit(row: Json) -> Excerpt:
         "" if row["back_at"] is None else f", and was back after {text.seconds(row['back_at'] - row['at'])}"
     )
     return Excerpt("exit", row["node"], row["at"], f"{who} {row.get('how') or 'ended'}{back}", row["service"])
+
+
+def _events(observation: Observation, service: str) -> list[Excerpt]:
+    """Returns the Kubernetes events of a failure, the decision to restart first. Routine ones explain nothing."""
+    rows = [row for row in observation.events(service) if row["reason"] in FAILURES]
+    rows = [row for row in rows if observation.has(Trait.DEPLOYS) == row["text"].startswith(STOPPING)]
+    return [
+        Excerpt("event", row["node"], row["at"], f"{row['reason']}: {row['text']}", service, row["count"])
+        for row in sorted(rows, key=lambda row: FAILURES.index(row["reason"]))
+    ]
 
 
 def _responses(finding: Finding, observation: Observation) -> Iterator[Excerpt]:

@@ -32,6 +32,8 @@ def figures(cell: Cell) -> list[str]:
         parts.append(words.count(cell.wrong, "wrong answer"))
     if cell.timeout is not None:
         parts.append(f"{'read ' * cell.is_read_timeout}timeout {figure('timeout')}")
+    elif cell.waited is not None and cell.restarted:
+        parts.append(f"waited {words.seconds(cell.waited)}, until {cell.service} was restarted")
     elif cell.waited is not None:
         parts.append(f"waited > {words.seconds(cell.waited)}")
     if cell.connect_timeout is not None:

@@ -232,7 +232,9 @@ def _with_waits(cell: Cell, hangs: list[Checked]) -> Cell:
             timeouts["timeout"] = []  # some calls may have a timeout, but not all
         if not any(timeouts["timeout"]):
             waited = call_signs.endless_wait(observation) or call_signs.unfinished_wait(observation)
-            cell = replace(cell, waited=waited and round(waited, 3))
+            has_died = bool(waited and observation.calls and observation.calls.died_after == waited)
+            restarted = has_died and any(row["back_at"] for row in observation.exits(cell.service))
+            cell = replace(cell, waited=waited and round(waited, 3), restarted=restarted)
     known = {name: [round(time, 3) for time in times if time is not None] for name, times in timeouts.items()}
     return replace(
         cell,

@@ -79,7 +79,14 @@ class Observation:
     @property
     def circumstance(self) -> str:
         """`while db was down`."""
+        if self.is_deletion:
+            return f"when a pod of {self.dependency} was deleted"
         return questions.named(self.question).circumstance.format(dependency=self.dependency)
+
+    @property
+    def is_deletion(self) -> bool:
+        """Whether a graceful deletion of a pod stood in for a kill."""
+        return self.has(Trait.KILLS) and self.dependency in self.step.deletes_pods_of
 
     @cached_property
     def again(self) -> str:
@@ -173,9 +180,16 @@ class Observation:
 
     def exits(self, service: str, *, workers: bool = False) -> list[Json]:
         """Returns the exits of the service's nodes, from the injection until the next fault."""
+        return [row for row in self._rows("exits", service) if workers or not row.get("worker")]
+
+    def events(self, service: str) -> list[Json]:
+        """Returns the Kubernetes events of the service's pods in the same period."""
+        return [row for row in self._rows("events", service) if "reason" in row]
+
+    def _rows(self, collector: str, service: str) -> list[Json]:
         start = self.fault.injected_at
         end = min((f.injected_at for f in self.result.faults if f.injected_at > start), default=math.inf)
-        rows = [row for row in self.result.measurements.get("exits", ()) if workers or not row.get("worker")]
+        rows = self.result.measurements.get(collector, ())
         return [
             row
             for row in rows
@@ -304,7 +318,7 @@ def _proves_something(seen: Observation) -> bool:
         or any(journey.under.impact == FAILED for journey in seen.journeys)
         or any(row.name == "effect" and row.verdict is Verdict.HELD for row in evidence)
     )
-    is_sound = not fault.untested and fault.state != "stuck"
+    is_sound = (fault.ended_by_restart or not fault.untested) and fault.state != "stuck"
     return bool(seen.journeys and took_effect and is_sound)
 
 

@@ -23,6 +23,7 @@ CHECK = "(check)"  # the key of the step that tells whether the application work
 ENDS_NODES = {
     "kill": "kills",
     "stop": "stops",
+    "scale": "stops",
     "restart": "restarts",
     "rolling-restart": "restarts",
     "deploy": "restarts",
@@ -79,6 +80,7 @@ class Step(JsonObject):
         float | None, "to which a lower load may lengthen a fault; null without a limit"
     ] = 0.0
     only_after: Annotated[tuple[str, ...], "for a repair, the steps that it may follow; empty for all"] = ()
+    deletes_pods_of: Annotated[tuple[str, ...], "services whose pods a kill can only delete gracefully"] = ()
 
     def question(self, fault: str) -> str:
         """What the fault with this id asks; "" for none. Each pulse of a fault, such as f0.2, asks the same."""
@@ -124,6 +126,7 @@ class Step(JsonObject):
     def reach(self) -> str:
         """Says that a step about calls pauses or stops the dependency, which hits all its callers; "" otherwise."""
         kinds = {kind for fault in self.document.get("faults", ()) for kind in fault}
+        kinds |= {"stop"} if "scale" in kinds else set()
         verbs = [f"{kind}s" for kind in ("pause", "stop") if kind in kinds and self.key.startswith(ALL_CALLS)]
         return f"{capitalize(join(verbs))} {self.dependency} itself, for all its callers." if verbs else ""
 
@@ -131,7 +134,8 @@ class Step(JsonObject):
         """The step with the `warning` that is true of its faults."""
         verbs: dict[str, dict[str, None]] = {}  # by service, in order
         for _, verb, service in self.endings:
-            verbs.setdefault(service, {})[verb] = None
+            is_deletion = verb == "kills" and service in self.deletes_pods_of
+            verbs.setdefault(service, {})["deletes" if is_deletion else verb] = None
         if not verbs:
             return replace(self, warning="")
         what = ". ".join(f"{capitalize(join(list(own)))} nodes of {name}" for name, own in verbs.items())

@@ -28,6 +28,7 @@ from engine.assessment.questions import (
     Trait,
     restart_of,
 )
+from engine.drivers import control
 from engine.errors import BadInput, EngineError, Problem, Refused, Unreachable
 from engine.experiment import Experiment, destinations
 from engine.experiment import Step as ExperimentStep
@@ -358,6 +359,9 @@ class _Planner:
                 journeys=scope.renamed(_without_faults(document)),
                 max_duration=min(limits, default=None),
                 longest=round(duration + sum(map(active_limit, faults)), 1),
+                deletes_pods_of=tuple(
+                    name for name in dict.fromkeys(hit) if _only_deletes(scope.known[name])
+                ),
             ).with_warning()
         )
 
@@ -393,6 +397,10 @@ class _Planner:
                     ).with_warning()
                 )
         return found
+
+
+def _only_deletes(service: Target) -> bool:
+    return any(driver.stops_instead("KILL") for node in service.nodes if (driver := control(node)))
 
 
 def _without_faults(document: Json) -> Json:

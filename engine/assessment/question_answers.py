@@ -47,7 +47,7 @@ def _why_spoiled(pulses: Sequence[Fault], result: Result) -> str:
     stalled = sum(max(0.0, min(gap.to, end) - max(gap.from_, start)) for gap in result.unmeasured)
     if stalled >= allowed:
         return f"This machine stalled for {text.seconds(stalled)} of the fault."
-    if all(fault.untested for fault in pulses) or last.untested.startswith("hit "):
+    if all(f.untested and not f.ended_by_restart for f in pulses) or last.untested.startswith("hit "):
         is_cut = any(words in last.untested for words in CUT_SHORT)
         return f"{'The fault did not last' if is_cut else NO_EFFECT}: {last.untested}."
     if failing := _failing_before(start, result):

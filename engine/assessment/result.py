@@ -179,6 +179,7 @@ class Cell(JsonObject):
     ] = field(default_factory=dict)
     partial: Annotated[int, "failed passes with a partial effect, under all faults"] = 0
     wrong: Annotated[int, "successful answers that had lost their content, under all faults"] = 0
+    restarted: Annotated[bool, "whether a restart of the caller ended the wait in `waited`"] = False
 
 
 @dataclass(frozen=True)

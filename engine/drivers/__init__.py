@@ -145,7 +145,12 @@ def driver_for(node: Node, needs: Needs) -> tuple[str, Driver]:
                 why = next(filter(None, map(driver.why_not_offered, wanted)), "")
                 if not why:
                     return name, driver
-    raise Refused(*((f"{node.name}: {why}", "") if why else _why_not(node, ways[0])))
+    if why:
+        raise Refused(f"{node.name}: {why}")
+    for wanted in ways if (own := control(node)) else ():
+        if own and (remedy := own.remedy_for(wanted)):
+            raise Refused(f"The {node.control} driver can't reach inside {node.name} by itself.", remedy)
+    raise Refused(*_why_not(node, ways[0]))
 
 
 def why_not_supported(node: Node, needs: Needs) -> str:

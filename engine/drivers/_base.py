@@ -9,6 +9,7 @@ from engine import parameters
 from engine.errors import BadInput, EngineError, Problem
 from engine.host import _snapshot
 from engine.host._exit_status import Exit
+from engine.json_object import Json
 from engine.parameters import Privilege, build
 from engine.registry import Registry
 from engine.target import Node
@@ -134,6 +135,18 @@ class Driver:
 
     def stops_instead(self, signal: str) -> str:
         """What replaces the signal where only a graceful stop is possible: `pod deleted`. Contacts nothing."""
+        return ""
+
+    def is_replaced(self, node: Node) -> bool:
+        """Whether a manager replaces the node as soon as it stops, so that `stop` can't keep it down."""
+        return False
+
+    def liveness_probe(self, node: Node) -> Json:
+        """The `probe` that may restart the node, and its `patience` in seconds; empty for none. Raises EngineError."""
+        return {}
+
+    def remedy_for(self, capabilities: Sequence[type]) -> str:
+        """The change of its parameters that would give the node these capabilities; "" where none would."""
         return ""
 
     def prepare_signal(self, captured: Captured, signal: str) -> None:

@@ -95,15 +95,20 @@ class Ephemeral(RemoteDriver):
         self, record: Any, seconds: float, together: bool, peers: Sequence[Node] = ()
     ) -> Captured:
         super().prepare_remote(record, seconds, together, peers)
-        uid = self._api().call("GET", self._place)["metadata"]["uid"]
-        return {"uid": uid, "copy": self.ask({"do": "copy", "id": record.id})["copy"]}
+        pod = self._api().call("GET", self._place)
+        copy = self.ask({"do": "copy", "id": record.id})["copy"]
+        return {"uid": pod["metadata"]["uid"], "container": self._target(pod), "copy": copy}
 
     def look_remote(self, record: Any) -> ReadBack:
         return self._gone(record) or super().look_remote(record)
 
     def effect_remote(self, record: Any) -> Effect:
-        gone = self._gone(record)
-        return Effect(False, gone.text) if gone else super().effect_remote(record)
+        pod = self._api().get(self._place)
+        if gone := self._gone_from(pod, record):
+            return Effect(False, gone.text)
+        if pod and _has_ended_with_container(pod, record.captured):
+            return Effect(False, ended=True)
+        return super().effect_remote(record)
 
     def heal_remote(self, record: Any) -> ReadBack:
         if gone := self._gone(record):
@@ -117,9 +122,11 @@ class Ephemeral(RemoteDriver):
         return super().heal_remote(record)
 
     def _gone(self, record: Any) -> ReadBack | None:
+        return self._gone_from(self._api().get(self._place) if record.captured else None, record)
+
+    def _gone_from(self, pod: Object | None, record: Any) -> ReadBack | None:
         if not record.captured:
             return ReadBack(True, "nothing was done in the pod")
-        pod = self._api().get(self._place)
         if pod is None or pod["metadata"]["uid"] != record.captured["uid"]:
             return ReadBack(True, f"the pod {self._place.name} is gone, and the fault with it")
         return None
@@ -176,6 +183,14 @@ class Ephemeral(RemoteDriver):
             "securityContext": {"privileged": True, "runAsUser": 0, "runAsNonRoot": False},
         }
         return {"spec": {"ephemeralContainers": [*earlier, container]}}
+
+
+def _has_ended_with_container(pod: Object, captured: Captured) -> bool:
+    """Rules for packets stay in the pod's network. All other faults end with the container."""
+    if "container" not in captured or "packets" in captured["copy"]["captured"]:
+        return False
+    name, id = captured["container"]
+    return bool(containers.running_id(pod, name) != id)
 
 
 def _entered(pod: Object) -> str:

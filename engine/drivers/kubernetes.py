@@ -12,17 +12,19 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
-from engine.drivers import Driver, Life, RemoteDriver, Selector
+from engine.drivers import REGISTRY, Driver, Life, RemoteDriver, Selector
 from engine.drivers._kubernetes import (
     chaos,
     coming_back,
     containers,
     crash,
+    events,
     logs,
     network,
     nodes,
     pods,
     rights,
+    rollout,
     services,
 )
 from engine.drivers._kubernetes import exec as commands
@@ -159,6 +161,26 @@ class Kubernetes(Driver):
         pod = self._find(api, node)
         logs.follow(api, pod, self._container(pod, node), stream)
 
+    def events(self, node: Node) -> list[events.PodEvent]:
+        api = self._api(quick=True)
+        return events.of_pod(api, self._find(api, node))
+
+    def liveness_probe(self, node: Node) -> Json:
+        pod = self._find(self._api(quick=True), node)
+        return events.liveness_probe(pod, self._container(pod, node))
+
+    def is_replaced(self, node: Node) -> bool:
+        try:
+            return pods.controller(self._find(self._api(quick=True), node)) is not None
+        except EngineError:
+            return True
+
+    def remedy_for(self, capabilities: Sequence[type]) -> str:
+        inside = [cls for name, cls in REGISTRY if name == "pod" or "pod" in cls.beside]
+        if self.agent or self.image or not any(all(issubclass(d, c) for c in capabilities) for d in inside):
+            return ""
+        return "Add `agents: yes` or `image` to the selector of its pods."
+
     def why_not_running(self, node: Node) -> str:
         try:
             pod = self._find(self._api(quick=True), node)
@@ -258,6 +280,25 @@ class Kubernetes(Driver):
 
     def unscaled(self, captured: Captured, mark: str) -> ReadBack:
         return scaling.unscaled(self._api(), captured, mark)
+
+    # Rollout
+
+    def capture_rollout(self, node: Node) -> Captured:
+        api = self._api()
+        pod = self._victim(api, node)
+        return rollout.capture(api, pod, self._container(pod, node))
+
+    def roll_out(self, captured: Captured, mark: str, until: float) -> None:
+        rollout.begin(self._api(), captured, mark, until)
+
+    def rolled_out(self, captured: Captured, lingered: dict[str, float]) -> Effect:
+        return rollout.follow(self._api(), captured, lingered)
+
+    def revert_rollout(self, captured: Captured, mark: str) -> None:
+        rollout.revert(self._api(), captured, mark)
+
+    def rollout_reverted(self, captured: Captured, mark: str) -> ReadBack:
+        return rollout.reverted(self._api(), captured, mark)
 
     # Cordon
 

@@ -7,7 +7,7 @@ from typing import ClassVar, Protocol, runtime_checkable
 from engine.drivers import Driver
 from engine.faults import Fault, Part
 from engine.target import Node
-from engine.target.capabilities import Captured, Effect
+from engine.target.capabilities import Captured, Effect, ReadBack
 
 
 @runtime_checkable
@@ -18,6 +18,17 @@ class ClusterEffects(Protocol):
     def scaled(self, captured: Captured, replicas: int) -> Effect: ...
     def cordoned(self, captured: Captured) -> Effect: ...
     def applied(self, captured: Captured, mark: str) -> Effect: ...
+
+
+@runtime_checkable
+class Rollout(Protocol):
+    """A driver whose nodes belong to a workload that can replace them gradually."""
+
+    def capture_rollout(self, node: Node) -> Captured: ...
+    def roll_out(self, captured: Captured, mark: str, until: float) -> None: ...
+    def rolled_out(self, captured: Captured, lingered: dict[str, float]) -> Effect: ...
+    def revert_rollout(self, captured: Captured, mark: str) -> None: ...
+    def rollout_reverted(self, captured: Captured, mark: str) -> ReadBack: ...
 
 
 @dataclass(frozen=True)

@@ -1,19 +1,21 @@
+import random
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
 from engine.clock import NS, now_ns
-from engine.drivers import _supervision
-from engine.errors import EngineError
-from engine.faults import _ending
+from engine.drivers import Driver, _supervision, control
+from engine.errors import EngineError, Refused
+from engine.faults import Selection, _ending
+from engine.faults._cluster import Rollout
 from engine.faults._managed import _ManagedRestart
 from engine.host._open_requests import OpenRequests
 from engine.parameters import param
-from engine.target import WORKER, Node
-from engine.target.capabilities import Captured, Delayed, Effect
+from engine.target import WORKER, Node, Target, blast_radius
+from engine.target.capabilities import Captured, Delayed, Effect, ReadBack
 from engine.text import join
 
 POLL_INTERVAL = 0.005  # seconds
@@ -25,7 +27,10 @@ MAX_REQUESTS = 500  # that are recorded
 
 @dataclass(frozen=True)
 class Deploy(_ManagedRestart):
-    """Restart the node while it has work open, with the signal and grace time of its manager."""
+    """Restart the node while it has work open, with the signal and grace time of its manager.
+
+    For a pod it is a rollout of its Deployment or StatefulSet, which ends when two pods are replaced.
+    """
 
     after: float = param(0.0, unit="duration", help="Least wait before the signal.", most=10.0)
     wait: float = param(3.0, unit="duration", help="Longest further wait for an open request.", most=10.0)
@@ -36,9 +41,45 @@ class Deploy(_ManagedRestart):
     def line(self, nodes: Sequence[str]) -> str:
         return f"restart {join(nodes)} with work open"
 
+    def line_on(self, names: Sequence[str], nodes: Sequence[Node]) -> str:
+        return f"roll out new pods for {join(names)}" if _are_pods(nodes) else self.line(names)
+
+    @classmethod
+    def accepted_by(cls, driver: type[Driver]) -> bool:
+        return issubclass(driver, Rollout) or super().accepted_by(driver)
+
+    def rehearse(self, target: Target) -> None:
+        for node in self.candidates(target):
+            if isinstance(driver := control(node), Rollout):
+                at_once = driver.capture_rollout(node)["at_once"]
+                if why := blast_radius.why_not_at_once(at_once, target):
+                    raise Refused(why, "Lower maxUnavailable, or raise the max blast radius.")
+                if self.backlog:
+                    raise Refused(f"Can't pause {node.name}: it is a pod.", "Remove `backlog`.")
+                return
+
+    def aim(
+        self, target: Target, leader: str | None, dice: random.Random, busy: Collection[str] = ()
+    ) -> Selection:
+        """One rollout may replace any pod of the service."""
+        selection = super().aim(target, leader, dice, busy)
+        if not _are_pods([piece.node for piece in selection.pieces]):
+            return selection
+        return Selection(selection.pieces[:1], tuple(node.name for node in target.nodes), selection.down[:1])
+
+    def capture(self, driver: Any, node: Node) -> Captured:
+        if isinstance(driver, Rollout):
+            return {"rollout": driver.capture_rollout(node), "observed": {"lingered": {}}}
+        return super().capture(driver, node)
+
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> str:
-        began, supervision, observed = now_ns(), _supervision.of(driver, node, captured), captured["observed"]
+        began, observed = now_ns(), captured["observed"]
         time.sleep(self.after)  # slowed calls need this time to keep requests open
+        if "rollout" in captured:
+            observed["signaled"] = now_ns()
+            driver.roll_out(captured["rollout"], mark, until)
+            return Delayed.by(self.after)
+        supervision = _supervision.of(driver, node, captured)
         if self.backlog:
             driver.pause(captured)
             time.sleep(self.backlog)  # jobs pile up
@@ -73,14 +114,36 @@ class Deploy(_ManagedRestart):
                 return
             time.sleep(POLL_INTERVAL)  # the kernel announces no request of another process
 
+    def follow_outer(self, captured: Captured, hits: int | None, *, is_over: bool) -> bool:
+        """A rollout needs the slowed calls until its pods have ended."""
+        return "rollout" not in captured or "stopped" in captured["observed"]
+
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
+        if "rollout" in captured:
+            progress: Effect = driver.rolled_out(captured["rollout"], captured["observed"]["lingered"])
+            if progress.ended:
+                captured["observed"]["stopped"] = now_ns()
+            return progress
         effect = _ending.restarted(driver, node, captured)
         return replace(effect, ended=bool(effect.holds))
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
+        if "rollout" in captured:
+            driver.revert_rollout(captured["rollout"], mark)
+            return
         if self.backlog:
             driver.unpause(captured)
         super().heal(driver, node, captured, mark)
+
+    def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
+        if "rollout" not in captured:
+            return super().read_back(driver, node, captured, mark)
+        answer: ReadBack = driver.rollout_reverted(captured["rollout"], mark)
+        return answer
+
+
+def _are_pods(nodes: Sequence[Node]) -> bool:
+    return bool(nodes) and all(isinstance(control(node), Rollout) for node in nodes)
 
 
 def _requests_of(node: Node, pid: int) -> OpenRequests | None:

@@ -1,8 +1,9 @@
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import ClassVar, cast
 
+from engine.drivers import driver_for
 from engine.faults._cluster import ClusterEffects, ClusterFault
 from engine.parameters import param
 from engine.target import Node, Target
@@ -34,6 +35,10 @@ class Scale(ClusterFault):
 
     def line(self, nodes: Sequence[str]) -> str:
         return f"scale the workload of {join(nodes)} to {self.replicas}"
+
+    def rehearse(self, target: Target) -> None:
+        for node in self.candidates(target)[:1]:
+            self.capture(cast("CanScale", driver_for(node, self.needs)[1]), node)
 
     def capture(self, driver: CanScale, node: Node) -> Captured:
         return driver.capture_scale(node)

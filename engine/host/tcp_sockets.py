@@ -14,7 +14,7 @@ OPEN = (ESTABLISHED, SYN_SENT, CLOSE_WAIT)  # the states of a socket that its pr
 _QUERY = struct.Struct("=BBxxI")  # family, protocol, states
 _ID = struct.Struct("!HH16s16sI8s")  # ports, addresses, device, cookie
 _INODE = 4 + _ID.size + 16  # its offset in an answer
-_WRITE_QUEUE = _INODE - 8
+_WRITE_QUEUE, _USER = _INODE - 8, _INODE - 4
 _KEEPALIVE_TIMER = 2
 _ANY_COOKIE = b"\xff" * 8
 
@@ -43,15 +43,23 @@ class Sockets:
         return Socket(found.state, found.inode) if found else None
 
     def details(self, ends: Ends) -> Details | None:
+        if (answer := self._ask(ends)) is None:
+            return None
+        (unacknowledged,) = struct.unpack_from("=I", answer, _WRITE_QUEUE)
+        return Details(*_socket(answer), unacknowledged, answer[2] == _KEEPALIVE_TIMER)
+
+    def user(self, ends: Ends) -> int | None:
+        """The uid that has opened the socket."""
+        answer = self._ask(ends)
+        return struct.unpack_from("=I", answer, _USER)[0] if answer else None
+
+    def _ask(self, ends: Ends) -> bytes | None:
         own, other = ends.source.ljust(16, b"\0"), ends.destination.ljust(16, b"\0")
         id = _ID.pack(ends.source_port, ends.destination_port, own, other, 0, _ANY_COOKIE)
         query = _QUERY.pack(ends.family, socket.IPPROTO_TCP, 0) + id
         self._kernel.send(netlink.message(SOCK_DIAG_BY_FAMILY, 0, query))
         kind, answer = next(netlink.messages(self._kernel.recv(4096)))
-        if kind != SOCK_DIAG_BY_FAMILY or answer[1] == LISTEN:
-            return None
-        (unacknowledged,) = struct.unpack_from("=I", answer, _WRITE_QUEUE)
-        return Details(*_socket(answer), unacknowledged, answer[2] == _KEEPALIVE_TIMER)
+        return None if kind != SOCK_DIAG_BY_FAMILY or answer[1] == LISTEN else answer
 
     def open_to(
         self, ports: Collection[int], states: Collection[int] = OPEN

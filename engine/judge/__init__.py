@@ -7,7 +7,16 @@ from pathlib import Path
 from engine import text
 from engine.experiment import Experiment
 from engine.history import in_run
-from engine.judge import _own_load, journeys, load_command, outgoing_calls, probe_recovery, result, untested
+from engine.judge import (
+    _ended_by_restart,
+    _own_load,
+    journeys,
+    load_command,
+    outgoing_calls,
+    probe_recovery,
+    result,
+    untested,
+)
 from engine.judge._measurements import measurements
 from engine.judge.causes import causes
 from engine.judge.consistency import checked
@@ -46,12 +55,21 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     run = load(directory)
     states = run.instruments
     recoveries = {state.name: probe_recovery.recoveries(run, state) for state in states}
-    probes = [probe_recovery.figures(run, state, recoveries[state.name]) for state in states]
+    collected = measurements(run)
+    faults = tuple(
+        _ended_by_restart.marked(
+            run, traffic(fault, run.flows_of(fault.service), run.ns), collected.get("exits", ())
+        )
+        for fault in run.faults
+    )
+    probes = [
+        probe_recovery.figures(run, state, _ended_by_restart.without_recovery(recoveries[state.name], faults))
+        for state in states
+    ]
     services = _services(probes)
     figures = max(services, key=_severity)
     main = next(state for state in states if state.name == figures.probe)
     checks, operations = _checks(run)
-    faults = tuple(traffic(fault, run.flows_of(fault.service), run.ns) for fault in run.faults)
     views = _leader_views(run)
     stated = probe_recovery.naming_probes(
         run, limits(run, recoveries, operations, ending, checks), recoveries
@@ -60,7 +78,7 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     of_calls, by_calls = outgoing_calls.judged(run)
     stated += [*by_journeys, *by_calls, *_steady_states(run, recoveries), *load_command.judged(run)]
     restored = [*([_node_recovery(run, ending)] if run.faults else []), clean(run.faults)]
-    lacking = untested.lacking(run)
+    stated, lacking = _ended_by_restart.uncounted(stated, faults), untested.lacking(run)
     stated, restored = untested.excused(stated, lacking), untested.excused(restored, lacking)
     coverage = [*([measured(run.gaps, run.at(run.end))] if run.gaps else []), *lacking.values()]
     coverage += untested.not_scraped(run)
@@ -116,7 +134,7 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
         health_only=tuple(journeys.health_only(run)),
         own_load=_own_load.measured(run),
         load_output=load_command.output(run),
-        measurements=measurements(run),
+        measurements=collected,
     )
 
 

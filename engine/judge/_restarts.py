@@ -1,7 +1,9 @@
 """The rows of the measurement `restarts`: how each node took `deploy` or `cold-start`."""
 
+import re
 from collections.abc import Sequence
 
+from engine import samples
 from engine.clock import NS
 from engine.journeys import recorded
 from engine.journeys.recorded import BrokenRequest
@@ -14,6 +16,7 @@ NOTICED = NS  # within which a client sees the end of its request
 AFTER_SIGNAL = NS // 50  # a request that ends sooner may have been answered before the signal arrived
 AT_ONCE = NS
 PROLONGED = 3 * NS  # beyond the usual time, a slowed request may rightly exceed a grace time
+NOT_ACCEPTED = re.compile(r"(?i)connection refused|no route to host")
 
 
 def rows(run: Recording) -> list[Json]:
@@ -24,6 +27,7 @@ def rows(run: Recording) -> list[Json]:
             "service": event.get("service", run.target.name),
             "node": node,
             **(_shutdown(run, observed) if "signaled" in observed else observed),
+            **(_rollout(run, id, observed) if "lingered" in observed and "signaled" in observed else {}),
         }
         for id, event in events.items()
         for node, observed in event["observed"].items()
@@ -56,6 +60,33 @@ def _shutdown(run: Recording, observed: Json) -> Json:
         if last_seen >= signaled + AFTER_SIGNAL
     )
     return {**row, "finished": finished, "cut_off": [request["status"] for request in cut]}
+
+
+def _rollout(run: Recording, id: str, observed: Json) -> Json:
+    """Counts what users of the Service lost until the rollback was over, which is a rollout too.
+
+    The server may rightly close an idle connection as a request arrives, so a reset does not count.
+    """
+    fault = next(fault for fault in run.faults if fault.id == id)
+    start, end = observed["signaled"], run.end if fault.healed_at is None else run.ns(fault.healed_at)
+    passes = recorded.measured(run.passes)
+    passes = passes[(passes["scheduled"] + passes["latency"] >= start) & (passes["scheduled"] < end)]
+    broken: list[BrokenRequest] = list(LineTail(run.directory / recorded.BROKEN).read())
+    failed_before = {(r["journey"], r["status"]) for r in broken if start - 2 * NS < r["ended"] < start}
+    errors = samples.strings(run.directory / recorded.ERRORS)
+    lost = passes[passes["status"] == Status.CONNECTION]
+    return {
+        "lingered": sorted(observed["lingered"].values()),
+        "passes": len(passes),
+        "failed": int((passes["status"] != Status.OK).sum()),
+        "refused": sum(bool(NOT_ACCEPTED.search(errors[int(number)])) for number in lost["error"]),
+        "cut_off": [
+            request["status"]
+            for request in broken
+            if start <= request["ended"] < end
+            and (request["journey"], request["status"]) not in failed_before
+        ],
+    }
 
 
 def _accepted(broken: Sequence[BrokenRequest], seen: Sequence[Sequence[int]]) -> list[BrokenRequest]:

@@ -66,6 +66,7 @@ class Fault(JsonObject):
     effect: Annotated[str, "what was measured at the target while it was active; empty if not measured"] = ""
     own_wait: Annotated[float, "how long the rollback waited for a supervisor in vain"] = 0.0
     service: Annotated[str, "whose nodes it hit; empty for the target"] = ""
+    ended_by_restart: Annotated[bool, "whether the restart of a node ended it, which is no recovery"] = False
 
     @property
     def late(self) -> float:

@@ -6,13 +6,14 @@ It is told what passes, and knows no sockets. Times are monotonic nanoseconds.
 import os
 import re
 from array import array
-from base64 import b64encode
+from base64 import b64decode, b64encode
 from collections import deque
 from enum import IntEnum
 from typing import TypedDict
 
 from engine.clock import NS
 from engine.host.processes import Identity
+from engine.json_object import Json
 from engine.proxy._exits import GRACE, Exits
 from engine.proxy._silenced import Silence
 from engine.proxy.calls import BLOCKING, MAX_GAP, TURN, Calls
@@ -58,6 +59,14 @@ class Reading(TypedDict):
     ended: str  # FIELDS integers of 64 bits for each call, in base64
     waiting: str  # likewise, up to `now`; and calls that were just given up, whose process may yet exit
     silences: list[Silence]  # the connections that `half-open` has hit
+
+
+def as_died(last: Json) -> Json:
+    """Returns the reading that follows the last one of a meter that has ended together with its caller."""
+    ended, waiting = array("q", b64decode(last["ended"])), array("q", b64decode(last["waiting"]))
+    for i in range(FIELDS - 1, len(waiting), FIELDS):
+        waiting[i] = waiting[i] if waiting[i] == Outcome.UNTIMED else Outcome.DIED
+    return {**last, "ended": b64encode(ended + waiting).decode(), "waiting": ""}
 
 
 class Meter:

@@ -6,7 +6,7 @@ The ways to outgoing calls stand as long, and measure these calls.
 
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
@@ -23,6 +23,7 @@ from engine.faults._requests import _RequestFault
 from engine.faults._standing_calls import StandingCalls
 from engine.faults._standing_redirect import NAME, StandingRedirect
 from engine.json_object import Json
+from engine.proxy.meter import as_died
 from engine.run.heartbeat import INTERVAL
 from engine.run.reporter import Reporter
 from engine.target import Node, Target
@@ -52,6 +53,7 @@ class Redirects:
         self.on_calls: OnCalls = lambda node, to, readings: None
         self._followers: list[threading.Thread] = []
         self._encrypted: set[str] = set()  # the destinations to which TLS was seen
+        self._restoring: set[str] = set()  # ids of the records that have ended with their node
         self._over = threading.Event()
         self._closed = threading.Event()
 
@@ -77,24 +79,46 @@ class Redirects:
             ]
         records = [future.result() for future in work]
         self._followers = [
-            threading.Thread(target=self._follow, args=[record, name], daemon=True)
-            for record, (name, _) in zip(records, calls, strict=True)
+            threading.Thread(target=self._follow, args=[record, node, name], daemon=True)
+            for record, (name, (node, _)) in zip(records, calls, strict=True)
         ]
         for follower in self._followers:
             follower.start()
         for text in dict.fromkeys(record.text for record in records if record.text):
             self._note("info", text)
 
-    def _follow(self, record: UndoRecord, service: str) -> None:
+    def _follow(self, record: UndoRecord, node: Node, service: str) -> None:
         """Passes on the readings of one node's calls, for the last time when the run is over."""
         to, last = Destination.read(record.params["to"]).name, False
+        latest: Sequence[Json] = ()
         while not last:
             last = self._over.is_set()
-            if readings := undo.effect(record).calls:
+            effect = undo.effect(record)
+            if readings := [as_died(each) for each in latest] if effect.ended else effect.calls:
+                latest = () if effect.ended else readings
                 if any(reading.get("tls") for reading in readings):
                     self._encrypted.add(to)
                 self.on_calls(record.node_name, to, [{**reading, "service": service} for reading in readings])
+            if effect.ended:
+                record = self._stand_again(record, node, service)
             self._over.wait(READ_INTERVAL)
+
+    @property
+    def is_restoring(self) -> bool:
+        """Whether the calls of a restarted node are not measured again yet."""
+        return bool(self._restoring)
+
+    def _stand_again(self, ended: UndoRecord, node: Node, service: str) -> UndoRecord:
+        """An ephemeral container ends with the node's container, so the new container needs another one."""
+        self._restoring.add(ended.id)
+        record, (fault, _, _) = ended, undo.parts(ended)
+        while record is ended and not self._over.wait(READ_INTERVAL):
+            with suppress(EngineError):  # the node is not back, or its fault is not rolled back
+                undo.heal(self._state, ended.id)
+                if not undo.exists(self._state, ended.id):
+                    record = self._stand(_standing_calls.NAME, node, fault, 0.0, service)
+        self._restoring.discard(ended.id)
+        return record
 
     def refuse_encrypted(self, experiment: Experiment) -> None:
         """Raises Refused where a fault must read requests, and the calls so far have used TLS."""

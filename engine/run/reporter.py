@@ -57,6 +57,7 @@ class Reporter:
             links=[list(pair) for pair in window.selection.links],
             **({"service": window.step.service} if window.step.service else {}),
             **({"observed": window.observed} if window.state == "healing" and window.observed else {}),
+            **({"lasted": {node: round(t, 6) for node, t in window.lasted.items()}} if window.lasted else {}),
             **({"active_at": round(self.at(), 6)} if window.state == "active" else {}),
         )
         self.log.flush()

@@ -466,7 +466,8 @@ class _Run:
                 self.tick()
                 self.end_surge_if_due()
                 is_back = now_ns() >= begin + stable * 1e9 + longer and self._is_as_before(stable, begin)
-                if is_back and self.injector.stays_up:
+                is_measured = not (self.injector.held and self.redirects.is_restoring)
+                if is_back and self.injector.stays_up and is_measured:
                     return True
                 time.sleep(EMIT_INTERVAL)  # until more checks have ended
             return is_back

@@ -22,6 +22,7 @@ def use(post: Post) -> None:
 def post(host: str, message: Mapping[str, object], seconds: float) -> Any:
     if _post is None:
         raise Unreachable(
-            f"The agent of {host} is only available in chaosboard.", "Use chaosboard, or the ssh driver."
+            f"The agent of {host} needs a board.",
+            "Run this on the board, or use `image` for a pod and the ssh driver for a host.",
         )
     return _post(host, message, seconds)

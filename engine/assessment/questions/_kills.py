@@ -1,6 +1,8 @@
 from engine.assessment.questions import FAILOVER, Asking, Scenario, Subject
+from engine.drivers import control
 from engine.experiment.until import Until
 from engine.json_object import Json
+from engine.target import Target
 
 RECONNECT = 15.0  # seconds that callers get to follow a failover
 
@@ -10,3 +12,10 @@ def kills(subject: Subject, nodes: str, usual: float, until: Until) -> list[Scen
     ways: list[Json] = [{"nodes": nodes, "keep_down": True}, {"nodes": nodes}]
     longest = max(FAILOVER, round(subject.failover + RECONNECT))
     return [[Asking("kill", parameters, usual, longest, until)] for parameters in ways]
+
+
+def stopping(service: Target) -> tuple[str, Json]:
+    """Returns the fault that keeps all nodes down, with its parameters. A workload replaces a stopped pod."""
+    if any(driver.is_replaced(node) for node in service.nodes[:1] if (driver := control(node))):
+        return "scale", {"nodes": "one", "replicas": 0}
+    return "stop", {"nodes": "all"}

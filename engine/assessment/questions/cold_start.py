@@ -2,6 +2,7 @@ from collections.abc import Iterator
 
 from engine import kinds
 from engine.assessment.questions import Asking, Question, Scenario, Subject, Trait
+from engine.assessment.questions._kills import stopping
 from engine.drivers._calls_in_kernel import is_loopback
 from engine.drivers._supervision import can_refuse_first_call
 from engine.errors import Refused
@@ -42,9 +43,9 @@ def _outages(subject: Subject, caller: Target) -> Iterator[Asking]:
     links = [node.upstream for node in service.nodes]
     if not any(links) and all(map(can_refuse_first_call, caller.nodes)):
         yield Asking("partition", {**subject.calls, "answer": "reset"}, 0, LONGEST_OUTAGE)
-    own = Asking("stop", {"nodes": "all"}, 3, LONGEST_OUTAGE, service=service.name)
+    own = Asking(*stopping(service), 3, LONGEST_OUTAGE, service=service.name)
     if all(links):
-        yield own._replace(kind="reset", usual=0)
+        yield own._replace(kind="reset", parameters={"nodes": "all"}, usual=0)
     if _may_swap_addresses(service, caller):
         return
     # A cluster whose nodes were all stopped may not form again by itself.

@@ -9,10 +9,14 @@ DELAY = "150ms"  # each way, which stays below usual timeouts
 MAX_SLOWED = 3  # dependencies
 MAX_NODES = 2
 LONGEST = 60.0  # seconds for a shutdown
+ROLLOUT, LONGEST_ROLLOUT = 25.0, 180.0  # seconds until two pods are replaced
 
 
 class Deploy(Question):
-    """The entry service and the workers restart gracefully while they have work open, up to 2 nodes in turn."""
+    """The entry service and the workers restart gracefully while they have work open, up to 2 nodes in turn.
+
+    Pods get a rollout, while the journeys go through their Service.
+    """
 
     circumstance = "when {dependency} was restarted gracefully"
     order = 85  # after the kills, whose lost jobs would else be counted for it
@@ -29,6 +33,13 @@ class Deploy(Question):
             return []
         slowed = _to_slow(subject)
         choices = dict.fromkeys([slowed, *((name,) for name in slowed), ()])
+        if any(node.control == "kubernetes" for node in service.nodes):
+            if subject.is_called_directly:
+                raise Refused(
+                    f"The journeys call the pods of {service.name} directly, and users don't.",
+                    "Set its `entry` to the address of its Service.",
+                )
+            return [_rollout(names) for names in choices]
         nodes = [node.name for node in service.nodes if node.control][:MAX_NODES] or ["one"]
         return [[way for node in nodes for way in _restart(subject, node, names)] for names in choices]
 
@@ -51,11 +62,22 @@ def _to_slow(subject: Subject) -> tuple[str, ...]:
     return tuple(sorted(names, key=lambda name: name in service.optional)[:MAX_SLOWED])
 
 
-def _restart(subject: Subject, node: str, slowed: tuple[str, ...]) -> list[Asking]:
-    delays = [
-        Asking("latency", {"nodes": [node], "to": name, "delay": DELAY}, 0, LONGEST, during=i > 0)
+def _delays(nodes: list[str], slowed: tuple[str, ...], longest: float) -> list[Asking]:
+    return [
+        Asking("latency", {"nodes": nodes, "to": name, "delay": DELAY}, 0, longest, during=i > 0)
         for i, name in enumerate(slowed)
     ]
+
+
+def _rollout(slowed: tuple[str, ...]) -> list[Asking]:
+    """The wait before it shows which requests fail because of the slowed calls alone."""
+    timing = {"nodes": "one", "after": "2s" if slowed else "0s"}
+    rollout = Asking("deploy", timing, ROLLOUT, LONGEST_ROLLOUT, during=bool(slowed))
+    return [*_delays(["all"], slowed, LONGEST_ROLLOUT), rollout]
+
+
+def _restart(subject: Subject, node: str, slowed: tuple[str, ...]) -> list[Asking]:
+    delays = _delays([node], slowed, LONGEST)
     pause = min(10, math.ceil(len(subject.service.nodes) / subject.timing.rate))  # between a node's passes
     timing = {"after": "1.5s" if slowed else "0s", "wait": shown(min(10, 3 * pause))}
     if subject.service.kind == WORKER:

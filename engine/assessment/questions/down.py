@@ -1,9 +1,22 @@
-from engine.assessment.questions import Question, Scenario, Subject, Trait
+import math
+from contextlib import suppress
+from dataclasses import replace
+
+from engine.assessment.questions import Asking, Question, Scenario, Subject, Trait
+from engine.assessment.questions._kills import stopping
+from engine.drivers import control
+from engine.errors import EngineError
 from engine.experiment.templates.promises import CLUSTER, shape_of
+from engine.target import Target
+
+MAX_PATIENCE = 120.0  # seconds of a liveness probe that are waited for
 
 
 class Down(Question):
-    """Connections are reset."""
+    """Connections are reset. Where that is impossible, the dependency is stopped or scaled to 0.
+
+    For a caller in Kubernetes, it lasts as long as the liveness probe needs to restart the container.
+    """
 
     circumstance = "while {dependency} was down"
     order = 40
@@ -11,6 +24,33 @@ class Down(Question):
     traits = Trait.UNAVAILABLE | Trait.REFUSES
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
+        service, ways = subject.service, [("reset", subject.calls)]
         # A cluster whose nodes were all stopped may not form again by itself.
-        kinds = ["reset"] if subject.at_caller or shape_of(subject.service) == CLUSTER else ["reset", "stop"]
-        return [[subject.timing.sampled(kind, subject.calls, 10, detected=True)] for kind in kinds]
+        if not subject.at_caller and shape_of(service) != CLUSTER:
+            ways.append(stopping(service))
+        callers = (
+            [subject.caller]
+            if subject.caller
+            else [s for s in subject.services if service.name in s.depends_on]
+        )
+        least = max(map(_patience, callers), default=0.0)
+        return [[_at_least(subject.timing.sampled(*way, 10, detected=True), least)] for way in ways]
+
+
+def _patience(caller: Target) -> float:
+    with suppress(EngineError):  # its step tells that the cluster does not answer
+        for node in caller.nodes[:1]:
+            probe = driver.liveness_probe(node) if (driver := control(node)) else {}
+            if (seconds := float(probe.get("patience", 0))) <= MAX_PATIENCE:
+                return seconds
+    return 0.0
+
+
+def _at_least(fault: Asking, seconds: float) -> Asking:
+    if not fault.until or seconds <= fault.until.seconds:
+        return fault
+    return fault._replace(
+        usual=max(fault.usual, seconds),
+        longest=max(fault.longest, math.ceil(seconds) + 8),
+        until=replace(fault.until, seconds=seconds),
+    )

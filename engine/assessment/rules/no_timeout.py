@@ -1,5 +1,5 @@
 from engine import text
-from engine.assessment import kinds, paths
+from engine.assessment import _liveness, kinds, paths
 from engine.assessment.call_signs import NO_TIMEOUT, endless_wait, why_no_wait_is_known
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
@@ -8,12 +8,14 @@ from engine.assessment.sign import worst_first
 from engine.judge.journey_result import FAILED
 
 KILLED_AFTER = crash.KILLED_AFTER
+RESTARTED_AFTER = 10.0  # seconds; a liveness probe that is less patient says nothing about a timeout
 
 
 class NoTimeout(Rule):
     """A call to a hanging dependency still waits after 30 s, and so do the users or a worker.
 
-    A wait of 25 s counts too if the death of the process ended it. A shorter timeout is only shown in the matrix.
+    A wait of 25 s counts too if the death of the process ended it, and one of 10 s if a liveness probe did.
+    A shorter timeout is only shown in the matrix.
 
     Cause: The client has no timeout, which is the default of many libraries, or it limits only the time to connect.
 
@@ -56,11 +58,12 @@ class NoTimeout(Rule):
 def _wait_until_death(observation: Observation) -> float | None:
     """A supervisor that kills a stuck process, as gunicorn does after 30 s, is no timeout of the call."""
     calls = observation.calls
-    return (
-        calls.died_after
-        if calls and not calls.gave_up and (calls.died_after or 0.0) >= KILLED_AFTER
-        else None
-    )
+    least = RESTARTED_AFTER if _is_restarted(observation) else KILLED_AFTER
+    return calls.died_after if calls and not calls.gave_up and (calls.died_after or 0.0) >= least else None
+
+
+def _is_restarted(observation: Observation) -> bool:
+    return bool(_liveness.restarted(observation, observation.step.service))
 
 
 def _found(observation: Observation, journeys: list[Seen], waited: float) -> Found:
@@ -70,7 +73,10 @@ def _found(observation: Observation, journeys: list[Seen], waited: float) -> Fou
     sentence = (
         f"{caller} waited more than {int(waited)} s {'to connect to' if is_connecting else 'for'} {name}"
     )
-    sentence += ", until its process ended" if calls and calls.died_after == waited else ""
+    if calls and calls.died_after == waited:
+        sentence += (
+            f", until {caller} was restarted" if _is_restarted(observation) else ", until its process ended"
+        )
     return Found(
         caller,
         sentence,

@@ -57,7 +57,7 @@ def _only_node(observation: Observation, journeys: list[Seen]) -> Found:
         _stayed_down(observation, journeys)
         or f"stopped {_who(observation, journeys)} for {text.seconds(outage)}"
     )
-    sentence = f"{'Killing' if is_kill else 'Restarting'} the only node of {name} {what}"
+    sentence = f"{_verb(observation) if is_kill else 'Restarting'} the only node of {name} {what}"
     return Found(name, sentence, journeys, is_risk=True, directness=is_kill)
 
 
@@ -72,7 +72,7 @@ def _no_failover(observation: Observation, journeys: list[Seen]) -> Found:
     if elected := [at for at in elections if at is not None and start < at < observation.end - LAST_PASSES]:
         what = f"failed {failures(journeys)}, although another node was the leader after {text.seconds(elected[0] - start)}"
         fix = f"Make the callers of {name} follow a failover: give them all nodes, or an address that moves with the leader."
-    sentence = f"Killing {node} of {name} {_stayed_down(observation, journeys) or what}"
+    sentence = f"{_verb(observation)} {node} of {name} {_stayed_down(observation, journeys) or what}"
     return Found(name, sentence, journeys, fix=fix, directness=1)
 
 
@@ -98,6 +98,10 @@ def _frozen_node(observation: Observation, hit: list[Seen]) -> Outcome:
         fix = f"Let the nodes of {name} take jobs from one queue, and let their locks and claims expire."
     sentence = f"Freezing one node of {name} failed {failures(journeys)}, with no failover in {lasted}"
     return Found(name, sentence, journeys, fix=fix)
+
+
+def _verb(observation: Observation) -> str:
+    return "Deleting" if observation.is_deletion else "Killing"
 
 
 def _who(observation: Observation, journeys: list[Seen]) -> str:

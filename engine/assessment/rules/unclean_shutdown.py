@@ -28,6 +28,12 @@ OF_KILLED = "Make {} handle the stop signal within its grace time. As PID 1 it n
 OF_ERRORS = (
     "At the stop signal, make {} finish its open requests first, and only then close its pools and clients."
 )
+OF_PODS = (
+    "Give {0} a preStop hook that sleeps 5 s, so that its Service drops the pod first. "
+    "At SIGTERM, make {0} finish its open requests before it exits."
+)
+OF_REFUSED = " Also give it a readiness probe, so that new pods get no requests before they listen."
+MIN_LINGERED = 1.0  # seconds in which kube-proxy may still send new connections to a deleted pod
 GATEWAY_ERRORS = (0, 502)  # no answer, or a balancer's word for that
 
 
@@ -35,6 +41,7 @@ class UncleanShutdown(Rule):
     """A graceful restart cuts off requests that the node has read, or loses acknowledged jobs.
 
     Refused connections, the listen backlog and idle connections don't count.
+    In a rollout of pods, refused connections count too, because the Service has other pods.
 
     Cause: The process exits at the stop signal without waiting for its open work.
 
@@ -55,11 +62,13 @@ class UncleanShutdown(Rule):
         if not observation.has(Trait.DEPLOYS) or not (rows := observation.restarts):
             return
         name = observation.dependency
-        if found := _lost_jobs(observation, rows, history) or _cut_requests(observation, rows):
+        is_worker = paths.service(observation.plan, name).kind == WORKER
+        cut = _failed_in_rollout if "lingered" in rows[-1] else _cut_requests
+        if found := _lost_jobs(observation, rows, history) or (not is_worker and cut(observation, rows)):
             yield found
-        elif paths.service(observation.plan, name).kind == WORKER:
+        elif is_worker:
             yield from _effects.counted(observation, LOST)
-        elif any(row.get("finished") for row in rows):
+        elif any(map(_has_drained, rows)):
             yield Clear()
             yield from _effects.counted(observation, LOST)
         else:
@@ -70,10 +79,34 @@ class UncleanShutdown(Rule):
 
     def is_tested_by(self, observation: Observation) -> bool:
         is_worker = paths.service(observation.plan, observation.dependency).kind == WORKER
-        return is_worker or any(row.get("finished") for row in observation.restarts)
+        return is_worker or any(map(_has_drained, observation.restarts))
+
+
+def _has_drained(row: Json) -> bool:
+    """Pods that exit at once lose no request only by chance."""
+    if "lingered" not in row:
+        return bool(row.get("finished"))
+    return bool(row["passes"]) and max(row["lingered"], default=0.0) >= MIN_LINGERED
+
+
+def _failed_in_rollout(observation: Observation, rows: list[Json]) -> Found | None:
+    name, cut, refused = observation.dependency, len(rows[-1]["cut_off"]), rows[-1]["refused"]
+    if not cut + refused:
+        return None
+    how = [f"{number:,} {verb}" for number, verb in ((cut, "cut off"), (refused, "refused")) if number]
+    sentence = f"{text.count(cut + refused, 'request')} failed during a rollout of {name} ({text.join(how)})"
+    failed = worst_first([journey for journey in observation.journeys if journey.under.impact == FAILED])
+    has_lingered = min(rows[-1]["lingered"], default=0.0) >= MIN_LINGERED
+    fix = OF_PODS.format(name) + OF_REFUSED * bool(refused and has_lingered)
+    return Found(name, sentence, failed, fix=fix, is_certain=cut + refused > 1)
 
 
 def _unmeasured(name: str, rows: list[Json]) -> NotMeasured:
+    if "lingered" in rows[-1]:
+        return NotMeasured(
+            f"Shutdown: the pods of {name} exited at once, and no request met that moment",
+            "Raise the rates of the journeys, or add a preStop hook.",
+        )
     if any("finished" in row for row in rows):
         remedy = "Add a journey that calls a dependency, or that takes 100 ms or more."
         return NotMeasured(f"Shutdown: no request was open when {name} got the signal", remedy)

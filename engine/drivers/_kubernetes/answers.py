@@ -12,6 +12,7 @@ MAX_PAUSE = 5.0  # seconds
 GROUPS = {
     "pods": "/api/v1",
     "nodes": "/api/v1",
+    "events": "/api/v1",
     "services": "/api/v1",
     "deployments": "/apis/apps/v1",
     "replicasets": "/apis/apps/v1",

@@ -12,6 +12,7 @@ from engine.proxy import in_container
 
 GROUPS = "/sys/fs/cgroup"  # nftables names control groups from here
 _HOST_GROUPS = 0xEFFFFFFB  # the inode of the host's own namespace of control groups
+MESH_USERS = frozenset({1337, 2102, 5678, 5995})  # of the proxies of Istio, Linkerd, Kuma and Consul
 
 
 class Caller:
@@ -24,6 +25,7 @@ class Caller:
         self._origin, self._began = origin, processes.ticks()
         self.pids = pids
         self.whole = whole
+        self._is_mesh_proxy = False
 
     def owned(self, inodes: Collection[int]) -> set[int]:
         """Those of the sockets that are the node's. Those of a link are not: two links would redirect each other."""
@@ -35,6 +37,15 @@ class Caller:
             own = {*inodes} - _held(in_container.link_pids(), inodes).keys()
             return dict.fromkeys(own, 0) | _held(self._family(), own)
         return _held(self._family(), inodes)
+
+    def is_other_leg(self, user: int | None) -> bool:
+        """Whether a socket of this user, which no process of the node holds, is on the other side of a mesh proxy.
+
+        The proxy repeats each call of the application. A fault on both legs would hit twice, and a link would loop.
+        """
+        with contextlib.suppress(OSError, EngineError, IndexError):  # the node is restarting
+            self._is_mesh_proxy = int(standing.status_line(self.pids[0], "Uid").split()[1]) in MESH_USERS
+        return (user in MESH_USERS) != self._is_mesh_proxy
 
     def _family(self) -> Iterator[int]:
         """Lazily, since most calls are made by processes that are known."""

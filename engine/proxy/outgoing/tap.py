@@ -7,7 +7,7 @@ from collections.abc import Callable
 from engine.errors import EngineError
 from engine.host import nft, packet_log, packet_queue, segments
 from engine.host.packet_queue import Packet
-from engine.host.segments import ACK, SYN, Segment
+from engine.host.segments import ACK, SYN, Ends, Segment
 from engine.proxy.in_container import LEASE
 from engine.proxy.loop import Loop
 from engine.proxy.meter import Meter
@@ -75,7 +75,7 @@ class Tap:
             for ends, found in self.calls.sockets.open_to(self._to.ports)
             if found.inode and ends not in self.calls.all and self._to.has(*ends[2:])
         }
-        owned = self._caller.owners(unknown) if unknown else {}
+        owned = self._owners(unknown) if unknown else {}
         calls = [
             self.calls.add(unknown[inode], inode, midstream=True, pid=pid) for inode, pid in owned.items()
         ]
@@ -84,6 +84,14 @@ class Tap:
         for call in calls:
             self._opened(call)
         return calls
+
+    def _owners(self, sockets: dict[int, Ends]) -> dict[int, int]:
+        """As `Caller.owners`, without the connections on the other side of a mesh proxy."""
+        return {
+            inode: pid
+            for inode, pid in self._caller.owners(sockets).items()
+            if pid or not self._caller.is_other_leg(self.calls.sockets.user(sockets[inode]))
+        }
 
     def queue_all(self, *, wanted: bool) -> None:
         """Whether all packets of the calls wait for a verdict, not only their first."""
@@ -172,7 +180,7 @@ class Tap:
             return False
         if (known := self.calls.all.get(ends)) and known.inode == found.inode:
             return True
-        if not (owners := self._caller.owners([found.inode])):
+        if not (owners := self._owners({found.inode: ends})):
             return False
         self._opened(self.calls.add(ends, found.inode, pid=owners[found.inode]))
         return True

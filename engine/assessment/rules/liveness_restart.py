@@ -1,0 +1,65 @@
+from collections.abc import Iterator
+
+from engine import text
+from engine.assessment import _liveness, paths
+from engine.assessment.observations import Observation
+from engine.assessment.questions import Trait
+from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules.crash import Crash
+from engine.assessment.sign import worst_first
+from engine.judge.journey_result import FAILED
+
+
+class LivenessRestart(Rule):
+    """The kubelet restarts a service's containers because a dependency fails. The restart can't bring it back.
+
+    The liveness probe calls the dependency, or it waits behind requests that do. The evidence is the kubelet's event.
+    Without that event, an exit by SIGTERM or SIGKILL counts in a pod that has such a probe and was not deleted.
+    """
+
+    title = "Liveness restart"
+    harm = 65
+    fix = (
+        "Keep {dependency} out of the liveness probe of {service}, and let the probe answer while requests wait "
+        "for {dependency}."
+    )
+    category = RECOVERY
+    explains = ("crash", *Crash.explains)
+    provoked_by = Trait.UNAVAILABLE
+    needs = "a caller in Kubernetes, and a dependency that fails for as long as its liveness probe waits"
+
+    def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
+        others = (s.name for s in observation.plan.services if s.name != observation.dependency)
+        restarted = {name: nodes for name in others if (nodes := _liveness.restarted(observation, name))}
+        for service, nodes in restarted.items():
+            yield _found(observation, service, nodes)
+        pods = [row for name in observation.step.callers for row in _liveness.probes(observation, name)]
+        if restarted or not pods or not observation.has(Trait.UNAVAILABLE):
+            return
+        if any(map(observation.crashes, observation.step.callers)):
+            return  # a container that has exited was not probed all the time
+        if _liveness.is_failing(observation) and observation.duration < _liveness.patience(pods):
+            lasted = text.seconds(observation.duration)
+            yield NotMeasured(f"Liveness: the probe was failing when the fault ended after {lasted}")
+        elif observation.duration >= _liveness.patience(pods):
+            yield Clear()
+
+
+def _found(observation: Observation, service: str, nodes: list[str]) -> Found:
+    total = paths.service(observation.plan, service).nodes
+    if len(nodes) < total:
+        who = f"{len(nodes)} of {total} pods of {service} {'was' if len(nodes) == 1 else 'were'}"
+    else:
+        who = {1: f"The only pod of {service} was", 2: f"Both pods of {service} were"}.get(
+            total, f"All {total} pods of {service} were"
+        )
+    probe = next((row["probe"] for row in _liveness.probes(observation, service) if row), "")
+    why = f"the liveness probe {f'({probe}) ' if probe else ''}failed"
+    return Found(
+        service,
+        f"{who} restarted {observation.circumstance}: {why}",
+        worst_first([journey for journey in observation.journeys if journey.under.impact == FAILED]),
+        # A busy machine can fail the probe of one pod.
+        is_certain=len(nodes) == total > 1 and bool(_liveness.kills(observation, service)),
+        directness=len(nodes) + (not observation.has(Trait.BLOCKS_CONNECTS)),
+    )
