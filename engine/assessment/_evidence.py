@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from engine import _frames, text
-from engine.assessment import _libraries, kinds, paths, rules
+from engine.assessment import _libraries, _liveness, kinds, paths, rules
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
 from engine.assessment.result import Excerpt, Finding
@@ -71,8 +71,9 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
 
 
 def _exits(observation: Observation, service: str) -> list[Json]:
-    if observation.has(Trait.DEPLOYS):
-        return observation.exits(service)
+    if observation.has(Trait.DEPLOYS):  # of a replaced pod, only the end is known
+        is_rollout = any("lingered" in row for row in observation.restarts)
+        return [row for row in observation.exits(service) if not is_rollout or row["status"] is not None]
     exits = [row for row in observation.crashes(service) if not _is_recycled(row)]
     if any(row.get("outcome") == "abandoned" for row in observation.restarts):  # the rollback started it
         return [
@@ -155,6 +156,8 @@ def _exit(row: Json) -> Excerpt:
 def _events(observation: Observation, service: str) -> list[Excerpt]:
     """Returns the Kubernetes events of a failure, the decision to restart first. Routine ones explain nothing."""
     rows = [row for row in observation.events(service) if row["reason"] in FAILURES]
+    if _liveness.kills(observation, service):  # a container that is down is not ready either
+        rows = [row for row in rows if not row["text"].startswith("Readiness")]
     rows = [row for row in rows if observation.has(Trait.DEPLOYS) == row["text"].startswith(STOPPING)]
     return [
         Excerpt("event", row["node"], row["at"], f"{row['reason']}: {row['text']}", service, row["count"])

@@ -4,7 +4,6 @@ from engine.assessment.observations import Observation
 from engine.json_object import Json
 
 KILLING = "failed liveness probe"  # in the kubelet's event
-FAILING = "Liveness probe "  # begins its event for each failed check
 SIGNALED = (137, 143)  # the statuses after SIGKILL and SIGTERM
 
 
@@ -21,12 +20,6 @@ def patience(probes: list[Json]) -> float:
 
 def kills(observation: Observation, service: str) -> list[Json]:
     return [event for event in observation.events(service) if KILLING in event["text"]]
-
-
-def is_failing(observation: Observation) -> bool:
-    """Whether a liveness check of a caller has failed under the fault."""
-    events = (event for name in observation.step.callers for event in observation.events(name))
-    return any(event["text"].startswith(FAILING) for event in events)
 
 
 def restarted(observation: Observation, service: str) -> list[str]:

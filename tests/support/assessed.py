@@ -63,6 +63,7 @@ POOL = {
     "reset": 0,
 }
 POOL |= dict.fromkeys(("earlier", "before", "after", "throughout"), 2)
+LIVENESS = {"service": "api", "node": "n1", "at": -1.0, "liveness": {"probe": "GET /live", "patience": 4}}
 OPTIONAL = ("cache", "recommendations")
 
 
@@ -94,6 +95,8 @@ class Taken:
         default_factory=dict
     )  # of the API, where they differ from `POOL`
     restart: Mapping[str, object] = field(default_factory=dict)  # a row of the measurement `restarts`
+    events: Sequence[tuple[str, str, str]] = ()  # node, reason and text, of the API's pods
+    died_after: float | None = None  # the wait of calls that ended with their process
 
 
 DRAINED = {"signaled_at": BASELINE, "stopped_at": BASELINE + 0.3, "finished": 2, "cut_off": []}
@@ -182,6 +185,7 @@ def result(planned: Step, taken: Sequence[Taken]) -> Result:
         measurements={
             "restarts": [{"fault": fault.id, **each.restart} for fault, each in pairs if each.restart],
             "exits": [_exit(fault, **row) for fault, each in pairs for row in each.exits],
+            "events": [LIVENESS, *(_event(fault, *row) for fault, each in pairs for row in each.events)],
             "connections": [{**POOL, "fault": fault.id, **each.connections} for fault, each in pairs],
         },
         phases=(Phase("recovery", faults[-1].healed_at or at, at),) if faults else (),
@@ -201,6 +205,17 @@ Pairs = Sequence[tuple[Fault, Taken]]
 def _exit(fault: Fault, at=0.2, back_at=None, **more):
     times = {"at": fault.injected_at + at, "back_at": back_at and fault.injected_at + back_at}
     return {"service": "api", "node": "n1", **times, **more}
+
+
+def _event(fault: Fault, node, reason, text):
+    return {
+        "service": "api",
+        "node": node,
+        "at": fault.injected_at + 1,
+        "reason": reason,
+        "text": text,
+        "count": 1,
+    }
 
 
 def _outages(pairs: Pairs, journey: str) -> tuple[Outage, ...]:
@@ -244,7 +259,7 @@ def _under(name: str, fault: Fault, taken: Taken) -> JourneyUnderFault:
         duplicated=0,
         probes_stayed_up=taken.blind or not taken.failing,
         timed_out=passes if waits else 0,
-        longest=taken.waiting if waits else taken.timeout or USUAL,
+        longest=taken.waiting if waits else taken.timeout or taken.died_after or USUAL,
         partial=taken.partial * (name == "order"),
         answers_compared=True,
         changed_answers=ChangedAnswers(0, "list", passes, passes) if name in taken.emptied else None,
@@ -288,6 +303,8 @@ def _calls(planned: Step, fault: Fault, taken: Taken) -> CallsUnderFault:
         gave_up_after=taken.timeout,
         waiting=10 if taken.waiting else 0,
         waiting_for=taken.waiting,
+        died=10 if taken.died_after else 0,
+        died_after=taken.died_after,
         longest_wait=taken.waiting or taken.timeout or USUAL,
         journeys=tuple(
             CallsOfJourney(name, taken.calls * (name in users), float(name in users)) for name in BOTH

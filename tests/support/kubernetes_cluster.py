@@ -19,6 +19,7 @@ Object = dict[str, Any]
 KINDS = {
     "pods": ("/api/v1", "Pod"),
     "nodes": ("/api/v1", "Node"),
+    "events": ("/api/v1", "Event"),
     "deployments": ("/apis/apps/v1", "Deployment"),
     "replicasets": ("/apis/apps/v1", "ReplicaSet"),
     "statefulsets": ("/apis/apps/v1", "StatefulSet"),

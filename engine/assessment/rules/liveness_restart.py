@@ -15,6 +15,10 @@ class LivenessRestart(Rule):
 
     The liveness probe calls the dependency, or it waits behind requests that do. The evidence is the kubelet's event.
     Without that event, an exit by SIGTERM or SIGKILL counts in a pod that has such a probe and was not deleted.
+
+    Cause: The liveness probe and the readiness probe share one health page, which checks every dependency.
+
+    Example: Both pods of web were restarted while redis was down: the liveness probe (GET /health) failed.
     """
 
     title = "Liveness restart"
@@ -38,11 +42,12 @@ class LivenessRestart(Rule):
             return
         if any(map(observation.crashes, observation.step.callers)):
             return  # a container that has exited was not probed all the time
-        if _liveness.is_failing(observation) and observation.duration < _liveness.patience(pods):
-            lasted = text.seconds(observation.duration)
-            yield NotMeasured(f"Liveness: the probe was failing when the fault ended after {lasted}")
-        elif observation.duration >= _liveness.patience(pods):
+        if observation.duration >= (needed := _liveness.patience(pods)):
             yield Clear()
+        elif observation.has(Trait.REFUSES) and not observation.has(Trait.BRIEF):
+            lasted = text.seconds(observation.duration)
+            reason = f"Liveness: the fault ended after {lasted}, and the probe waits {text.seconds(needed)}"
+            yield NotMeasured(reason, "Allow longer faults.")
 
 
 def _found(observation: Observation, service: str, nodes: list[str]) -> Found:

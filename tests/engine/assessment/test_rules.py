@@ -79,6 +79,11 @@ CASES = {
     "duplicate-effect": ("api -> payments#lost-response", Taken(duplicated={"charged": 3}), unread),
     "hard-dependency": ("api -> cache#down", Taken(failing=BOTH), seldom_called),
     "leak": ("api -> payments#errors", Taken(connections={"after": 32, "open": 30}), seldom_called),
+    "liveness-restart": (
+        "api -> db#down",
+        Taken(events=[("n1", "Killing", "Container api failed liveness probe, will be restarted")]),
+        taking(Taken(3)),
+    ),
     "lost-effect": ("worker", Taken(lost={"mailed": 2}), unread),
     "lost-writes": ("queue", Taken(lost={"mailed": 2}), unread),
     "metastable": ("api -> db#hanging", Taken(failing=BOTH, stuck=BOTH, waiting=4.0), seldom_called),
