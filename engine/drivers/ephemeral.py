@@ -117,9 +117,9 @@ class Ephemeral(RemoteDriver):
             return super().heal_remote(record)
         try:
             self.connect()
+            return super().heal_remote(record)
         except Unreachable as error:  # as while Kubernetes starts the container again
             return ReadBack(None, str(error), returning=True)
-        return super().heal_remote(record)
 
     def _gone(self, record: Any) -> ReadBack | None:
         return self._gone_from(self._api().get(self._place) if record.captured else None, record)
