@@ -9,7 +9,7 @@ from pathlib import Path
 
 from engine.clock import now_ns
 from engine.errors import Unreachable
-from engine.host import _exit_status, processes, respawn
+from engine.host import _descriptors, _exit_status, processes, respawn
 from engine.host._exit_status import Connector, Exit
 from engine.host._lineage import Lineage, Member, read
 from engine.host.under_exec import parent_of
@@ -38,7 +38,7 @@ class Monitor:
 
     def follow(self, lineage: Lineage, pid: int) -> None:
         """Watches `pid` as the main process of the node, and its children."""
-        if not hasattr(os, "pidfd_open"):
+        if not hasattr(select, "epoll"):
             return
         with self._lock, suppress(OSError):  # out of descriptors
             if self._epoll is None:
@@ -69,7 +69,7 @@ class Monitor:
             with suppress(OSError, Unreachable):  # it has ended, or is a thread
                 process, is_inspectable = processes.identity(pid), bool(processes.link(f"/proc/{pid}/exe"))
                 age = (processes.ticks() - process["started"]) / processes.TICKS_PER_SECOND
-                pidfd = os.pidfd_open(pid)
+                pidfd = _descriptors.of_process(pid)
                 self._watched[pidfd] = lineage, pid
                 lineage.members[pid] = Member(process, now_ns() - int(age * 1e9), is_inspectable)
                 self._epoll.register(pidfd, select.EPOLLIN)

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import NotRequired, TypedDict
 
 from engine.errors import Refused
+from engine.host import _descriptors
 
 
 class FlowState(TypedDict):
@@ -54,7 +55,7 @@ class State(TypedDict):
 
 def execute(command: Sequence[str], folder: str, state: State) -> None:
     """Runs `command` with `--succeed FILE` in the place of this program. If it cannot, it raises Refused."""
-    memory = os.memfd_create("succession", 0)
+    memory = _descriptors.of_memory("succession", inheritable=True)
     os.write(memory, json.dumps(state).encode())
     os.lseek(memory, 0, os.SEEK_SET)
     try:

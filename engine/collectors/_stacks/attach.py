@@ -3,6 +3,7 @@
 It becomes the JVM's user first: older JVMs answer no other, and the JVM's /tmp is then touched without our rights.
 """
 
+import ctypes
 import os
 import signal
 import socket
@@ -12,6 +13,7 @@ import time
 from contextlib import suppress
 
 NO_SIGNAL, NO_FOLDER, NO_RIGHTS, NO_ANSWER = range(3, 7)  # exit statuses
+PIDFD_SEND_SIGNAL = 424  # some builds of Python lack the function for this system call
 
 
 def main(
@@ -37,7 +39,9 @@ def main(
         except OSError:
             sys.exit(NO_FOLDER)
         try:
-            signal.pidfd_send_signal(process, signal.SIGQUIT)
+            call = map(ctypes.c_long, (PIDFD_SEND_SIGNAL, process, signal.SIGQUIT, 0, 0))
+            if ctypes.CDLL(None, use_errno=True).syscall(*call) < 0:
+                raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
             while (dump := _jcmd(pid, address, "Thread.print", limit)) is None:
                 time.sleep(0.02)  # the JVM does not announce its socket
         finally:

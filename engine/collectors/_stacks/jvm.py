@@ -15,7 +15,7 @@ from pathlib import Path
 from engine.collectors._stacks import attach
 from engine.collectors._stacks.threads import MAX_DUMP, TIMEOUT, Thread, status
 from engine.errors import Refused, Unreachable
-from engine.host import mounts
+from engine.host import _descriptors, mounts
 
 _PLATFORM = re.compile(r'".*" #(\d+) .*\bnid=(\w+)')
 _VIRTUAL = re.compile(r'#(\d+) ".*" virtual')
@@ -35,9 +35,8 @@ def threads(pid: int) -> list[Thread]:
 
 def _dump(pid: int) -> str:
     with ExitStack() as opened:
-        process = os.pidfd_open(
-            pid
-        )  # before the checks, so that the signal reaches no successor with this pid
+        # before the checks, so that the signal reaches no successor with this pid
+        process = _descriptors.of_process(pid)
         opened.callback(os.close, process)
         _check_attachable(pid)
         try:

@@ -1,0 +1,33 @@
+"""Descriptors of processes and of memory. Pythons that were built for an old C library, as conda-forge's, lack these calls."""
+
+import ctypes
+import errno
+import os
+
+_PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434  # on every architecture but Alpha and MIPS
+_CLOSE_ON_EXEC = 1
+
+
+def of_process(pid: int) -> int:
+    """As `os.pidfd_open`."""
+    return _call("syscall", _PIDFD_OPEN, pid, 0)
+
+
+def send_signal(pidfd: int, number: int) -> None:
+    """As `signal.pidfd_send_signal`."""
+    _call("syscall", _PIDFD_SEND_SIGNAL, pidfd, number, 0, 0)
+
+
+def of_memory(name: str, *, inheritable: bool = False) -> int:
+    """As `os.memfd_create`."""
+    return _call("memfd_create", name.encode(), 0 if inheritable else _CLOSE_ON_EXEC)
+
+
+def _call(name: str, *arguments: int | bytes) -> int:
+    if os.uname().sysname != "Linux":
+        raise OSError(errno.ENOSYS, "Only Linux has this call")
+    typed = (ctypes.c_long(value) if isinstance(value, int) else value for value in arguments)
+    result: int = getattr(ctypes.CDLL(None, use_errno=True), name)(*typed)
+    if result < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return result
