@@ -200,9 +200,12 @@ engine.columns -> engine.history.columns
     Table.codes(found) -> values
 
 engine.concluding -> engine.run.conclusion
+    conclude -> engine.run.first_release:conclude
+    judged -> engine.run.first_release:judged
 
 engine.consistency -> engine.judge.consistency
     ASKED -> DATA
+    checked -> engine.run.first_release:checked
     there -> engine.run.first_release:checkers_of
 
 engine.convergence -> engine.judge.convergence
@@ -531,6 +534,8 @@ engine.lab.systems.zookeeper
 
 engine.leadership -> engine.judge.leadership
     Change -> engine.json_object:Json
+    leader_changes -> engine.run.first_release:leader_changes
+    split_brain -> engine.run.first_release:split_brain
 
 engine.leash -> engine.run.parent_pipe
     Leash -> ParentPipe
@@ -876,6 +881,8 @@ engine.state
 engine.story -> engine.judge.story
     EDGES -> engine.judge.anomalies:EDGES
     MOST_STORIES -> MAX_STORIES
+    stories -> engine.run.first_release:stories
+    story_of -> engine.run.first_release:story_of
 
 engine.switch -> engine.lab.switch
     PATIENCE -> ANSWER_TIMEOUT
@@ -933,6 +940,7 @@ engine.topology -> engine.target.topology
 
 engine.traffic -> engine.judge.traffic
     told -> in_words
+    traffic -> engine.run.first_release:traffic
 
 engine.txn -> engine.history.transactions
 
@@ -956,6 +964,7 @@ engine.unpaired -> engine.history.arrow_reader
 engine.versions -> engine.run.versions
     PATIENCE -> TIMEOUT
     in_words(found) -> known
+    versions -> engine.run.first_release:versions
 
 engine.warden -> engine.undo.warden
     AGAIN -> MIN_RETRY_DELAY
@@ -1058,6 +1067,8 @@ apps.histories.drawing -> apps.histories.timeline
 
 apps.histories.figures -> apps.histories.story_page
     Told -> StoryView
+    fault_windows -> chaosboard.first_release.pages:fault_windows
+    nemesis_windows -> chaosboard.first_release.pages:nemesis_windows
     told -> story_views
 
 apps.histories.judging -> apps.histories.judge_process
@@ -1156,6 +1167,7 @@ apps.reports.junit
 apps.reports.pages -> apps.reports.contents
     COMPARED -> MAX_EARLIER
     by_people(seen) -> events
+    report -> chaosboard.first_release.pages:report
     said -> by_people
     told_plan -> planned
 

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from engine import installation
+from engine._dictionaries import returns_dictionaries
 from engine.errors import BadInput, EngineError, Problem, Refused
 
 # variables in the environment of processes that chaosboard started
@@ -334,6 +335,7 @@ def resume(state: Path) -> bool:
     return was
 
 
+@returns_dictionaries
 def halted(state: Path) -> Halt | None:
     """The halt that is in force, or None."""
     file = state / "halt"

@@ -41,7 +41,7 @@ def _stored(target: Target, origin: str, name: str, definition: Definition, by: 
     if not experiment.name.startswith(name):
         experiment.name = free_name(name)
         experiment.save()
-    document = definition.to_dict()
+    document = definition.to_document()
     document["name"] = name
     add_version(experiment, document, dump(document), by)
     return experiment

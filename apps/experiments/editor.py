@@ -112,7 +112,7 @@ class Editor:
         except BadInput as error:
             self.problems = error.problems
             return
-        self.mode, self.draft = "form", Draft.of(definition.to_dict())
+        self.mode, self.draft = "form", Draft.of(definition.to_document())
         self.draft.values |= {"drawn_for": definition.target, "name": str(name or "")}
 
     def drawn(self) -> "Editor":
@@ -196,7 +196,7 @@ class Editor:
 def _posted_base(post: QueryDict) -> ExperimentDocument | None:
     """The document that the page was made from, whose keys without a field are kept; None for a new experiment."""
     try:
-        return Definition.from_dict(documents.load_json(post.get("base") or "null")).to_dict()
+        return Definition.from_dict(documents.load_json(post.get("base") or "null")).to_document()
     except BadInput:
         return None
 
@@ -215,7 +215,7 @@ def _drawn(document: ExperimentDocument, problems: list[Problem]) -> dict[str, o
 def _shortest(document: ExperimentDocument) -> ExperimentDocument:
     """`document` without default values; unchanged if it is invalid."""
     try:
-        return Definition.from_dict(document).to_dict()
+        return Definition.from_dict(document).to_document()
     except BadInput:
         return document
 

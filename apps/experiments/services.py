@@ -135,12 +135,12 @@ def read(document: Mapping[str, object] | str, by: By | None = None) -> tuple[De
         definition, target = check(data, lines, by)
         return definition, target, _sealed(document, definition)
     definition, target = check(document, by=by)
-    return definition, target, documents.dump(definition.to_dict())
+    return definition, target, documents.dump(definition.to_document())
 
 
 def _sealed(text: str, definition: Definition) -> str:
     """The YAML with its secrets sealed in place. Where that would change its meaning, it is written anew."""
-    written = documents.dump(definition.to_dict())
+    written = documents.dump(definition.to_document())
     secrets = [sealed for sealed in dict.fromkeys(_SEALED.findall(written)) if sealed not in text]
     if not secrets:
         return text
@@ -148,7 +148,7 @@ def _sealed(text: str, definition: Definition) -> str:
         by_plain = {credentials.reveal(sealed): sealed for sealed in secrets}
         plain = "|".join(map(re.escape, sorted(by_plain, key=len, reverse=True)))
         text = re.sub(plain, lambda found: by_plain[found[0]], text)
-        is_same = documents.dump(Definition.from_dict(*load(text)).to_dict()) == written
+        is_same = documents.dump(Definition.from_dict(*load(text)).to_document()) == written
         if is_same and all(text.count(sealed) >= written.count(sealed) for sealed in secrets):
             return text
     return written
@@ -186,7 +186,7 @@ def _store(
         experiment = Experiment.objects.select_for_update().get(pk=experiment.pk)
     experiment.name, experiment.target, experiment.archived = definition.name, target, False
     experiment.save()
-    add_version(experiment, definition.to_dict(), text, by)
+    add_version(experiment, definition.to_document(), text, by)
     return experiment
 
 
@@ -224,7 +224,7 @@ def import_experiment(text: str, *, by: str) -> Experiment:
         existing = Experiment.objects.filter(name=definition.name).first()
         if not definition.targets:
             return save_experiment(text, by=by, instance=existing)
-        document = {key: value for key, value in definition.to_dict().items() if key != "targets"}
+        document = {key: value for key, value in definition.to_document().items() if key != "targets"}
         return save_experiment(document, by=by, instance=existing)
 
 

@@ -24,6 +24,7 @@ from apps.runs.models import Run
 from apps.runs.recorder import Recorder
 from engine import state as files
 from engine import undo
+from engine._dictionaries import returns_dictionaries
 from engine.ending import ending_of, last_events
 from engine.errors import EngineError
 from engine.events import Verdict, read
@@ -126,6 +127,7 @@ def finish(run: Run, recorder: Recorder, result: Result) -> None:
         log.error("%s was taken over before it ended", run)
 
 
+@returns_dictionaries
 def conclude(run: Run, recorder: Recorder, ending: str, reason: str) -> Result:
     """Heals, and judges from the files; without files, the run has never begun."""
     if recorder.lost:

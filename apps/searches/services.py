@@ -128,7 +128,7 @@ def _possible(search: Search, definition: Definition, target: Target, schedule: 
 
 def _save(search: Search, schedule: Schedule) -> None:
     """Makes the schedule the newest version of the search's experiment. Whoever began it may use all of its faults."""
-    document = replace(_all_faults(search), faults=schedule).to_dict()
+    document = replace(_all_faults(search), faults=schedule).to_document()
     save_experiment(document, by=search.created_by, instance=search.experiment)
 
 

@@ -16,6 +16,7 @@ from chaosboard.api.lists import page_or_all
 from chaosboard.api.runs import RunSummary
 from engine.errors import BadInput, Problem
 from engine.experiment import Experiment as Definition
+from engine.experiment import with_timeouts
 from engine.json_object import Json
 
 router = Router()
@@ -48,8 +49,12 @@ class Experiments(Listed):
 
 
 class ExperimentDetail(ExperimentSummary):
-    document: Json = Field(alias="current.document")
+    document: Json
     yaml: str = Field(alias="current.text")
+
+    @staticmethod
+    def resolve_document(experiment: Experiment) -> Any:
+        return with_timeouts(experiment.current.document)
 
 
 class Message(Schema):

@@ -9,13 +9,15 @@ from django.http import HttpRequest, StreamingHttpResponse
 from ninja import Schema
 
 from apps.dashboard import attention
+from apps.histories import story_page
 from apps.live import events
 from apps.live.feed import Feed
-from apps.reports import trials
+from apps.reports import contents, trials
 from apps.runs import metrics
 from apps.runs.models import Run
 from chaosboard import api
 from chaosboard.api.answers import Page, request_schema
+from engine._dictionaries import returns_dictionaries
 from engine.json_object import Json
 from engine.judge.result import Result
 
@@ -37,6 +39,18 @@ services = _all_rows(api.services.index, api.services.Services)
 experiments = _all_rows(api.experiments.index, api.experiments.Experiments)
 schedules = _all_rows(api.schedules.index, api.schedules.Schedules)
 histories = _all_rows(api.histories.index, api.histories.Histories)
+
+
+report = returns_dictionaries(contents.report)
+
+
+def fault_windows(faults: list[Json]) -> list[Json]:
+    injected = (fault for fault in faults if fault.get("injected_at") is not None)
+    return [{"label": f["line"], "start": f["injected_at"], "end": f.get("healed_at")} for f in injected]
+
+
+def nemesis_windows(windows: list[Any], zero: int) -> list[Json]:
+    return [window._asdict() for window in story_page.nemesis_windows(windows, zero)]
 
 
 def summary(run: Run) -> Json:

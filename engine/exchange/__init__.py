@@ -95,7 +95,7 @@ def _exported(text: str, known: Iterable[Target] | None, target: str) -> Experim
     experiment = Experiment.from_dict(*document.load(text))
     if known is not None:
         experiment = replace(experiment, targets=(), target=target or experiment.target)
-    return experiment.to_dict()
+    return experiment.to_document()
 
 
 def _imported(

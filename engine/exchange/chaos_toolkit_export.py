@@ -33,7 +33,7 @@ def export(experiment: Experiment, target: Target, watched: Sequence[Target], st
         "configuration": {
             "chaosboard": {"type": "env", "key": "CHAOSBOARD_ROOT", "default": str(ROOT)},
             "state": {"type": "env", "key": "CHAOSBOARD_STATE", "default": str(state)},
-            "experiment": document.dump(complete.to_dict()),
+            "experiment": document.dump(complete.to_document()),
         },
         "steady-state-hypothesis": {
             "title": f"{target.name} is in steady state, and recovers as expected",

@@ -145,6 +145,11 @@ class Experiment:
         return ExperimentReader(lines or {}).experiment(data, cls)
 
     def to_dict(self) -> ExperimentDocument:
+        """The document for programs, in which each probe has a `timeout`."""
+        return with_timeouts(self.to_document())
+
+    def to_document(self) -> ExperimentDocument:
+        """The document as it is stored and edited: a probe that takes the timeout of its service has none."""
         result: ExperimentDocument = {"name": self.name, "target": self.target}
         if self.targets:
             result["targets"] = [_target_to_dict(t) for t in self.targets]
@@ -208,6 +213,18 @@ def dependents(name: str, services: Sequence[Target]) -> list[str]:
     for needed in found:
         found += [s.name for s in services if needed in s.depends_on and s.name not in found]
     return found[1:]
+
+
+def with_timeouts(stored: ExperimentDocument) -> ExperimentDocument:
+    """Gives each probe without a `timeout` its default, marked so that the document keeps its meaning."""
+    states = [state if "timeout" in state else _with_timeout(state) for state in stored["steady_state"]]
+    return {**stored, "steady_state": states}
+
+
+def _with_timeout(state: SteadyStateDocument) -> SteadyStateDocument:
+    kind = next(iter(state.get("probe", ())), "")
+    probe = PROBES.get(kind) if kind in PROBES else PROBES.base
+    return {**state, "timeout": shown(probe.usual_timeout), "default_timeout": True}
 
 
 def load(text: str) -> tuple[Any, Lines]:

@@ -14,6 +14,7 @@ class SteadyStateDocument(TypedDict, total=False):
     probe: dict[str, Json]  # the name of one probe, with its parameters
     every: str
     timeout: str
+    default_timeout: bool  # `timeout` is only the default, which that of the service replaces
     tolerance: dict[str, str]
     entry: bool
 

@@ -231,9 +231,8 @@ class ExperimentReader(Reader):
         return tuple(states)
 
     def steady_state(self, raw: object, where: str) -> SteadyState | None:
-        data = self.mapping(
-            raw, where, ("name", "service", "probe", "every", "timeout", "tolerance", "entry")
-        )
+        keys = ("name", "service", "probe", "every", "timeout", "default_timeout", "tolerance", "entry")
+        data = self.mapping(raw, where, keys)
         spec = with_parameters(data.get("probe"))
         named = next(iter(spec), None) if isinstance(spec, Mapping) else None
         usual = PROBES.get(str(named)) if named in PROBES else Probe
@@ -251,7 +250,9 @@ class ExperimentReader(Reader):
         service = str(data.get("service") or "").strip()
         name = str(data.get("name") or f"{service} {kind}".strip())
         entry = None if data.get("entry") is None else self.yes_no(data["entry"], f"{where}.entry")
-        inherits = data.get("timeout") is None
+        is_default = self.yes_no(data.get("default_timeout"), f"{where}.default_timeout")
+        # a program that changes the timeout of a document that it has read leaves the marker in place
+        inherits = data.get("timeout") is None or (is_default and timeout == usual.usual_timeout)
         return SteadyState(name, kind, probe, tolerance, every, timeout, service, inherits, entry)
 
     def tolerance(self, raw: object, where: str) -> Tolerance | None:

@@ -5,6 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from engine import text
+from engine._dictionaries import returns_dictionaries
 from engine.experiment import Experiment
 from engine.history import in_run
 from engine.judge import (
@@ -50,6 +51,7 @@ from engine.samples import LineTail
 from engine.verdict import Judgement, Verdict, worst
 
 
+@returns_dictionaries
 def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Result:
     """The result of the run recorded in `directory`. `reason` says why it ended early, if it did."""
     run = load(directory)

@@ -9,23 +9,27 @@ import json
 import os
 import sys
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
 from engine import checkers, errors, inspection, probes, undo
+from engine._dictionaries import returns_dictionaries
 from engine.experiment import Experiment
 from engine.history import History
 from engine.history.columns import Span
 from engine.host import faketime, namespaces, processes, respawn, wrapping
 from engine.json_object import Json, JsonObject
-from engine.judge import load_share
+from engine.judge import consistency, leadership, load_share, result, story
+from engine.judge.readings import Readings
 from engine.judge.recording import SILENCING, Absence
+from engine.judge.traffic import traffic as with_traffic
 from engine.lab.cluster import Cluster
 from engine.lab.programs import Program
 from engine.lab.site import Site
-from engine.run import interventions, runner
+from engine.run import conclusion, interventions, runner
+from engine.run import versions as run_versions
 from engine.target import Target, topology
 from engine.target.capabilities import ReadBack
 from engine.undo import warden
@@ -49,6 +53,30 @@ def to_json(result: Json | JsonObject) -> str:
     return json.dumps(
         result.to_dict() if isinstance(result, JsonObject) else result, indent=1, ensure_ascii=False
     )
+
+
+checked = returns_dictionaries(consistency.checked)
+conclude = returns_dictionaries(conclusion.conclude)
+judged = returns_dictionaries(conclusion.judged)
+story_of = returns_dictionaries(story.story_of)
+versions = returns_dictionaries(run_versions.versions)
+
+
+def stories(history: History, findings: Sequence[Any], zero: int | None = None) -> list[Json]:
+    return [one.to_dict() for one in story.stories(history, findings, zero)]
+
+
+def leader_changes(views: Iterable[Json]) -> list[Json]:
+    return [change.to_dict() for change in leadership.leader_changes(map(result.LeaderView.from_dict, views))]
+
+
+def split_brain(views: Iterable[Json]) -> list[Json]:
+    return [split.to_dict() for split in leadership.split_brain(map(result.LeaderView.from_dict, views))]
+
+
+def traffic(fault: Json, flows: Mapping[str, Readings], ns: Callable[[float], int]) -> list[Json]:
+    whole = result.Fault.from_dict(dict.fromkeys(("id", "name", "line", "state", "text"), "") | fault)
+    return [row.to_dict() for row in with_traffic(whole, flows, ns).traffic]
 
 
 def glance(target: Target, timeout: float = 2.0) -> list[Json]:

@@ -192,7 +192,7 @@ class _Run:
         self.min_steady = self.pace.with_a_check(MIN_STEADY)
         self.load = LoadProcess(experiment, target, directory)
         self.injector = Injector(experiment, target, state, run_id, self.report.fault)
-        documents = [experiment.to_dict(), *(service.to_dict() for service in named)]
+        documents = [experiment.to_document(), *(service.to_dict() for service in named)]
         self.nodes = NodeWatch(
             self.services,
             directory,
@@ -255,7 +255,7 @@ class _Run:
 
     def preflight(self) -> None:
         """Raises where the run must not begin: halted, impossible, unreachable, or not steady."""
-        files.write(self.directory / "experiment.json", self.experiment.to_dict())
+        files.write(self.directory / "experiment.json", self.experiment.to_document())
         files.write(self.directory / "target.json", self.target.to_dict())
         if self.watched:
             files.write(self.directory / "watched.json", [service.to_dict() for service in self.watched])

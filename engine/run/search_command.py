@@ -53,6 +53,6 @@ def search(arguments: Any) -> int:
     print(f"Weakest point: {in_words(smallest, target)}")
     if arguments.save:
         found = replace(definition, faults=smallest, seed=definition.seed or seed)
-        arguments.save.write_text(document.dump(found.to_dict()), "utf-8")
+        arguments.save.write_text(document.dump(found.to_document()), "utf-8")
         print(f"Saved in {arguments.save}")
     return 1

@@ -7,7 +7,8 @@ import importlib
 import inspect
 import pkgutil
 import re
-from collections.abc import Iterator
+import typing
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +19,7 @@ from tests.promises.doors import PACKAGES
 
 Kind = griffe.ParameterKind
 MISSING = object()
+JSON = re.compile(r"dict\[str, (Any|int)|\b(Json|Change)\b")  # in the annotation of a return value
 
 
 def broken(code: Path) -> dict[str, str]:
@@ -59,6 +61,23 @@ def _of_object(old: Any, new: Any) -> Iterator[tuple[str, str]]:
         yield old.path, "can't be called"
     elif old.is_function:
         yield from _of_call(old.path, list(old.parameters), new)
+        if JSON.search(str(old.returns)) and not _returns_dictionaries(new):
+            yield f"{old.path}()", "returns objects in place of dictionaries"
+
+
+def _returns_dictionaries(function: Any) -> bool:
+    """By its annotation. Without one that can be read, it gets the benefit of the doubt."""
+    try:
+        hint = typing.get_type_hints(function).get("return", Any)
+    except (NameError, TypeError):
+        return True
+    return hasattr(function, "returns_dictionaries") or _has_dictionary(hint)
+
+
+def _has_dictionary(hint: Any) -> bool:
+    kind = typing.get_origin(hint) or hint
+    is_mapping = kind is Any or (isinstance(kind, type) and issubclass(kind, Mapping))
+    return is_mapping or any(map(_has_dictionary, typing.get_args(hint)))
 
 
 def _of_class(old: Any, new: type) -> Iterator[tuple[str, str]]:

@@ -11,14 +11,22 @@ import pytest
 
 from engine import ROOT
 
-RELEASES = ("16430e86", "5ae5940a", "ee4297cc")  # oldest first; they wrote the formats 1, 2 and 3
+COMMITS = {  # by version, oldest first; they wrote the formats 1, 2 and 3. docs/upgrade.md has the same table
+    "0.0.1": "16430e8651021d698f43125ccb28458d8dbfdd7c",
+    "0.0.2": "5ae5940afbe8ec526c1c04df732b7b2dd23ed39f",
+    "0.1.0": "ee4297cc54bb2c33064f4268a36e2a503082755c",
+}
+RELEASES = tuple(COMMITS)
 RELEASED = ("engine", "apps", "chaosboard", "templates", "static", "examples", "manage.py", "Makefile")
 
 
 def unpack(release: str, folder: Path) -> Path:
-    """The files of a release, below `folder`. Without the commit, the test is skipped, and fails in CI."""
+    """The files of a release or of another commit, below `folder`. Without the commit, the test is skipped, and fails in CI."""
     archive = subprocess.run(
-        ["git", "archive", release, *RELEASED], cwd=ROOT, capture_output=True, check=False
+        ["git", "archive", COMMITS.get(release, release), *RELEASED],
+        cwd=ROOT,
+        capture_output=True,
+        check=False,
     )
     if archive.returncode:
         why = f"Can't compare with release {release}: this copy lacks the commit. Clone all of the history."

@@ -3,8 +3,9 @@
 import asyncio
 import json
 import os
+import pickle
 import sys
-from dataclasses import astuple
+from dataclasses import astuple, replace
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -12,18 +13,22 @@ from urllib.parse import urlsplit
 
 import pytest
 
+from engine import ROOT, state
+from engine._dictionaries import also_dictionary
 from engine.drivers.lab import Lab
 from engine.drivers.ssh import Ssh
 from engine.experiment import Experiment
 from engine.faults.partition import Partition
 from engine.host import faketime, name_server, ports
+from engine.judge.result import Result
 from engine.lab import CannotRun
 from engine.lab.cluster import Cluster
 from engine.lab.programs import Program
 from engine.lab.systems.valkey import Valkey
 from engine.probes.http import Http
 from engine.probes.rabbitmq import Rabbitmq
-from engine.target import Node
+from engine.target import Node, Target
+from engine.verdict import Verdict
 from engine.wire import postgres
 from tests.support.postgres import empty_database
 
@@ -69,6 +74,43 @@ def test_results_are_made_as_before() -> None:
     assert made(name="a", address="h:1", reachable=False, **rest).to_dict()["health"] == "down"
     window = import_module("engine.hurting").Hurt("f0", None, 0, 1, "active", None, [], [], 5, "paused")
     assert (window.injected_at, window.due, window.text) == (5, None, "paused")
+
+
+def test_a_result_is_the_dictionary_and_the_object_of_the_releases() -> None:
+    plain = Result.from_dict(json.loads((ROOT / "tests/engine/judge/stored_result.json").read_text()))
+    result = also_dictionary(plain)
+    assert json.loads(json.dumps(result)) == json.loads(json.dumps(plain.to_dict()))
+    assert dict(result).keys() == {**result}.keys() == plain.to_dict().keys()
+    assert result["faults"] + [] == [fault.to_dict() for fault in plain.faults] != []
+    assert result["recovery"].availability == dict(result["recovery"])["availability"]
+    assert result == plain == pickle.loads(pickle.dumps(result))
+    assert (result.faults, result.verdict, result.to_dict()) == (plain.faults, plain.verdict, plain.to_dict())
+    assert replace(result, verdict=Verdict.UNKNOWN)["verdict"] == "unknown"
+
+
+def test_helpers_take_and_return_dictionaries(tmp_path: Path) -> None:
+    views = [{"at": at, "node": "a", "sees": sees, "reachable": True} for at, sees in ((0, "a"), (2, "b"))]
+    leadership = import_module("engine.leadership")
+    assert leadership.leader_changes(views) == [{"lost_at": 2, "elected_at": 2, "from": "a", "to": "b"}]
+    both = [{"at": 1, "node": node, "sees": node, "reachable": True, "term": 7} for node in "ab"]
+    assert [split["nodes"] for split in leadership.split_brain(both)] == [["a", "b"]]
+    assert json.loads(json.dumps(import_module("engine.story").story_of({"kind": "G0"})))["kind"] == "G0"
+    fault = {"nodes": ["a"], "injected_at": 1.0, "healed_at": None}
+    assert import_module("engine.traffic").traffic(fault, {}, int) == []
+    state.halt(tmp_path, "ada", "enough")
+    halt: Any = state.halted(tmp_path)
+    assert (halt["by"], halt.by, str(halt)) == ("ada", "ada", "halted by ada: enough")
+
+
+def test_a_probe_keeps_the_timeout_of_its_service_until_a_program_changes_its_own() -> None:
+    nodes = [{"address": "127.0.0.1:1"}]
+    slow = Target.from_dict({"name": "db", "connection": {"timeout": "5s"}, "nodes": nodes})
+    read = Experiment.from_dict({"name": "x", "target": "db", "steady_state": [{"probe": "tcp"}]}).to_dict()
+    assert read["steady_state"][0]["timeout"] == "1s"
+    assert Experiment.from_dict(read).on(slow).steady_state[0].timeout == 5
+    assert "timeout" not in Experiment.from_dict(read).to_document()["steady_state"][0]
+    read["steady_state"][0]["timeout"] = "2s"
+    assert Experiment.from_dict(read).on(slow).steady_state[0].timeout == 2
 
 
 @pytest.mark.systems

@@ -74,6 +74,48 @@ def differences(old: Any, new: Any, path: str = "") -> Iterator[str]:
         yield f"{path} was {old!r}, is {new!r}"
 
 
+def other_forms(old: Any, new: Any, path: str = "") -> Iterator[str]:
+    """The fields of `old` that `new` lacks, or has with another type. Their values may differ between two runs."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        for key, value in old.items():
+            yield from (
+                other_forms(value, new[key], f"{path}.{key}") if key in new else [f"{path}.{key} is gone"]
+            )
+    elif isinstance(old, list) and isinstance(new, list):
+        for item in old if new else ():
+            yield from min((list(other_forms(item, other, f"{path}[]")) for other in new), key=len)
+    elif None not in (old, new) and type(old) is not type(new) and {type(old), type(new)} != {int, float}:
+        yield f"{path} was {old!r}, is {new!r}"
+
+
+def changed_answers(released: Any, today: Any) -> list[str]:
+    """Where today's code answers the same requests and calls with less, or with other defaults."""
+    found = [*other_forms(released["heard"], today["heard"])]
+    found += differences(*(side["heard"]["POST /experiments"]["document"] for side in (released, today)))
+    for name, old in released["calls"].items():
+        new = today["calls"][name]
+        found += [f"{name} returns no dictionary"] * (old["is_dict"] and not new["is_dict"])
+        found += (differences if name == "Experiment" else other_forms)(old["value"], new["value"], name)
+    return sorted(set(found))
+
+
+@pytest.fixture(scope="module")
+def answers_of_today(tmp_path_factory: pytest.TempPathFactory) -> Any:
+    folder = tmp_path_factory.mktemp("today")
+    with ExitStack() as stack:
+        cache = valkey.Server()
+        stack.callback(cache.kill)
+        cache.start()
+        pair = ports.choose(2)
+        for port in pair:
+            web_server(stack, folder, port)
+        stack.callback(end, folder / "state")
+        database = f"sqlite:///{shutil.copy(tables(), folder)}"
+        environ = environment(ROOT, folder / "state", ONLY_ANSWERS="yes", DATABASE_URL=database)
+        python(ROOT, environ, old_board.__file__, folder / "answers.json", *map(str, (cache.port, *pair)))
+    return json.loads((folder / "answers.json").read_text())
+
+
 def verdicts(result: Any) -> dict[str, str]:
     return {check["name"]: check["verdict"] for check in result["checks"]}
 
@@ -96,11 +138,16 @@ def beside(url: str, name: str) -> str:
 
 @pytest.mark.parametrize("database", ["sqlite", "postgresql"])
 def test_the_state_of_a_release_opens_and_its_faults_roll_back(
-    release: Path, database: str, new_postgres: str, tmp_path: Path, django_db_blocker: DjangoDbBlocker
+    release: Path,
+    database: str,
+    new_postgres: str,
+    answers_of_today: Any,
+    tmp_path: Path,
+    django_db_blocker: DjangoDbBlocker,
 ) -> None:
     state, file, log = tmp_path / "state", tmp_path / "answers.json", tmp_path / "release.log"
     if database == "postgresql":
-        new, url = new_postgres, beside(new_postgres, f"of_{release.name}")
+        new, url = new_postgres, beside(new_postgres, f"of_{release.name.replace('.', '_')}")
         settings = {"DATABASE_URL": url}
     else:
         new, url = (f"sqlite:///{path}" for path in (shutil.copy(tables(), tmp_path), state / "db.sqlite3"))
@@ -136,6 +183,7 @@ def test_the_state_of_a_release_opens_and_its_faults_roll_back(
     with django_db_blocker.unblock():  # tables that are created at once are those that each step leads to
         assert schema_of(url) == schema_of(new)
 
+    assert changed_answers(json.loads(file.read_text()), answers_of_today) == []
     written = json.loads(file.read_text())["api"]
     assert found["database"] == database
     assert [line.partition(":")[0] for line in found["warnings"]] == ["No run can start on blog"]

@@ -135,7 +135,7 @@ class Template:
         own = (self.parts.get("faults") or [], *self.instead)
         for faults in [in_turn(self.calls, aim.called)] if aim.called else own:
             try:
-                return self._checked({**document, "faults": list(faults)}, aim, rehearse).to_dict()
+                return self._checked({**document, "faults": list(faults)}, aim, rehearse).to_document()
             except EngineError as error:
                 problems = (
                     [problem.message for problem in error.problems] if isinstance(error, BadInput) else []

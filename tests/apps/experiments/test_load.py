@@ -11,6 +11,6 @@ def test_the_editor_keeps_the_load_and_its_program_must_be_allowed() -> None:
     stored = Experiment.from_dict(
         {"name": "x", "target": "shop", "steady_state": [{"probe": "tcp"}], "load": LOAD}
     )
-    edited = Experiment.from_dict(Draft.of(stored.to_dict()).document()[0])
+    edited = Experiment.from_dict(Draft.of(stored.to_document()).document()[0])
     assert edited.load == stored.load
     assert [(p.kind, p.name) for p in of_experiment(edited)] == [("program", "k6"), ("secret", "env:SHOP")]

@@ -416,7 +416,7 @@ def test_watched_services_go_from_yaml_through_the_form_and_back_unchanged(
 ) -> None:
     document = kill_document(**watch)
     document["steady_state"] = [*states, *document["steady_state"], {"probe": {"tcp": {}}}]
-    before = Definition.from_dict(document).to_dict()
+    before = Definition.from_dict(document).to_document()
     form = fields_of(ada.post(DRAW, {"mode": "yaml", "text": dump(before), "do": "form"}).content.decode())
     form = fields_of(ada.post(DRAW, form).content.decode())  # drawn again, as after any change
     yaml = fields_of(ada.post(DRAW, {**form, "do": "yaml"}).content.decode())
