@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from engine import ROOT, drivers, faults
+from engine import ROOT, VERSION, drivers, faults
 from engine.events import Kinds
 from engine.experiment import Experiment, load
 from engine.faults._link import _LinkFault
@@ -18,6 +18,7 @@ from engine.parameters import build, dump
 from engine.target import Node, Target
 from engine.target.connection import Connection
 from tests import reference
+from tests.promises.releases import COMMITS
 
 BLOCKS = [
     block
@@ -91,6 +92,7 @@ def test_the_messages_that_troubleshooting_explains_are_in_the_code() -> None:
 
 
 MANUAL = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").glob("*.md"))]
+HASH = re.compile(r"(?<![\w./-])(?=[a-f]*\d)(?=\d*[a-f])(?:[\da-f]{7,12}|[\da-f]{40})\b")
 
 
 @pytest.mark.parametrize(
@@ -118,3 +120,23 @@ def test_no_page_includes_a_file_that_the_web_page_of_a_repository_would_not_sho
 def test_the_page_on_drivers_names_each_driver() -> None:
     tables = (ROOT / "docs" / "drivers.md").read_text().partition("\n## ")[0]
     assert [name for name in drivers.REGISTRY.built_in() if f"`{name}`" not in tables] == []
+
+
+def test_only_the_table_of_releases_has_commit_hashes() -> None:
+    found = [(page.name, commit) for page in MANUAL for commit in HASH.findall(page.read_text())]
+    assert found == [("upgrade.md", commit[:8]) for commit in reversed(COMMITS.values())]
+
+
+def test_the_changelog_and_the_upgrade_guide_have_each_release() -> None:
+    guide, newest_first = (ROOT / "docs" / "upgrade.md").read_text(), list(reversed(COMMITS))
+    assert re.findall(r"(?m)^## (.*)", (ROOT / "CHANGELOG.md").read_text()) == [VERSION, *newest_first]
+    assert re.findall(r"(?m)^## From (.*)", guide) == newest_first
+    rows = dict(re.findall(r"(?m)^\| ([\d.]+) \| ?(\w*) \|", guide))
+    assert rows == {VERSION: ""} | {version: commit[:8] for version, commit in COMMITS.items()}
+
+
+def test_the_readme_lists_each_page() -> None:
+    listed = re.findall(
+        r"\(docs/([\w-]+\.md)\)", (ROOT / "README.md").read_text().partition("## Documentation")[2]
+    )
+    assert sorted(listed) == sorted(page.name for page in (ROOT / "docs").glob("*.md"))

@@ -66,8 +66,9 @@ def test_the_wheel_has_all_files_and_no_common_name_at_its_top(installed: Instal
         "chaosboard_launcher.py",
         f"chaosboard-{VERSION}.dist-info",
     }
-    tracked = subprocess.check_output(["git", "ls-files", *SHIPPED], cwd=ROOT, text=True).splitlines()
-    lacking = set(tracked) - {name.removeprefix("chaosboard/files/") for name in names}
+    paths = (path for folder in SHIPPED for path in (ROOT / folder).rglob("*") if path.is_file())
+    files = {str(path.relative_to(ROOT)) for path in paths if "__pycache__" not in path.parts}
+    lacking = files - {name.removeprefix("chaosboard/files/") for name in names}
     assert lacking == {"static/vendor/fetch.sh"}
     for absent in ("sphinx", "kubernetes", "grpc", "asyncmy"):
         assert not list(installed.venv.glob(f"lib/*/site-packages/{absent}"))
