@@ -11,6 +11,7 @@ from engine.assessment.questions import Trait
 from engine.assessment.result import Excerpt, Finding
 from engine.assessment.rules.crash import is_abnormal
 from engine.json_object import Json
+from engine.target import WORKER
 
 MAX_EXCERPTS = 3  # of each type
 MAX_ERROR = 160  # characters of a logged error in `cause`
@@ -223,13 +224,14 @@ def _advised(
     """A call that hangs may leave no trace, so the errors of the same calls under other faults name the library too."""
     service = finding.service
     texts = [excerpt.text for excerpt in finding.evidence if excerpt.service == service]
+    texts += [stack.row["text"] for stack in _stacks(observation, service) if stack.location]
     same_calls = [o for o in history if o.dependency == finding.dependency and service in o.step.callers]
     for other in same_calls:
         texts += [log.row["text"] for log in _logs(other, service)[:MAX_EXCERPTS]]
         texts += [each.text for each in _responses(finding, other) if each.service == service]
     texts += [f"User-Agent: {o.calls.client}" for o in same_calls if o.calls and o.calls.client]
     if service == finding.dependency:  # a worker names its library when it starts again
-        is_worker = paths.in_background(observation.plan, service)
+        is_worker = observation.has(Trait.INTERRUPTS_JOBS) or paths.in_background(observation.plan, service)
         texts = [row["text"] for row in _rows(observation, "logs", service) if is_worker and row.get("text")]
     if _is_of_dead_connection(finding, observation):
         return (
@@ -239,6 +241,9 @@ def _advised(
         kind = kinds.NO_TIMEOUT
     dependency = paths.service(observation.plan, finding.dependency)
     advice = _libraries.advice(
-        kind, dependency.kind, texts, connecting=observation.has(Trait.BLOCKS_CONNECTS)
+        kind,
+        WORKER if observation.has(Trait.INTERRUPTS_JOBS) else dependency.kind,
+        texts,
+        connecting=observation.has(Trait.BLOCKS_CONNECTS),
     )
     return replace(finding, library=advice.library, fix=advice.fix) if advice else finding

@@ -44,6 +44,8 @@ class Library:
     messages: str = _NOTHING
     direct: bool = False
     catch: str = ""
+    framework: str = ""
+    around: bool = False
 
     def fix(self, kind: str, dependency_kind: str) -> str:
         """Returns "" where the library adds nothing to the rule's own fix."""
@@ -65,20 +67,36 @@ def libraries() -> tuple[Library, ...]:
 def advice(
     kind: str, dependency_kind: str, texts: Sequence[str], *, connecting: bool = False
 ) -> Advice | None:
-    """Returns the fix of the first library that `texts` name. Returns None if it has none for `kind`."""
-    if not (library := _named(dependency_kind, texts)):
-        return None
-    fix = library.fix(CONNECTING, dependency_kind) if connecting and kind == "no-timeout" else ""
-    fix = fix or library.fix(kind, dependency_kind)
-    return Advice(library.name, fix, library.docs) if fix else None
+    """Returns the fix of the first library that `texts` name. Returns None if it has none for `kind`.
+
+    A library that has called the application adds its own fix, or gives the only one.
+    """
+    found = None
+    if library := _named(dependency_kind, texts):
+        fix = library.fix(CONNECTING, dependency_kind) if connecting and kind == "no-timeout" else ""
+        fix = fix or library.fix(kind, dependency_kind)
+        found = Advice(library.name, fix, library.docs) if fix else None
+    for outer in libraries():
+        fix = outer.fix(kind, dependency_kind) if outer.around and dependency_kind in outer.kinds else ""
+        if fix and any(re.search(outer.messages, text) for text in texts):
+            if found:
+                return found._replace(fix=f"{found.fix} {fix}")
+            # A remark on a timeout does not say how to set one.
+            return None if kind == "no-timeout" else Advice(outer.name, fix, outer.docs)
+    return found
 
 
 def _named(dependency_kind: str, texts: Sequence[str]) -> Library | None:
+    inner = [
+        each
+        for each in libraries()
+        if not each.around and any(re.search(each.framework, text) for text in texts)
+    ]
     if dependency_kind == ANY_PROTOCOL:
         if any(text.startswith("User-Agent: ") for text in texts):
             return _named("http", texts)
         texts = texts[:1]  # the others may be about another dependency, and no kind tells them apart
-    candidates = [each for each in libraries() if dependency_kind in (*each.kinds, ANY_PROTOCOL)]
+    candidates = [each for each in inner if dependency_kind in (*each.kinds, ANY_PROTOCOL)]
     for text in texts:
         trace = _frames.read(text)
         frames = _called_frames(trace) if trace else []

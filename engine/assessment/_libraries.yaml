@@ -5,6 +5,8 @@
 #   frames    matches "FILE FUNCTION" of a frame inside the application's innermost call. Never list a server's frames.
 #   messages  matches its errors, or its User-Agent
 #   direct    its settings belong to the calling code, so they don't apply where an SDK calls it
+#   framework must match some of the evidence too: its settings are those of a framework that sets the library up
+#   around    it calls the application. Where `messages` match, its fix is added to that of the called library.
 #   catch     what a failed call raises; it gives the fixes for `hard-dependency` and `crash`
 #   fixes     a sentence, or one for each kind of dependency. `connecting` is `no-timeout` while it connects.
 
@@ -241,11 +243,104 @@
     crash: Return on `err != nil` before you use the response, and don't call `log.Fatal` or `panic` for a failed call.
     leak: Put `defer response.Body.Close()` before the check of the status, and share one `http.Transport`.
 
+- name: HikariCP in Spring Boot
+  docs: https://docs.spring.io/spring-boot/reference/data/sql.html#data.sql.datasource.configuration
+  kinds: *sql
+  frames: &hikari-frames \bcom[./]zaxxer[./]hikari[./]
+  messages: &hikari-messages \bcom\.zaxxer\.hikari\.|\bHikariPool-\d
+  framework: &spring '\borg\.springframework\.|\bo\.s\.\w+\.'
+  fixes:
+    no-timeout:
+      postgres: >-
+        Set `spring.datasource.hikari.data-source-properties.socketTimeout=3`, in seconds. Limit the wait for the pool with
+        `spring.datasource.hikari.connection-timeout=3000` and `spring.datasource.hikari.validation-timeout=1000`.
+      mysql: &boot-mysql >-
+        Set `spring.datasource.hikari.data-source-properties.socketTimeout=3000`, in milliseconds. Limit the wait for the pool with
+        `spring.datasource.hikari.connection-timeout=3000` and `spring.datasource.hikari.validation-timeout=1000`.
+      mariadb: *boot-mysql
+    hard-dependency: >-
+      Set `spring.datasource.hikari.connection-timeout=1000`. Catch `DataAccessException` and `TransactionException`,
+      and answer without the result.
+    no-reconnect: &boot-return >-
+      Close each connection that you take from the `DataSource`.
+      `spring.datasource.hikari.leak-detection-threshold=10000` logs the code that keeps one.
+    leak: *boot-return
+    stale-connection: >-
+      Set `spring.datasource.hikari.keepalive-time=30000` and `spring.datasource.hikari.validation-timeout=1000`,
+      and give the driver a `socketTimeout`.
+    start-order: >-
+      Set `spring.datasource.hikari.initialization-fail-timeout=-1`, so that the pool starts without the database.
+      Migrations still need it: let a supervisor restart the service, or raise `spring.flyway.connect-retries`.
+
+- name: Spring for Apache Kafka
+  docs: https://docs.spring.io/spring-boot/reference/messaging/kafka.html#messaging.kafka.additional-properties
+  kinds: [kafka, worker]
+  frames: \borg[./]springframework[./]kafka[./]
+  messages: &kafka-messages '\borg\.(apache|springframework)\.kafka\.|\bo\.[as]\.k(afka)?\.|\[(Producer|Consumer) clientId='
+  framework: *spring
+  fixes:
+    no-timeout:
+      kafka: >-
+        Set `spring.kafka.producer.properties.delivery.timeout.ms=3000`, by default two minutes. It must exceed
+        `spring.kafka.producer.properties.request.timeout.ms=1500`. Limit `send` itself with
+        `spring.kafka.producer.properties.max.block.ms=1000`.
+    lost-effect:
+      kafka: >-
+        Wait for the result of `send`, as with `join()`, and report its failure. Keep `spring.kafka.producer.acks=all`.
+      worker: >-
+        Do the work on the listener's thread, and commit after it. Keep `spring.kafka.consumer.enable-auto-commit=false`.
+        If the listener acknowledges first, `spring.kafka.listener.ack-mode=manual` delays that commit until it returns.
+    duplicate-effect:
+      kafka: Keep `spring.kafka.producer.properties.enable.idempotence=true`, and make the listener safe to repeat.
+      worker: >-
+        Make the listener safe to repeat, as with a unique key. `spring.kafka.listener.ack-mode=record` only limits the repeats to one record.
+
+- name: Spring for Apache Kafka
+  docs: https://docs.spring.io/spring-kafka/reference/kafka/annotation-error-handling.html#default-eh
+  kinds: &called [postgres, mysql, mariadb, redis, mongodb, http, grpc, tcp]
+  messages: '\bBackoff .{0,200} exhausted for '
+  around: true
+  fixes:
+    lost-effect: >-
+      The listener skips a record after ten failed tries. Declare the bean
+      `new DefaultErrorHandler(new FixedBackOff(1000, FixedBackOff.UNLIMITED_ATTEMPTS))`, and name the errors that no retry mends
+      in `addNotRetryableExceptions`.
+
+- name: Spring for Apache Kafka
+  docs: https://docs.spring.io/spring-kafka/reference/kafka/annotation-error-handling.html#default-eh
+  kinds: *called
+  messages: \borg\.springframework\.kafka\.listener\.
+  around: true
+  fixes:
+    no-timeout: >-
+      A Kafka listener skips a record after ten failed tries, and so sooner with a timeout. To keep the record, declare the bean
+      `new DefaultErrorHandler(new FixedBackOff(1000, FixedBackOff.UNLIMITED_ATTEMPTS))`.
+
+- name: Kafka's Java client
+  docs: https://kafka.apache.org/documentation/#producerconfigs
+  kinds: [kafka]
+  frames: \borg[./]apache[./]kafka[./]clients[./]
+  messages: *kafka-messages
+  fixes:
+    no-timeout: >-
+      Give the producer `delivery.timeout.ms=3000`, by default two minutes. It must exceed `request.timeout.ms=1500`.
+      Limit `send` itself with `max.block.ms=1000`.
+    lost-effect: Wait for the result of `send`, and report its failure. Keep `acks=all`.
+
+- name: Spring Data Redis
+  docs: https://docs.spring.io/spring-boot/appendix/application-properties/index.html#appendix.application-properties.data
+  kinds: [redis]
+  frames: \borg[./]springframework[./]data[./]redis[./]
+  messages: \borg\.springframework\.data\.redis\.
+  catch: DataAccessException
+  fixes:
+    no-timeout: Set `spring.data.redis.timeout=1s` and `spring.data.redis.connect-timeout=1s`.
+
 - name: HikariCP
   docs: https://github.com/brettwooldridge/HikariCP/wiki/Rapid-Recovery
   kinds: *sql
-  frames: \bcom[./]zaxxer[./]hikari[./]
-  messages: \bcom\.zaxxer\.hikari\.|\bHikariPool-\d
+  frames: *hikari-frames
+  messages: *hikari-messages
   fixes:
     no-timeout:
       postgres: >-

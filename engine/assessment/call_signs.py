@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from engine import text
+from engine import kinds, text
 from engine.assessment import paths
 from engine.assessment.observations import Observation, Seen
 from engine.judge.call_result import CallsOfJourney
@@ -35,7 +35,9 @@ def endless_wait(seen: Observation) -> float | None:
     calls = seen.calls
     if (waited := unfinished_wait(seen) or 0.0) >= NO_TIMEOUT:
         return waited
-    if calls and (calls.longest_shared_wait or 0.0) < NO_TIMEOUT:
+    # A broker's client may give up a connection, and send again on the next one while the user goes on waiting.
+    may_resend = kinds.of(paths.service(seen.plan, seen.dependency).kind).is_broker
+    if calls and (calls.longest_shared_wait or 0.0) < NO_TIMEOUT and not may_resend:
         return None
     rates = {journey.name: journey.rate for journey in seen.plan.journeys}
     waits = [

@@ -5,7 +5,7 @@ from collections.abc import Container, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from engine import units
+from engine import kinds, units
 from engine.assessment.plan_parts import Journey
 from engine.experiment import Experiment, destinations, journeys
 from engine.experiment.reader import shown
@@ -107,6 +107,8 @@ class Scope:
         }
         timeout = max(RECOVERY_TIMEOUT, math.ceil(5 / self.rate))
         stable = max(STABLE, round(WITH_JITTER * check_interval(self.rate), 2))
+        redelivery = max(kinds.of(service.kind).redelivery for service in self.services)
+        late = {"redelivery": shown(redelivery)} if redelivery else {}
         return {
             "name": name[:MAX_NAME],
             "target": target.name,
@@ -120,7 +122,7 @@ class Scope:
             "exited": "remember",
             "pace": {},
             "faults": faults,
-            "recovery": {"timeout": shown(timeout), "stable": shown(stable), "after_each": True},
+            "recovery": {"timeout": shown(timeout), "stable": shown(stable), "after_each": True, **late},
         }
 
     def repair(self, service: Target, fault: Json) -> Json:

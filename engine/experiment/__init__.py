@@ -199,6 +199,8 @@ class Experiment:
         }
         if self.recovery.after_each:
             result["recovery"]["after_each"] = True
+        if self.recovery.redelivery:
+            result["recovery"]["redelivery"] = shown(self.recovery.redelivery)
         if self.abort_when:
             result["abort_when"] = [_abort_to_dict(condition) for condition in self.abort_when]
         expect = _expect_to_dict(self.expect)

@@ -73,7 +73,7 @@ class ExperimentDocument(TypedDict, total=False):
     faults: list[Json]  # the keys in STEP_KEYS, and the name of one fault with its parameters
     together: bool
     seed: str
-    recovery: Json  # timeout, stable, after_each
+    recovery: Json  # timeout, stable, after_each, redelivery
     abort_when: list[AbortDocument]
     expect: LimitsDocument
     journeys: list[Json]

@@ -355,12 +355,13 @@ class ExperimentReader(Reader):
         return None
 
     def recovery(self, raw: object) -> Recovery:
-        data = self.mapping(raw, "recovery", ("timeout", "stable", "after_each"))
+        data = self.mapping(raw, "recovery", ("timeout", "stable", "after_each", "redelivery"))
         timeout = self.seconds(data, "timeout", "recovery", 60.0, least=0.1)
         stable = self.seconds(data, "stable", "recovery", min(5.0, timeout), least=0.1)
         if stable > timeout:
             self.bad("recovery.stable", "Must not be longer than the timeout.")
-        return Recovery(timeout, stable, self.yes_no(data.get("after_each"), "recovery.after_each"))
+        after_each = self.yes_no(data.get("after_each"), "recovery.after_each")
+        return Recovery(timeout, stable, after_each, self.seconds(data, "redelivery", "recovery", 0.0))
 
     def pace(self, raw: object) -> Pace:
         data, reader = (

@@ -168,11 +168,13 @@ class Recovery:
     """The wait after the last fault: steady for `stable` seconds, at most `timeout` seconds.
 
     With `after_each`, the run waits so after each fault, and injects no further one where that is in vain.
+    Missing effects without a `within` are awaited for at least `redelivery` seconds after the last rollback.
     """
 
     timeout: float = 60.0
     stable: float = 5.0
     after_each: bool = False
+    redelivery: float = 0.0
 
 
 @dataclass(frozen=True)

@@ -132,6 +132,8 @@ class Kind:
     stays_leader: ClassVar[bool] = False  # nothing demotes a former leader that is started again
     coordinated: ClassVar[bool] = False  # a store beside the nodes, such as etcd, may hold the leader's lock
     promoting_faults: ClassVar[tuple[str, ...]] = ()  # these make a replica call itself a leader, harmlessly
+    is_broker: ClassVar[bool] = False  # its callers may send and consume in the background
+    redelivery: ClassVar[float] = 0.0  # seconds that stock clients may wait for the work of a dead consumer
     has_heartbeats: ClassVar[bool] = False  # its clients notice a dead connection, but may take minutes
     failover: ClassVar[Failover] = NO_FAILOVER  # with stock settings; `Session.failover` reads the real ones
 

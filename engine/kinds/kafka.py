@@ -27,6 +27,8 @@ class Kafka(Kind):
     advertises = True
     auxiliary_ports = {"kafka": (9999,)}
 
+    is_broker = True
+    redelivery = 60.0  # session.timeout.ms is 45 s, and a rebalance follows
     has_heartbeats = True
     failover = session_timeout()
 

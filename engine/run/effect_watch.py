@@ -32,6 +32,7 @@ class EffectWatch:
         self._kept: Numbers = np.zeros(0, np.int64)  # what the file has
         self._took = 0.0  # seconds, of the latest reading
         self.state = EffectState()
+        self.redelivery = 0.0  # see `Recovery`
 
     async def _read(self) -> Numbers:
         began = now_ns()
@@ -91,6 +92,8 @@ class EffectWatch:
         effect, previous, late = self._effect, None, 0
         self._reader.awaited = () if effect.may_be_lost else acknowledged.tolist()
         end, latest = (now_ns() + int(seconds * NS) for seconds in (effect.patience, MAX_DRAINING))
+        least = rolled_back + int(self.redelivery * NS) if effect.within is None else 0
+        end = max(end, least)
         earliest = rolled_back + int(effect.within * NS) if effect.within and not effect.may_repeat else 0
         arriving_until = 0
         while late < LATE_READINGS:
@@ -103,7 +106,7 @@ class EffectWatch:
             else:
                 grew = previous is not None and len(found) > len(previous)
                 if grew and effect.within is None and began < latest:
-                    end, late = min(now_ns() + int(effect.patience * NS), latest), 0
+                    end, late = max(min(now_ns() + int(effect.patience * NS), latest), least), 0
                 if grew and previous is not None and not np.isin(found, previous).all():
                     arriving_until = now_ns() + int((STILL_ARRIVING if effect.within else WITHIN) * NS)
                 agrees = previous is not None and np.array_equal(found, previous)

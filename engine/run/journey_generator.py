@@ -150,6 +150,8 @@ class JourneyGenerator:
         """The parent tells where nodes are now, when faults changed, that the run is over, how long to wait, or the rates."""
         if "rolled_back" in message:
             self._rolled_back = message["rolled_back"]
+            for effect in (effect for track in self._tracks for effect in track.effects):
+                effect.redelivery = message.get("redelivery", 0.0)
         elif "hurry" in message:
             self._hurry = True
         elif "read_early" in message:

@@ -25,6 +25,7 @@ class JourneyProcess:
         self._journeys = experiment.journeys
         self._rate_factor = experiment.rate_factor
         self._pace = experiment.pace
+        self._redelivery = experiment.recovery.redelivery
         self._services = services
         self._directory = directory
         self._child: Child | None = None
@@ -122,7 +123,7 @@ class JourneyProcess:
         """No further pass begins. `rolled_back` is when the last fault was over, in monotonic ns, or 0."""
         self.be_patient(on=False)
         if self._child and self._ready:
-            self._child.tell({"rolled_back": rolled_back})
+            self._child.tell({"rolled_back": rolled_back, "redelivery": self._redelivery})
 
     def end(self, in_a_hurry: Callable[[], bool]) -> list[str]:
         """Waits for the effects, which is cut short as soon as the run is `in_a_hurry`. Returns errors in words."""
@@ -136,7 +137,7 @@ class JourneyProcess:
 
         try:
             if self._ready:
-                child.wait_for("done", self._patience(1), pass_on_hurry)
+                child.wait_for("done", self._patience(1) + self._redelivery, pass_on_hurry)
         except EngineError as error:
             return [str(error)]
         finally:

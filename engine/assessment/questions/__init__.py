@@ -49,10 +49,11 @@ class Trait(Flag):
     FREEZES_NODE = auto()  # one of several nodes gives no answer
     DEPLOYS = auto()  # the service restarts gracefully, with work open
     STARTS_CALLER = auto()  # the caller starts while the dependency is away
+    INTERRUPTS_JOBS = auto()  # a service that also consumes from a broker dies with a job open
 
 
 # These faults break the caller on purpose, so only the rules that they provoke judge them.
-LIFECYCLE = Trait.DEPLOYS | Trait.STARTS_CALLER
+LIFECYCLE = Trait.DEPLOYS | Trait.STARTS_CALLER | Trait.INTERRUPTS_JOBS
 
 
 class Loss(NamedTuple):

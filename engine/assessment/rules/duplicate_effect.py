@@ -26,7 +26,7 @@ class DuplicateEffect(Rule):
     fix = "Send an idempotency key with each attempt, or retry only calls that are safe to repeat."
     category = DATA
     chart = kinds.MARKS
-    provoked_by = Trait.LOSES_RESPONSES | Trait.SILENT | Trait.KILLS
+    provoked_by = Trait.LOSES_RESPONSES | Trait.SILENT | Trait.KILLS | Trait.INTERRUPTS_JOBS
     needs = "a journey with an effect, and lost responses"
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:

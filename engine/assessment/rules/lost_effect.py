@@ -32,7 +32,9 @@ class LostEffect(Rule):
     identity = ("service",)
     category = DATA
     chart = kinds.MARKS
-    provoked_by = Trait.UNAVAILABLE | Trait.ENDS_NODE | Trait.LOSES_RESPONSES | Trait.DEPLOYS
+    provoked_by = (
+        Trait.UNAVAILABLE | Trait.ENDS_NODE | Trait.LOSES_RESPONSES | Trait.DEPLOYS | Trait.INTERRUPTS_JOBS
+    )
     needs = "a journey with an effect"
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
@@ -55,7 +57,9 @@ class LostEffect(Rule):
                 loss.service, f"{loss.text} {observation.circumstance}, although acknowledged", loss.wrong
             )
             is_killed = observation.dependency == loss.service
-            is_worker = paths.in_background(observation.plan, loss.service)
+            is_worker = observation.has(Trait.INTERRUPTS_JOBS) or paths.in_background(
+                observation.plan, loss.service
+            )
             yield replace(
                 found, fix=OF_KILLED_WORKER if is_killed and is_worker else "", directness=is_killed
             )

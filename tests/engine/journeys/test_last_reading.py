@@ -1,17 +1,20 @@
 """Which marks count as missing after the last pass."""
 
 from collections.abc import AsyncIterator
+from itertools import count
 from pathlib import Path
 
 import numpy as np
 import pytest
 
 from engine import journeys as model
+from engine.clock import now_ns
 from engine.experiment import journeys
 from engine.journeys import recorded
 from engine.run import effect_watch
 from engine.run.journey_generator import _Track
 from tests.engine.journeys.application import JOURNEY, Answer, Application, Asked
+from tests.support.deadline import DEADLINE
 
 PASSES = np.arange(1, 9)
 
@@ -36,6 +39,23 @@ async def test_a_queue_that_drains_late_has_lost_nothing(
 
     app.routes["GET /orders"] = one_more
     await track.read_effects(PASSES, 0)
+
+    assert np.fromfile(recorded.effect_file(tmp_path, 0, 0), "<i8").tolist() == PASSES.tolist()
+
+
+async def test_jobs_that_a_broker_holds_back_are_awaited_until_their_redelivery(
+    app: Application, track: _Track, tmp_path: Path
+) -> None:
+    readings = count()
+
+    def after_a_rebalance(asked: Asked) -> Answer:
+        if next(readings) == 10:
+            app.orders = [track.marks.mark(number) for number in PASSES.tolist()]
+        return app.shop(asked)
+
+    app.routes["GET /orders"] = after_a_rebalance
+    track.effects[0].redelivery = DEADLINE
+    await track.read_effects(PASSES, now_ns())
 
     assert np.fromfile(recorded.effect_file(tmp_path, 0, 0), "<i8").tolist() == PASSES.tolist()
 

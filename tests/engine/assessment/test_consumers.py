@@ -1,0 +1,118 @@
+"""Services that send to a broker and consume from it in the background, as those of Spring Boot do."""
+
+from dataclasses import replace
+
+import pytest
+
+from engine.assessment._libraries import advice
+from engine.assessment.plan_parts import Try
+from engine.assessment.reporting import report
+from engine.experiment import Experiment
+from tests.support.applications import planned, shop
+from tests.support.assessed import BOTH, SERVICES, Taken, result, shop_plan, step
+
+KILL = step("api", "api", ["consumer-killed"] * 2)
+CONTROLLER = ("com.example.Orders", "org.springframework.web.method.support.InvocableHandlerMethod")
+LISTENER = ("com.example.Shipping", "org.springframework.kafka.listener.KafkaMessageListenerContainer")
+POOL = ("org.postgresql.core.PGStream", "com.zaxxer.hikari.pool.ProxyPreparedStatement")
+PRODUCER = "WARN [Producer clientId=orders-1] Got error produce response"
+GAVE_UP = "ERROR o.s.kafka.listener.DefaultErrorHandler : Backoff FixedBackOff{maxAttempts=9} exhausted for orders-0@7"
+
+
+def stack(*classes: str) -> str:
+    return "\n".join(f"\tat {name}.run({name.rpartition('.')[2]}.java:1)" for name in classes)
+
+
+@pytest.mark.parametrize(
+    ("kind", "asked"), [("kafka", ["api", "mailer"]), ("rabbitmq", ["api"]), ("redis", [])]
+)
+def test_the_users_of_a_broker_are_killed_while_their_other_calls_are_slow(
+    kind: str, asked: list[str]
+) -> None:
+    queue = {"kind": kind, "nodes": tuple(replace(node, kind=kind) for node in shop()["queue"].nodes)}
+    plan = planned(queue=queue, mailer={"depends_on": ("queue", "db")})
+    steps = [each for each in plan.steps if "consumer-killed" in each.asked]
+    assert sorted(each.service for each in steps) == asked
+    for each in steps:
+        *delays, kill = each.only(["consumer-killed"]).document["faults"]
+        assert each.asked[0] == "consumer-killed"
+        assert "db" in (slowed := [delay["latency"]["to"] for delay in delays])
+        assert "queue" not in slowed
+        assert ("until" in delays[-1], kill["during"], "kill" in kill) == (True, True, True)
+    for each in plan.steps:
+        read = Experiment.from_dict(Experiment.from_dict(each.document).to_dict())
+        assert read.recovery.redelivery == (60 if kind == "kafka" else 0)
+
+
+@pytest.mark.parametrize(("lost", "kinds"), [(1, ["lost-effect"]), (0, [])])
+def test_only_a_job_that_the_kill_has_lost_is_a_defect(lost: int, kinds: list[str]) -> None:
+    taken = [Taken(2, lost={"mailed": lost}), Taken(1, BOTH, until=30)]
+    found = report(
+        replace(shop_plan(), steps=(KILL,)), [Try("api", run, result(KILL, taken)) for run in "12"]
+    )
+    assert [(each.kind, each.service) for each in found.findings] == [(kind, "api") for kind in kinds]
+    assert all("only when it is done" in each.fix for each in found.findings)
+    assert lost or next(each.state for each in found.kinds if each.kind == "lost-effect") == "clear"
+
+
+@pytest.mark.parametrize(
+    ("kind", "waited", "kinds"), [("kafka", 33, ["no-timeout"]), ("kafka", 3, []), ("redis", 33, [])]
+)
+def test_users_that_wait_while_a_producer_sends_again_have_no_timeout(
+    kind: str, waited: float, kinds: list[str]
+) -> None:
+    asked = step("api", "queue", ["hanging"])
+    services = tuple(replace(each, kind=kind) if each.name == "queue" else each for each in SERVICES)
+    run = result(asked, [Taken(33, ["order"], timeout=min(30, waited))])
+    journeys = tuple(
+        replace(each, faults=(replace(each.faults[0], longest=waited),)) if each.name == "order" else each
+        for each in run.journeys
+    )
+    tries = [Try(asked.key, number, replace(run, journeys=journeys)) for number in "12"]
+    found = report(replace(shop_plan(), steps=(asked,), services=services), tries)
+    assert [each.kind for each in found.defects] == kinds
+
+
+@pytest.mark.parametrize(
+    ("finding", "dependency", "texts", "code"),
+    [
+        ("no-timeout", "postgres", [stack(*POOL, *CONTROLLER)], ["data-source-properties.socketTimeout=3`"]),
+        (
+            "no-timeout",
+            "mysql",
+            [stack(*POOL[1:], *CONTROLLER)],
+            ["data-source-properties.socketTimeout=3000`"],
+        ),
+        ("no-timeout", "postgres", [stack(*POOL, "com.example.Main")], ["setConnectionTimeout"]),
+        ("no-timeout", "postgres", [stack(POOL[0], *CONTROLLER)], ["to the JDBC URL"]),
+        (
+            "no-timeout",
+            "postgres",
+            [stack(*POOL, *LISTENER)],
+            ["hikari.connection-timeout", "DefaultErrorHandler"],
+        ),
+        ("no-timeout", "http", [stack(*LISTENER)], []),
+        (
+            "no-timeout",
+            "kafka",
+            [stack(*CONTROLLER), PRODUCER],
+            ["spring.kafka.producer.properties.max.block.ms"],
+        ),
+        ("no-timeout", "kafka", [stack("com.example.Main"), PRODUCER], ["`delivery.timeout.ms"]),
+        ("lost-effect", "postgres", [stack(*POOL, *LISTENER), GAVE_UP], ["DefaultErrorHandler"]),
+        ("lost-effect", "postgres", [stack(*POOL, *LISTENER)], []),
+        (
+            "lost-effect",
+            "worker",
+            ["o.s.k.l.KafkaMessageListenerContainer : partitions assigned"],
+            ["ack-mode"],
+        ),
+    ],
+)
+def test_the_fix_names_the_properties_of_spring_boot_only_there(
+    finding: str, dependency: str, texts: list[str], code: list[str]
+) -> None:
+    found = advice(finding, dependency, texts)
+    assert bool(found) == bool(code)
+    assert all(found and each in found.fix for each in code)
+    assert not found or ("DefaultErrorHandler" in found.fix) == ("DefaultErrorHandler" in code)
