@@ -227,7 +227,7 @@ def import_(arguments: Any) -> int:
 
 def discover(arguments: Any) -> int:
     source, named = arguments.source, arguments.file or arguments.env_file or arguments.profile
-    if source and "://" in source:
+    if source and ("://" in source or ("=" in source and not os.path.exists(source))):
         found = inspection.read_text(source)
     elif source or named:
         found = inspection.read_files(

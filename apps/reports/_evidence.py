@@ -55,6 +55,7 @@ def evidence(result: Result) -> Evidence:
         ("exits", "Exits and restarts", list(_exits(exits))),
         ("stacks", "Stacks", list(_stacks(stacks))),
         ("requests", "First failed requests", list(_requests(result))),
+        ("lag", "Consumer lag", list(_lags(rows_of(result.measurements, "kafka-lag")))),
         ("logs", "New in the logs", list(_patterns(logs))),
     )
     groups = [
@@ -121,6 +122,19 @@ def _stacks(rows: list[Json]) -> Iterator[Entry]:
         about = _joined(row["service"], others and f"also on {others}")
         location = trace.location if trace else None
         yield Entry(row["at"], title, about, row["text"], location, row.get("source_line") or "")
+
+
+def _lags(rows: list[Json]) -> Iterator[Entry]:
+    """The groups that fell further behind than before the first fault, the furthest first."""
+    grown = (row for row in rows if row.get("group") and row["peak"] > (row["before"] or 0))
+    for row in sorted(grown, key=lambda row: -row["peak"]):
+        if row["caught_up_at"] is None:
+            after = f"{row['last']:,} behind at the end"
+        else:
+            after = f"caught up {text.seconds(row['caught_up_at'] - row['peak_at'])} later"
+        before = "" if row["before"] is None else f"at most {row['before']:,} before the fault"
+        title = f"Group {row['group']} was {text.count(row['peak'], 'record')} behind"
+        yield Entry(row["peak_at"], title, _joined(row["service"], before, after))
 
 
 def _patterns(rows: list[Json]) -> Iterator[Entry]:

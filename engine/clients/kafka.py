@@ -53,6 +53,7 @@ class Kafka(Client):
     unclean_election: bool | None = param(
         None, help="unclean.leader.election.enable of the topic. Default: that of the cluster."
     )
+    keep: bool = param(False, help="Leave the topic after the run. A run on a later day deletes it.")
     keeps: ClassVar[frozenset[str]] = frozenset({"queue", "set"})
     replicas: ClassVar[str] = "only the leader of a partition is read; remove read_from"
     redelivers: ClassVar[bool] = True
@@ -63,7 +64,8 @@ class Kafka(Client):
         return super().why_not_supported(use)
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
-        return _Dataset(target, use, self, records.own_topic(use.prefix.removeprefix("chaosboard/")))
+        topic = records.own_topic(use.prefix.removeprefix("chaosboard/"))
+        return _Dataset(target, use, self, topic, kept=f"topic {topic}" if self.keep else "")
 
 
 @dataclass(eq=False)
@@ -83,7 +85,8 @@ class _Dataset(Dataset):
         await self._administer(self._create)
 
     async def remove(self) -> None:
-        await self._administer(lambda broker, _: _delete(broker, [self.topic]))
+        if not self.kept:
+            await self._administer(lambda broker, _: _delete(broker, [self.topic]))
 
     async def _administer(self, act: Callable[[Broker, Metadata], Awaitable[None]]) -> None:
         """A cluster with ZooKeeper takes these requests only at its controller."""

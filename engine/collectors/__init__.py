@@ -87,6 +87,11 @@ class Collector(ABC):
     interval: ClassVar[float] = 0.5  # seconds between two polls; longer if polls are slow
     paces_itself: ClassVar[bool] = False  # it limits its own load, so slow polls don't lengthen the interval
 
+    @classmethod
+    def applies(cls, services: Sequence[Target], others: Sequence[Target]) -> bool:
+        """Whether a run that watches `services` and knows of `others` needs it. If not, it is not started."""
+        return True
+
     @abstractmethod
     def poll(self, watched: WatchedNode) -> None:
         """Records what is new. The first call comes before the baseline."""

@@ -9,6 +9,7 @@ from engine.drivers._pids import key_of, pids_of
 from engine.drivers.link import Link
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import networks, ports, processes
+from engine.host.segments import packed
 from engine.host.tcp_sockets import Sockets
 from engine.target import UDP, Node, identity, split_address
 from engine.target.capabilities import Captured
@@ -23,6 +24,8 @@ class OnLinks:
         meant = set(map(identity, to.addresses))
         links = {listen: upstream for listen, upstream in _open_links().items() if identity(listen) in meant}
         if not links or networks.elsewhere(pids[0]) or standing(node, to) or _goes_around(pids, links):
+            return None
+        if _also_calls_directly(pids, links, to):
             return None
         if any(upstream.startswith(UDP) for upstream in links.values()):
             raise Refused(f"{to.name} is reached by UDP, and `to` is for TCP.", f"Make {to.name} the target.")
@@ -103,6 +106,21 @@ def _goes_around(pids: list[int], links: dict[str, str]) -> bool:
         called = {f"socket:[{s.inode}]": ends.destination_port for ends, s in sockets.open_to(own | behind)}
         used = ports.held_by(pids, called)
         return bool(used) and own.isdisjoint(used)
+    return False
+
+
+def _also_calls_directly(pids: list[int], links: dict[str, str], to: Destination) -> bool:
+    """Whether the processes have a connection to a node without a link, as to a broker that another one advertises."""
+    linked = {split_address(a.removeprefix(UDP))[1] for a in (*links, *links.values())}
+    known = (split_address(identity(address)) for address in to.addresses)
+    others = {(packed(host), port) for host, port in known if port not in linked}
+    with suppress(OSError), closing(Sockets()) as sockets:
+        called = {
+            f"socket:[{s.inode}]": ends.destination_port
+            for ends, s in (sockets.open_to({port for _, port in others}) if others else ())
+            if (ends.destination, ends.destination_port) in others
+        }
+        return bool(called and ports.held_by(pids, called))
     return False
 
 

@@ -12,6 +12,7 @@ from engine.experiment.until import Until
 from engine.faults import Fault
 from engine.json_object import Json
 from engine.probes import Probe
+from engine.probes._advertised import advertised, advertised_at
 from engine.target import Target
 from engine.target.capabilities import Wrap, ways_of
 from engine.target.destination import Destination
@@ -130,14 +131,20 @@ class Step:
     def addressed(self) -> Fault:
         """The fault, with the addresses that the service in its `to` has now. Raises Refused where it has none."""
         if (service := self.destination) is None:
-            return self.fault
+            to = self.fault.destination
+            if not to or to.is_service or not (others := advertised_at(to.name)):
+                return self.fault
+            return self._to(Destination.of(to.name, [to.name, *others]))
         with suppress(EngineError):  # the nodes that were found last remain
             service = find(service)
         known = [a for node in service.nodes_and_entry if not node.absent for a in called_at(node)]
-        if not (to := Destination.of(service.name, known)).addresses:
+        if not (to := Destination.of(service.name, [*known, *advertised(service)])).addresses:
             raise Refused(
                 f"Can't disturb calls to {service.name}: it has no address.", "Enter a host and port."
             )
+        return self._to(to)
+
+    def _to(self, to: Destination) -> Fault:
         changed: Json = {"to": to.text()}
         return replace(self.fault, **changed)
 

@@ -2,7 +2,7 @@
 
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from ipaddress import ip_address
@@ -11,17 +11,19 @@ from typing import NamedTuple
 
 import psutil
 
-from engine import drivers
+from engine import drivers, kinds
 from engine.drivers._pids import pids_of
 from engine.errors import EngineError
 from engine.host import listening, processes
 from engine.host._call_record import Connect, Listener, Record
-from engine.inspection import _places, workers
+from engine.inspection import _bootstrap, _places, workers
 from engine.inspection._places import Places
 from engine.inspection.endpoint import Endpoint
-from engine.target import WORKER, Node, Target
+from engine.probes._advertised import kind_at
+from engine.target import WORKER, Node, Target, split_address
 
 DNS = 53
+WEB = (80, 443)  # ports that say nothing of the server behind them
 MAX_PARTIES = 200
 _NO_STORES = ("http", "grpc", "dns", WORKER)
 
@@ -35,6 +37,7 @@ class Party:
     service: Target | None = None
     endpoints: Sequence[Endpoint] = field(default_factory=list)
     is_worker: bool = False
+    is_guess: bool = False  # it stays a plain address unless it answers as its endpoints say
 
     @property
     def keys(self) -> set[str]:
@@ -69,10 +72,19 @@ def _pids_of(node: Node) -> list[int]:
 
 
 class CallMap:
-    """`listed` are the service and those that it is known to need. `others` are all known services."""
+    """`listed` are the service and those that it is known to need. `others` are all known services.
 
-    def __init__(self, record: Record, listed: Sequence[Target], others: Sequence[Target]) -> None:
-        self._record = record
+    `advertised` has further addresses of services, by their names.
+    """
+
+    def __init__(
+        self,
+        record: Record,
+        listed: Sequence[Target],
+        others: Sequence[Target],
+        advertised: Mapping[str, Sequence[str]] = {},
+    ) -> None:
+        self._record, self._advertised = record, advertised
         self.parties: list[Party] = []
         self._known = list({each.name: each for each in (*listed, *others)}.values())
         self._places, self._called = Places(record), dict[tuple[object, ...], Party | None]()
@@ -148,7 +160,8 @@ class CallMap:
         places = self._places
         own = caller.service.depends_on if caller.service else ()
         for service in sorted(self._known, key=lambda each: each.name not in own):
-            if any(places.leads_to(connect, address) for address in _addresses(service)):
+            addresses = (*_addresses(service), *self._advertised.get(service.name, ()))
+            if any(places.leads_to(connect, address) for address in addresses):
                 return self._of_known(service)
         listener, address = places.listener(connect), places.address(connect)
         if listed := next((name for name in own if places.leads_to(connect, name)), ""):
@@ -163,7 +176,24 @@ class CallMap:
             or _is_peer(caller, connect)
         ):
             return None
-        return self._plain(address)
+        party = self._plain(address)
+        if not party.endpoints and (endpoint := self._of_cluster(caller, connect, address)):
+            party.endpoints, party.is_guess = [endpoint], True
+        return party
+
+    def _of_cluster(self, caller: Party, connect: Connect, address: str) -> Endpoint | None:
+        """A server on another host that sends its clients to others, so that all of them must be one dependency.
+
+        It has the usual port of its kind, or a port that the caller's settings list for that kind.
+        """
+        settings = _bootstrap.of_processes(connect.lineage or caller.pids)
+        ports = {split_address(listed)[1]: kind for kind, addresses in settings for listed in addresses}
+        kind = kind_at(connect.port) or (ports.get(connect.port, "") if connect.port not in WEB else "")
+        if not kinds.of(kind).advertises or self._places.is_refused(connect):
+            return None
+        return Endpoint(
+            kind, address, f"{kind} {connect.port} {connect.name.partition('.')[2]}", address, kind=kind
+        )
 
     def _of_endpoints(self, endpoints: Sequence[Endpoint], listener: Listener | None) -> Party:
         first, at = endpoints[0], {e.address for e in endpoints} - {""}

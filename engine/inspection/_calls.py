@@ -10,11 +10,13 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
+from engine.errors import Refused
 from engine.host import _snapshot, standing
 from engine.host._call_record import Record, Watcher
 from engine.inspection import discovery
 from engine.inspection._call_map import CallMap, Party, family_of
 from engine.inspection.discovery import Discovered
+from engine.probes._advertised import advertised
 from engine.target import Target
 from engine.text import count, join
 
@@ -79,9 +81,12 @@ def _listed(watch: Watch) -> list[Target]:
 
 @_snapshot.taken()
 def learn(watch: Watch, *, ask: bool = True) -> Learnt:
-    """With `ask`, it connects to each new server that was called, to learn its kind. It connects to no other port."""
+    """With `ask`, it connects to each new server that was called, to learn its kind.
+
+    It asks the listed services for their advertised addresses, and connects to no other port.
+    """
     record, listed = watch.record or Record(), _listed(watch)
-    calls = CallMap(record, listed, watch.others)
+    calls = CallMap(record, listed, watch.others, _advertised(listed) if record.connects else {})
     found = _discovered(calls.parties, {each.name for each in (watch.service, *watch.others)}, ask=ask)
 
     def name_of(party: Party) -> str:
@@ -118,6 +123,14 @@ def learn(watch: Watch, *, ask: bool = True) -> Learnt:
     )
 
 
+def _advertised(services: Sequence[Target]) -> dict[str, list[str]]:
+    told = {}
+    for service in services:
+        with suppress(Refused):  # a fault on the calls to it says why
+            told[service.name] = advertised(service)
+    return told
+
+
 def _behind(name: str, needs: dict[str, list[str]]) -> list[str]:
     """A call back to a caller, such as a webhook, is no dependency."""
     names = [name]
@@ -128,6 +141,7 @@ def _behind(name: str, needs: dict[str, list[str]]) -> list[str]:
 
 def _discovered(parties: Sequence[Party], taken: set[str], *, ask: bool) -> dict[Party, Discovered]:
     """Returns the new services under free names. Servers that were started alike are nodes of one."""
+    parties = [party for party in parties if ask or not party.is_guess]
     endpoints = [replace(e, calls=frozenset()) for party in parties for e in party.endpoints]
     found = {}
     for one in discovery.of_endpoints(endpoints, ask=ask):
@@ -135,7 +149,8 @@ def _discovered(parties: Sequence[Party], taken: set[str], *, ask: bool) -> dict
         taken.add(name)
         keys = {node.key for node in one.service.nodes}
         for party in parties:
-            if party not in found and not keys.isdisjoint(party.keys):
+            is_known = one.answers or one.missing or not party.is_guess
+            if party not in found and is_known and not keys.isdisjoint(party.keys):
                 found[party] = replace(one, service=replace(one.service, name=name))
     return found
 

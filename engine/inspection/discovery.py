@@ -279,7 +279,7 @@ def _service(name: str, group: Group, needed: Sequence[Target], sources: Mapping
             connection=connection,
             selector=_selector([endpoint for endpoint, _ in group]),
         ),
-        source=sources[first.key],
+        source=next(sources[endpoint.key] for endpoint, _ in group if endpoint.key in sources),
         about=_about([endpoint for endpoint, _ in group]),
         missing=tuple(name for name in spoken.missing if name != "user" or not connection.user),
         answers=all(spoken.well for _, spoken in group),
@@ -310,6 +310,7 @@ def _scope(selector: Mapping[str, Json]) -> Mapping[str, Json]:
 
 def _about(endpoints: Sequence[Endpoint]) -> str:
     """`gunicorn, pid 4711 and 4712`."""
+    endpoints = [endpoint for endpoint in endpoints if endpoint.noun] or endpoints
     first = endpoints[0]
     members = join([endpoint.member for endpoint in endpoints])
     return f"{first.program}, {first.noun} {members}" if first.noun else first.program

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from engine.errors import BadInput, Problem, Unreachable
+from engine.inspection import _bootstrap
 from engine.inspection.discovery import Discovered, Discovery, described
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.formats import compose, manifests, yaml_stream
@@ -39,6 +40,8 @@ def read_text(
         return Discovery(_of_url(text.strip()), {})
     reading = Reading()
     reading.characters.spend(len(text))
+    if services := _of_setting(text):
+        return Discovery(services, {})
     documents = yaml_stream.documents(text, reading)
     if not any(map(compose.is_compose, documents)):
         return _of_manifests(documents, reading)
@@ -121,6 +124,15 @@ def _found(endpoints: list[Endpoint], source: str, reading: Reading) -> Discover
                 endpoint.service, f"{endpoint.address} skipped: an SSH port, or a forbidden address."
             )
     return Discovery(services, reading.notes)
+
+
+def _of_setting(text: str) -> tuple[Discovered, ...]:
+    try:
+        kind, addresses = _bootstrap.read(text) or ("", [])
+    except ValueError as error:
+        raise BadInput([Problem("text", str(error))]) from None
+    nodes = [Endpoint(kind, address, addresses[0], address, kind=kind) for address in addresses]
+    return described(nodes, "Setting") if nodes else ()
 
 
 def _of_url(url: str) -> tuple[Discovered, ...]:

@@ -104,6 +104,8 @@ class Kind:
     programs: ClassVar[tuple[str, ...]] = ()  # programs or Java classes in the command lines of its servers
     images: ClassVar[tuple[str, ...]] = ()  # names of container images, without registry and tag
     tools: ClassVar[tuple[str, ...]] = ()  # programs that people use by hand, and that are no workers
+    # A pattern in the names of variables and properties whose value lists its servers as `host:port`.
+    address_settings: ClassVar[str] = ""
     greeting: ClassVar[bytes] = b""  # a pattern for the first 64 bytes of a server that speaks first
     knock: ClassVar[Knock | None] = None  # for a server that waits for its client, and speaks no HTTP
     front_page: ClassVar[bytes] = b""  # a pattern in the head or body of its answer to `GET /`

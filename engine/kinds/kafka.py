@@ -15,7 +15,7 @@ class Kafka(Kind):
 
     label = "Kafka"
     schemes = {"kafka": Scheme(9092), "kafka+ssl": Scheme(9093, tls=True)}
-    options = ("topic", "partition", "sasl_mechanism")
+    options = ("topic", "partition", "group", "sasl_mechanism")
     has_users = True
     extra = Extra("Kafka", "aiokafka", "aiokafka[lz4]>=0.15.0,<0.16")
 
@@ -23,8 +23,10 @@ class Kafka(Kind):
     programs = ("kafka.Kafka",)
     images = ("kafka", "kafka-native", "cp-kafka", "cp-server", "confluent-local")
     tools = ("kcat", "kafkacat", "kaf", "kafkactl")
+    address_settings = r"bootstrap[._-]*servers?$|kafka[._-]*(binder[._-]*)?(brokers?|hosts?|servers?|urls?)$"
     knock = Knock(API_VERSIONS, rb"(?s)\0\0..cbrd\0\0")
     advertises = True
+    regroup = "engine.inspection._kafka_brokers:regroup"
     auxiliary_ports = {"kafka": (9999,)}
 
     is_broker = True

@@ -1,3 +1,5 @@
+import asyncio
+import re
 import time
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -31,6 +33,8 @@ from engine.wire.kafka_cluster import Cluster
 
 CREATION = 10.0  # seconds in which the leader of a new topic may not know of it yet
 DELETED = 30.0  # seconds for which the last leader of a deleted workload's topic still counts
+LISTENERS_TIMEOUT = 1.5  # seconds
+LISTENERS, CONTROLLERS = "advertised.listeners", "controller.listener.names"
 SESSION_TIMEOUT = "broker.session.timeout.ms"
 
 
@@ -164,7 +168,16 @@ class _Session(Session, Leads):
         return (await self.client.metadata([])).cluster
 
     async def advertised(self) -> list[str]:
-        return list((await self.client.metadata([])).brokers.values())
+        """Also those of the other listeners, where the user may read them: an application may use any."""
+        known, addresses = await self.client.metadata([]), list[str]()
+
+        async def add_listeners(number: int) -> None:
+            with suppress(WireError, TimeoutError):
+                async with asyncio.timeout(LISTENERS_TIMEOUT), self.client.broker(number, known) as broker:
+                    addresses.extend(_for_clients(await broker.settings(number, LISTENERS, CONTROLLERS)))
+
+        await asyncio.gather(*map(add_listeners, known.brokers))
+        return [*known.brokers.values(), *sorted(addresses)]
 
     async def failover(self) -> Failover | None:
         """Only a node that is also a controller has the setting that counts."""
@@ -181,3 +194,9 @@ class _Session(Session, Leads):
 
     async def close(self) -> None:
         self.client.close()
+
+
+def _for_clients(settings: dict[str, str]) -> list[str]:
+    controllers = (settings.get(CONTROLLERS) or "").upper().replace(",", " ").split()
+    listeners = re.findall(r"([\w-]+)://([^,\s]+:\d+)", settings.get(LISTENERS) or "")
+    return [address for name, address in listeners if name.upper() not in controllers]

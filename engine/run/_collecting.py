@@ -59,7 +59,7 @@ class CollectorThread(threading.Thread):
             for node in service.nodes
         }
         self._services, self._faults, self._ended = services, faults, ended
-        self._waits_on = waits_on
+        self._waits_on, self._others = waits_on, others
         self._file = directory / collectors.file_name(name) if directory else None
         self._size = 0
         self._service = ""  # whose node is being polled
@@ -68,6 +68,8 @@ class CollectorThread(threading.Thread):
     def run(self) -> None:
         try:
             collector = collectors.REGISTRY.get(self.name)()
+            if not collector.applies(self._services, self._others):
+                return
             pause = 0.0
             while not self._ended.wait(pause):
                 spent = self._call(collector.poll)

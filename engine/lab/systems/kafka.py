@@ -72,6 +72,7 @@ class Kafka(System):
 
     heap: int = param(256 << 20, unit="size", help="Java heap of each node.", least=128 << 20, most=16 << 30)
     secure: bool = param(False, help=f"Clients need TLS, and log in as {USER} with PLAIN or SCRAM.")
+    settings: dict[str, str] = param({}, help="More settings of each broker, as in {num.partitions: 3}.")
 
     def lay_out(self, site: Site) -> list[Server]:
         extras.require("kafka")
@@ -83,7 +84,8 @@ class Kafka(System):
         security = _security(site, password) if self.secure else {}
         files = [site.directory / f"{name}.properties" for name in self.names]
         for number, (name, file) in enumerate(zip(self.names, files, strict=True), 1):
-            settings = self._settings(number, rows) | security | {"log.dirs": site.fresh(f"{name}.data")}
+            settings = self._settings(number, rows) | security | self.settings
+            settings["log.dirs"] = site.fresh(f"{name}.data")
             file.touch(0o600)
             file.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
         _format(files, password)

@@ -1,0 +1,18 @@
+import pytest
+
+from engine.probes import _advertised
+from engine.wire import kafka_cluster
+from tests.engine.journeys.conftest import app as app
+from tests.support.deadline import DEADLINE
+
+
+@pytest.fixture(autouse=True)
+def patience(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(kafka_cluster, "CONNECT_TIMEOUT", DEADLINE)
+    monkeypatch.setattr(_advertised, "TIMEOUT", DEADLINE)
+    monkeypatch.setattr(_advertised, "_seen", {})
+    monkeypatch.setattr("engine.probes.kafka.LISTENERS_TIMEOUT", DEADLINE)
+    monkeypatch.setattr("engine.inspection._kafka_brokers.TIMEOUT", DEADLINE)
+    monkeypatch.setattr("engine.inspection.protocols.SILENT_TURNS", 600)
+    monkeypatch.setattr("engine.inspection.protocols.DEADLINE", DEADLINE)
+    monkeypatch.setattr("engine.inspection.protocols.ANSWER_TIMEOUT", DEADLINE)
