@@ -163,6 +163,8 @@ class CallMap:
             addresses = (*_addresses(service), *self._advertised.get(service.name, ()))
             if any(places.leads_to(connect, address) for address in addresses):
                 return self._of_known(service)
+        if kinds.of(caller.kind).advertises:  # it calls the other nodes of its cluster, on any of their ports
+            return None
         listener, address = places.listener(connect), places.address(connect)
         if listed := next((name for name in own if places.leads_to(connect, name)), ""):
             return self._plain(listed)

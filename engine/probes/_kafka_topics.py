@@ -13,6 +13,9 @@ from engine.wire.kafka_cluster import Cluster
 LISTING_PAUSE = 0.5  # seconds at least, and
 LISTING_SHARE = 0.02  # of the time at most: a cluster may have thousands of topics
 IDLE = 120.0  # seconds without a workload's record, after which its topic counts as left by a killed run
+TRUST = (
+    3600.0  # seconds until a topic in use is examined again: a long outage must not look like a killed run
+)
 
 
 @dataclass
@@ -25,6 +28,7 @@ class Topics:
     busiest: int = -1  # the broker that leads the most partitions; of several, that with the lowest id
     _left: set[str] = field(default_factory=set)
     _next_listing: float = 0.0
+    _trusted_until: float = 0.0
 
     async def metadata(self) -> Metadata:
         """Has `tested` and `named`, where they exist."""
@@ -42,9 +46,11 @@ class Topics:
         led = Counter(partition.leader for topic in known.topics.values() for partition in topic)
         self.busiest = max(sorted(known.brokers), key=led.__getitem__, default=-1)
         newest = max(filter(records.OWN_TOPIC.fullmatch, known.topics.keys() - self._left), default="")
-        if newest and newest != self.tested and await self._is_left(known.topics[newest][0], known):
-            self._left.add(newest)
-            newest = ""
+        if newest and (newest != self.tested or time.monotonic() > self._trusted_until):
+            if await self._is_left(known.topics[newest][0], known):
+                self._left.add(newest)
+                newest = ""
+            self._trusted_until = time.monotonic() + TRUST
         self.tested, self._next_listing = newest, time.monotonic() + min(pause, 5.0)
         if self.named and self.named not in known.topics:  # a listing does not say why
             known.errors.update((await self.cluster.metadata([self.named])).errors)

@@ -28,8 +28,8 @@ from engine.target.client_options.kafka import kafka_cluster
 from engine.target.connection import Connection
 from engine.wire import Lost, WireError, kafka_groups
 from engine.wire import kafka_records as records
-from engine.wire.kafka import DENIED, LoginError, Metadata, Partition, ServerError
-from engine.wire.kafka_cluster import Cluster
+from engine.wire.kafka import BAD_TIMESTAMP, DENIED, LoginError, Metadata, Partition, ServerError
+from engine.wire.kafka_cluster import Cluster, split
 
 CREATION = 10.0  # seconds in which the leader of a new topic may not know of it yet
 DELETED = 30.0  # seconds for which the last leader of a deleted workload's topic still counts
@@ -49,7 +49,8 @@ class Kafka(Probe):
     check: str = param(
         "partitions",
         choices=("partitions", "metadata", "lag"),
-        help="partitions: each leader of `topic` responds, and the workload's topic takes a record with acks=all; "
+        help="partitions: the workload's topic takes a record with acks=all, and the leaders of `topic` respond, "
+        "or else the service's leader; "
         "metadata: the broker responds; lag: `group` is at most `max_lag` records behind.",
     )
     topic: str = param("", help="Topic to check. It is only read. Default: the connection's option `topic`.")
@@ -96,6 +97,7 @@ class _Session(Session, Leads):
     partition: int
     me: str = ""  # its advertised address
     written: str = ""  # the last topic that took a check's record
+    is_direct: bool = False  # the node has its advertised address, so those of the others should work too
     coordinator: int | None = None
     last: tuple[str | None, float] = (None, 0.0)  # the leader of the workload's partition, and until when
 
@@ -118,6 +120,10 @@ class _Session(Session, Leads):
             await self._write(tested[0], known)
         if self.topics.named:
             await records.all_offsets(self.client, known, known.partitions(self.topics.named))
+        self.is_direct |= self.client.nodes[0] in map(split, known.brokers.values())
+        if self.is_direct and not (tested or self.topics.named) and self.topics.busiest in known.brokers:
+            async with self.client.broker(self.topics.busiest, known) as leader:
+                await leader.metadata([])
 
     async def _write(self, partition: Partition, known: Metadata) -> None:
         """The record is dated back, so that checks don't make the topic of a killed run look used."""
@@ -126,7 +132,7 @@ class _Session(Session, Leads):
                 await records.append(leader, partition, b"check", at=round((time.time() - IDLE) * 1000))
             except ServerError as error:
                 is_new = self.written != partition.topic and (records.age_of(partition.topic) or 0) < CREATION
-                if error.code == DENIED or is_new:
+                if error.code in (DENIED, BAD_TIMESTAMP) or is_new:
                     return
                 if partition.topic in (await leader.metadata([partition.topic])).topics:  # else the run ended
                     raise

@@ -20,7 +20,7 @@ NOT_KAFKA = "not the answer of a Kafka broker"
 CONTROLLER = "it is the port of a KRaft controller; use that of the broker's listener for clients"
 WANTS_SASL = Diagnosis("it wants a SASL login; fill in user and password in the service's connection", "user")
 NO_SASL = Diagnosis("this listener has no SASL; remove the user from the service's connection", "options")
-OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, DENIED = 1, 3, 6, 29
+OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, DENIED, BAD_TIMESTAMP = 1, 3, 6, 29, 32
 ILLEGAL_SASL_STATE = 34
 METADATA_API = 3
 

@@ -1,16 +1,20 @@
 """What the tests of Kafka do as its other users, with aiokafka's own producer, consumer and admin client."""
 
+import asyncio
 import subprocess
 import sys
 from collections.abc import AsyncIterator, Iterator, Sequence
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, contextmanager, suppress
 from typing import Any
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic
 
+from engine.clients import Failed
+from engine.inspection import _calls
 from engine.lab.cluster import Cluster
 from engine.target import Node, Target
+from tests.support.deadline import DEADLINE
 
 CALLER = """
 import socket, sys
@@ -73,3 +77,19 @@ def caller(addresses: Sequence[str], *needs: str, **environ: str) -> Iterator[Ta
             yield Target("app", (node,), "worker", depends_on=needs)
         finally:
             process.kill()
+
+
+def learnt(app: Target, *others: Target) -> _calls.Learnt:
+    with _calls.watching(app, others) as watch:
+        pass
+    return _calls.learn(watch)
+
+
+async def eventually(act: Any, is_good: Any) -> None:
+    """A broker learns of a new or deleted topic a moment after the controller's answer."""
+    async with asyncio.timeout(DEADLINE):
+        while True:
+            with suppress(Failed):
+                if is_good(await act()):
+                    return
+            await asyncio.sleep(0.05)

@@ -3,10 +3,10 @@
 import asyncio
 import time
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 from aiokafka import AIOKafkaProducer
@@ -16,23 +16,26 @@ from engine.clients import LIFETIME, Failed
 from engine.errors import Refused
 from engine.experiment import Experiment, destinations
 from engine.host import ports
-from engine.inspection import _calls, checks, protocols
+from engine.inspection import checks, protocols
 from engine.inspection.discovery import described
 from engine.inspection.sources.processes import PORTS, Processes
 from engine.journeys.sending import Failure
 from engine.lab.cluster import Cluster
 from engine.lab.systems.kafka import Kafka
 from engine.probes import Reading, _advertised
+from engine.probes._kafka_topics import Topics
 from engine.probes.kafka import Kafka as Probe
 from engine.run import runner
 from engine.samples import Status
 from engine.target import Target, split_address
+from engine.target.client_options.kafka import kafka_cluster
 from engine.verdict import Verdict
 from tests.engine.journeys.application import Application
 from tests.engine.journeys.test_effects import FOUND, LISTED, MARKS, read
 from tests.engine.lab.test_systems import need
 from tests.support import kafka, operations
 from tests.support.deadline import DEADLINE, until
+from tests.support.kafka import eventually
 from tests.support.patience import bear_stalls
 from tests.support.priority import hurried
 from tests.support.sessions import call, prepared
@@ -129,14 +132,19 @@ async def test_a_broker_whose_advertised_name_is_unknown_here_is_reached_at_its_
     assert "chaosboard.mine" in await kafka.topics(cluster)
 
 
-async def eventually(act: Any, is_good: Any) -> None:
-    """A broker learns of a new or deleted topic a moment after the controller's answer."""
-    async with asyncio.timeout(DEADLINE):
-        while True:
-            with suppress(Failed):
-                if is_good(await act()):
-                    return
-            await asyncio.sleep(0.05)
+async def test_the_topic_of_a_killed_run_stops_counting(cluster: Cluster) -> None:
+    left = f"chaosboard.workload.{int(time.time()) - 600}.killed"
+    await kafka.create(cluster, left, [1])
+    await kafka.produce(cluster, left, [b"1"])
+    with kafka_cluster(Target.from_dict(service(cluster)).nodes) as client:
+        await (topics := Topics(client, "")).metadata()
+        assert topics.tested == left
+        with mock.patch("engine.probes._kafka_topics.IDLE", -1.0):
+            await (topics := Topics(client, "")).metadata()
+        assert topics.tested == ""
+    async with kafka.admin(cluster) as admin:
+        await admin.delete_topics([left])
+    await eventually(lambda: kafka.topics(cluster), lambda names: left not in names)
 
 
 async def test_more_replicas_than_brokers_are_refused(cluster: Cluster) -> None:
@@ -233,11 +241,9 @@ def test_discovery_finds_the_process_and_knows_the_protocol(
 
 def test_calls_to_another_listener_are_those_of_the_service(cluster: Cluster) -> None:
     broker = Target.from_dict(service(cluster))
-    with kafka.caller([kafka.peers(cluster)], "kafka") as app, _calls.watching(app, [broker]) as watch:
-        pass
-    assert [(call.name, call.is_listed) for call in _calls.learn(watch, ask=False).dependencies] == [
-        ("kafka", True)
-    ]
+    with kafka.caller([kafka.peers(cluster)], "kafka") as app:
+        seen = kafka.learnt(app, broker).dependencies
+    assert [(call.name, call.is_listed) for call in seen] == [("kafka", True)]
     document = {
         "name": "x",
         "targets": [app.to_dict(), broker.to_dict()],
