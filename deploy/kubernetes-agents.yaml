@@ -18,6 +18,8 @@ spec:
             - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: REDIS_URL, valueFrom: {secretKeyRef: {name: chaosboard, key: REDIS_URL}}}
           securityContext: {privileged: true, runAsUser: 0}
+          lifecycle:  # its warden ends with the container
+            preStop: {exec: {command: [sh, -c, 'python -m engine heal --all --state "/var/lib/chaosboard/agents/$NODE"']}}
           volumeMounts:
             - {name: state, mountPath: /var/lib/chaosboard}
             - {name: containers, mountPath: /var/log/containers, readOnly: true}

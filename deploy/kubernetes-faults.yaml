@@ -1,12 +1,20 @@
 # What the faults of the kubernetes driver need: one role for each set of faults. Bind those that you use, as in docs/drivers.md.
-# Every fault needs this one: it finds pods and their workloads.
+# Every fault needs this one: it finds pods and their workloads. Discovery also reads the ConfigMaps that they name.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: chaosboard-view}
 rules:
   - {apiGroups: [""], resources: [pods], verbs: [get, list]}
-  - {apiGroups: [""], resources: [services], verbs: [list]}
+  - {apiGroups: [""], resources: [services, events], verbs: [list]}
+  - {apiGroups: [""], resources: [configmaps], verbs: [get]}
   - {apiGroups: [apps], resources: [deployments, statefulsets, replicasets], verbs: [get, list]}
+---
+# Lets discovery find the addresses in the Secrets that pods name. It keeps no password.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: chaosboard-secrets}
+rules:
+  - {apiGroups: [""], resources: [secrets], verbs: [get]}
 ---
 # The logs of pods, as evidence in reports and findings
 apiVersion: rbac.authorization.k8s.io/v1
@@ -48,6 +56,13 @@ metadata: {name: chaosboard-scale}
 rules:
   - {apiGroups: [apps], resources: [deployments, statefulsets, deployments/scale, statefulsets/scale], verbs: [patch]}
   - {apiGroups: [autoscaling], resources: [horizontalpodautoscalers], verbs: [list]}
+---
+# A rollout, as by `kubectl rollout restart`
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: chaosboard-rollout}
+rules:
+  - {apiGroups: [apps], resources: [deployments, statefulsets, daemonsets], verbs: [patch]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

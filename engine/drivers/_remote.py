@@ -38,6 +38,7 @@ class Message(TypedDict, total=False):
     signal: str
     timed: bool
     last: bool
+    containers: list[str]
 
 
 class RemoteAnswer(TypedDict, total=False):
@@ -57,6 +58,7 @@ class RemoteAnswer(TypedDict, total=False):
     delay: float  # the seconds of Delayed
     copy: Json
     watch: Json  # the life and the exits of a node
+    calls: dict[str, list[str]]  # by the id of a container
     python: str
     host: str
 
@@ -70,6 +72,7 @@ ANSWER_TIMEOUTS = {  # seconds, by what is asked: injecting and rolling back wai
     "victim": 5.0,
     "runs": 5.0,
     "exits": 5.0,
+    "calls": 3.0,
 }
 
 

@@ -7,6 +7,7 @@ Each message is one JSON mapping and has one answer; `engine.drivers.RemoteDrive
     {"do": "victim", "node": …}                      -> {"what": "pid 4711, etcd --name n1"}
     {"do": "runs", "node": …}                        -> {"why": ""}          as Driver.why_not_running
     {"do": "exits", "id": …, "node": …, "last": false} -> {"watch": …}   the exits since the last message with this id
+    {"do": "calls", "containers": [ID]}              -> {"calls": {ID: ["10.96.0.7:6379"]}}   for discovery
     {"do": "ready", "node": …}                       -> {"started": false}   as Driver.prepare, and its release
     {"do": "release", "node": …}                     -> {}
     {"do": "prepare", "record": …, "node": …, "peers": […]} -> {}      the undo record is on this host's disk
@@ -37,7 +38,7 @@ from engine import state as files
 from engine import undo
 from engine.drivers import Driver, Message, RemoteAnswer, _exit_watch, control
 from engine.errors import BadInput, EngineError, Refused, to_answer
-from engine.host import hierarchies
+from engine.host import _container_calls, hierarchies
 from engine.parameters import build
 from engine.target import Node
 from engine.target.capabilities import Crash, Delayed, Effect
@@ -81,6 +82,10 @@ def _runs(state: Path, message: Message) -> RemoteAnswer:
 
 def _exits(state: Path, message: Message) -> RemoteAnswer:
     return {"watch": _exit_watch.serve(message["id"], _node(message), last=message.get("last", False))}
+
+
+def _calls(state: Path, message: Message) -> RemoteAnswer:
+    return {"calls": _container_calls.calls(message["containers"])}
 
 
 def _ready(state: Path, message: Message) -> RemoteAnswer:
@@ -206,6 +211,7 @@ _DO: dict[str, Callable[[Path, Message], RemoteAnswer]] = {
     "victim": _victim,
     "runs": _runs,
     "exits": _exits,
+    "calls": _calls,
     "ready": _ready,
     "release": _release,
     "prepare": _prepare,

@@ -1,0 +1,75 @@
+# The image of deploy/Dockerfile, in your registry. The tag defaults to the version of the chart.
+image:
+  repository: chaosboard
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []  # names of Secrets
+
+# The namespaces that chaosboard may see and hit. They must exist. It gets no right in any other.
+namespaces: []
+
+# What it may do there, besides viewing. Each is a role of deploy/kubernetes-faults.yaml.
+rights:
+  logs: true
+  kill: true
+  evict: true
+  scale: true
+  rollout: true
+  isolate: false
+  bare-pods: false
+  exec: false
+  chaos-mesh: false
+  ephemeral: false  # faults inside pods without agents
+  secrets: false  # lets discovery find addresses in Secrets
+  cordon: false  # the only right in the whole cluster
+
+# A privileged pod on each Kubernetes node, for faults inside pods and on their calls.
+agents:
+  enabled: true
+  resources: {}
+  nodeSelector: {}
+  tolerations: []
+
+# Default: SQLite in the volume. For PostgreSQL, set the URL, or name a Secret that has it.
+database:
+  url: ""
+  existingSecret: ""
+  existingSecretKey: DATABASE_URL
+
+# Default: a Redis from chaosboard's image, with a password.
+redis:
+  url: ""
+  existingSecret: ""
+  existingSecretKey: REDIS_URL
+  resources: {}
+
+# Default: made at the install, and kept by upgrades and `helm uninstall`.
+# With `helm template`, as in Argo CD, name a Secret with SECRET_KEY, CHAOSBOARD_SEAL_KEY and REDIS_PASSWORD.
+keys:
+  existingSecret: ""
+
+replicas: 1  # more need PostgreSQL
+
+# Each pod has a volume, with its runs and the data for rollbacks.
+persistence:
+  size: 20Gi
+  storageClass: ""
+
+ingress:
+  host: ""  # for example chaosboard.example.com; without one, use kubectl port-forward
+  className: ""
+  tlsSecret: ""
+  annotations: {}
+  proxies: 10.0.0.0/8  # where the pods of your ingress controller are
+
+# Any of docs/settings.md, as in {TIME_ZONE: Europe/Berlin}, and names of Secrets with more of them.
+settings: {}
+settingsFrom: []
+
+resources: {}  # of each container of the board
+nodeSelector: {}
+tolerations: []
+
+# For all pods, such as the certificate authority of PostgreSQL and Redis.
+extraVolumes: []
+extraVolumeMounts: []
