@@ -248,12 +248,16 @@ def discover(arguments: Any) -> int:
         print(f"  nodes: {', '.join(node.address or f'{node.name} (no port)' for node in service.nodes)}")
         if service.entry:
             print(f"  entry address: {service.entry}")
+        if "kubernetes" in service.selector and service.connection.path:
+            print(f"  health path: {service.connection.path}")
         if discovered.other_ports:
             print(f"  other ports: {', '.join(map(str, discovered.other_ports))}")
         if discovered.health_paths:
             print(f"  health paths: {', '.join(discovered.health_paths)}")
         if service.depends_on:
             print(f"  depends on: {', '.join(service.depends_on)}")
+        if discovered.elsewhere:
+            print(f"  also names: {', '.join(discovered.elsewhere)}")
         if discovered.missing:
             print(f"  needs: {words.join(discovered.missing)}")
         if discovered.advice:

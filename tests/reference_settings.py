@@ -30,6 +30,8 @@ READ_ELSEWHERE = {
     "CHAOSBOARD_TRACE_URL": ("URL", "none"),
     "CHAOSBOARD_REACH": ("list", "none"),
     "CHAOSBOARD_DISCOVERY_PORTS": ("list", "all"),
+    "CHAOSBOARD_DISCOVERY_NAMESPACES": ("list", "all"),
+    "CHAOSBOARD_IMAGE": ("text", "none"),
     "CHAOSBOARD_BROWSER": ("path", "Chromium or Chrome on `PATH`"),
 }
 DEFAULTS_IN_WORDS = {
@@ -83,6 +85,8 @@ SECTIONS = {
         "CHAOSBOARD_SSH_HOSTS": "hosts that it may reach with its own SSH keys",
         "CHAOSBOARD_REACH": "addresses that are [refused otherwise](security.md#what-chaosboard-reaches)",
         "CHAOSBOARD_DISCOVERY_PORTS": "local ports that [discovery](connections.md#discovery) tries: `5432,8000-8099`",
+        "CHAOSBOARD_DISCOVERY_NAMESPACES": "Kubernetes namespaces that [discovery](kubernetes.md#discovery) reads",
+        "CHAOSBOARD_IMAGE": "chaosboard's image, which discovery names for pods without agents",
         "DEBUG": "`1` shows settings and source code on error pages. Only for development",
     },
 }

@@ -11,9 +11,10 @@ from pathlib import Path
 
 from celery import current_app
 from django.conf import settings
+from redis import RedisError
 
 from apps import sites
-from apps.live import answers
+from apps.live import answers, presence
 from apps.live.answers import BROKER_ERRORS
 from apps.live.publish import reachable
 from apps.runs.injections import state_directory
@@ -44,6 +45,17 @@ def serves() -> bool:
 
 def queue(host: str) -> str:
     return f"host.{host}"
+
+
+def present() -> set[str]:
+    """The names of the agents that have given a sign of life."""
+    try:
+        queues = (
+            {q for p in presence.processes() if p.alive for q in p.queues} if settings.REDIS_URL else set()
+        )
+    except RedisError:
+        return set()
+    return {name.removeprefix(queue("")) for name in queues if name.startswith(queue(""))}
 
 
 def post(host: str, message: Mapping[str, object], seconds: float) -> RemoteAnswer:

@@ -10,4 +10,4 @@ class RunsConfig(AppConfig):
         from apps.runs import agents
         from engine.wire import agent
 
-        agent.use(agents.post)
+        agent.use(agents.post, agents.present)

@@ -16,6 +16,8 @@ from engine.target import Node as EngineNode
 from engine.target import Target as EngineTarget
 from engine.target import identity
 
+PODS = ("workload", "port", "context", "kubeconfig")  # with the namespace, these tell selectors of pods apart
+
 
 @dataclass(frozen=True)
 class Offer:
@@ -83,6 +85,10 @@ def _owners() -> dict[str, int]:
 def _keys(service: EngineTarget) -> list[str]:
     """Those of its nodes. A selector finds workers under other drivers than discovery does, so it counts too."""
     keys = [node.key for node in service.nodes]
+    if (pods := service.selector.get("kubernetes", {})).get(
+        "workload"
+    ):  # a manifest has no addresses of pods
+        keys.append(json.dumps([pods.get("namespace", "default"), *map(pods.get, PODS)]))
     if service.selector and any(node.portless for node in service.nodes):
         ((driver, params),) = service.selector.items()
         named = {name: value for name, value in params.items() if value != "default"}

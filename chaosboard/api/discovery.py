@@ -21,6 +21,7 @@ class DiscoveredService(Schema):
     about: Annotated[str, "the program and its processes, containers or pods"]
     project: Annotated[str, "compose project or Kubernetes namespace"]
     missing: Annotated[list[str], "fields of its connection to fill in, or `port`"]
+    elsewhere: Annotated[list[str], "addresses in the variables of its pods that belong to no listed service"]
     answers: Annotated[bool, "whether all nodes answered a check"]
     advice: Annotated[str, "what to do if its nodes are out of reach"]
     other_ports: Annotated[list[int], "ports of its nodes that are not offered, such as those of metrics"]

@@ -48,6 +48,7 @@ class Discovered:
     other_ports: tuple[int, ...] = ()
     calls: tuple[str, ...] = ()
     health_paths: tuple[str, ...] = ()
+    elsewhere: tuple[str, ...] = ()  # addresses in its settings that belong to no discovered service
 
     def document(self) -> Json:
         """As it is registered; the environment and its limits stay as they are."""
@@ -60,6 +61,7 @@ class Discovered:
             "other_ports": list(self.other_ports),
             "calls": list(self.calls),
             "health_paths": list(self.health_paths),
+            "elsewhere": list(self.elsewhere),
         }
         return {**vars(self), **lists, "service": self.document()}
 
@@ -286,6 +288,7 @@ def _service(name: str, group: Group, needed: Sequence[Target], sources: Mapping
         project=first.project,
         health_paths=spoken.health_paths if connection.path else (),
         calls=tuple(sorted({call for e, _ in group if not e.address for call in e.calls if ":" in call})),
+        elsewhere=first.elsewhere,
         advice=next(
             (e.advice for e, spoken in group if e.advice and not (spoken.well or spoken.missing)), ""
         ),

@@ -47,6 +47,8 @@ class Endpoint:
     # Where its node listens and is connected to. None if that can't be seen, or if its `group` is more than a guess.
     sockets: frozenset[str] | None = None
     health_pages: tuple[Json, ...] = ()  # fields of the connection that its settings suggest, the best first
+    entry: str = ""  # the address of a Kubernetes Service in front of it
+    elsewhere: tuple[str, ...] = ()  # addresses in its settings that lead to no known endpoint
 
     @property
     def key(self) -> str:

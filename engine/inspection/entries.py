@@ -1,5 +1,6 @@
 """Which discovered service is the entry address of another one: a balancer or pooler in front of its nodes."""
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from engine.inspection.endpoint import Endpoint
@@ -13,7 +14,7 @@ UNFIT = ("http", "tcp")
 def entries(services: Mapping[str, Group]) -> dict[str, str]:
     """By the name of a service, the address of the outermost port in front of it that takes writes."""
     fronts = {name: group[0] for name, group in services.items() if len(group) == 1 and _is_front(*group[0])}
-    found = {}
+    found = {name: entry for name, group in services.items() if (entry := _of_kubernetes(group))}
     for name in services.keys() - fronts.keys():
         chain = [name]
         while ahead := [f for f in fronts if f not in chain and _leads_to(*fronts[f], services[chain[-1]])]:
@@ -21,6 +22,12 @@ def entries(services: Mapping[str, Group]) -> dict[str, str]:
         if len(chain) > 1:
             found[name] = fronts[chain[-1]][0].address
     return found
+
+
+def _of_kubernetes(group: Group) -> str:
+    """Each pod has its best Service. Where they differ, as for a leader and its replicas, the rarest is the leader's."""
+    offered = Counter(endpoint.entry for endpoint, _ in group if endpoint.entry)
+    return min(offered, key=lambda entry: (offered[entry], entry), default="")
 
 
 def _is_front(endpoint: Endpoint, spoken: Spoken) -> bool:

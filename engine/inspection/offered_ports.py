@@ -41,6 +41,7 @@ def _order(port: Port) -> tuple[int, ...]:
     return (
         _auxiliary(endpoint, spoken),
         not spoken.heard,
+        not endpoint.entry,
         spoken.kind == "tcp",
         not spoken.well or "path" in spoken.connection,  # a port for health checks has no front page
         not kind_at(number),

@@ -7,16 +7,22 @@ from engine.errors import Unreachable
 
 Post = Callable[[str, Mapping[str, object], float], Any]
 _post: Post | None = None
+_present: Callable[[], set[str]] = set
 
 
-def use(post: Post) -> None:
-    """Sets the function that delivers messages.
+def use(post: Post, present: Callable[[], set[str]] = set) -> None:
+    """Sets the function that delivers messages, and the one that names the agents that run.
 
     `post(host, message, seconds)` returns the agent's answer, or raises Unreachable after `seconds`. With 0 seconds
     it does not wait, and returns {}.
     """
-    global _post
-    _post = post
+    global _post, _present
+    _post, _present = post, present
+
+
+def present() -> set[str]:
+    """The names of the agents that run; none without a board."""
+    return _present()
 
 
 def post(host: str, message: Mapping[str, object], seconds: float) -> Any:

@@ -8,14 +8,21 @@ from typing import Any
 
 from engine.drivers._kubernetes import containers
 from engine.inspection import traffic, workers
+from engine.inspection._workloads import variables
+from engine.inspection._workloads.links import Member, linked
+from engine.inspection._workloads.services import Names, Service
+from engine.inspection._workloads.variables import Reader, Reference
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.formats.reading import MAX_SERVICES, Budget, Field, Reading, cut, listed, number
 from engine.inspection.formats.yaml_stream import Document
+from engine.inspection.logins import logins
 from engine.inspection.programs import image_name, kind_at, kind_of
+from engine.json_object import Json
 from engine.target import MAX_NODES
 from engine.text import printable
 
 WORKLOADS = {"Deployment": "deployment", "StatefulSet": "statefulset"}
+DATA = tuple(variables.KINDS.values())
 WAY_COST = 20  # ranking a port takes as long as reading this many values
 NAME = re.compile(r"[a-z0-9][a-z0-9.-]{0,252}")
 
@@ -27,7 +34,11 @@ class Named:
     kind: str
     name: str
     namespace: str
-    spec: Field
+    item: Field
+
+    @property
+    def spec(self) -> Field:
+        return self.item["spec"]
 
     def beside(self, other: "Named") -> bool:
         return self.namespace == other.namespace or not (self.namespace and other.namespace)
@@ -56,23 +67,44 @@ def endpoints(documents: Iterable[Document], reading: Reading) -> list[Endpoint]
     workloads = [found for found in objects if found.kind in WORKLOADS]
     Budget(MAX_SERVICES, "services").spend(max(len(workloads), len(services)))
     selectors = [(service, _labels(service.spec["selector"]).items()) for service in services]
-    found: list[Endpoint] = []
+    names, reader = Names(Service.read(service.item) for service in services), _reader(objects, reading)
+    members: list[Member] = []
     used: set[int] = set()
     for workload in workloads:
         labels = _labels(workload.spec["template"]["metadata"]["labels"]).items()
         fronts = [one for one, wanted in selectors if wanted and wanted <= labels and one.beside(workload)]
         fronts = [one for one in fronts if one.namespace == workload.namespace] or fronts
         used.update(map(id, fronts))
-        found += _pods(workload, fronts, reading)
-    if idle := [service.name for service in services if id(service) not in used]:
+        members += _member(workload, fronts, reading, reader, names)
+    if reader.problem:
+        reading.note("Variables", reader.problem)
+    aliases = {service.name for service in names.services if service.external_name}
+    if idle := [one.name for one in services if id(one) not in used and one.name not in aliases]:
         reading.note(
             "Services", f"{listed(idle)} skipped: no Deployment or StatefulSet here matches the selector."
         )
-    return found
+    return linked(members, names, by_name=True)
+
+
+def _reader(objects: list[Named], reading: Reading) -> Reader:
+    data = {
+        (found.kind, found.name, found.namespace): variables.data_of(found.kind, found.item)
+        for found in objects
+        if found.kind in DATA
+    }
+    anywhere = {(kind, name): values for (kind, name, _), values in data.items()}
+
+    def find(reference: Reference, namespace: str) -> dict[str, str]:
+        unplaced = data.get((*reference, "")) if namespace else anywhere.get(reference)
+        if (values := data.get((*reference, namespace), unplaced)) is None:
+            reading.note(" ".join(reference), "Not in these manifests, so dependencies may be missing.")
+        return values or {}
+
+    return Reader(find)
 
 
 def _objects(documents: Iterable[Document], reading: Reading) -> list[Named]:
-    """The workloads and Services. Of two with one name, the last counts, as with `kubectl apply`."""
+    """The workloads, Services, ConfigMaps and Secrets. Of two with one name, the last counts, as with `kubectl apply`."""
     objects: dict[tuple[str, str, str], Named] = {}
     others: dict[str, list[str]] = {}
     for index, document in enumerate(documents, 1):
@@ -83,7 +115,7 @@ def _objects(documents: Iterable[Document], reading: Reading) -> list[Named]:
                 continue
             metadata = Field(item, cut(kind))["metadata"]
             name = metadata["name"].text
-            if kind not in ("Service", *WORKLOADS) or "." in _group(item):
+            if kind not in ("Service", *WORKLOADS, *(DATA if name else ())) or "." in _group(item):
                 others.setdefault(kind, []).append(name or "one without a name")
                 continue
             namespace = metadata["namespace"].text
@@ -97,9 +129,7 @@ def _objects(documents: Iterable[Document], reading: Reading) -> list[Named]:
                     document.file or "Text",
                     f"Line {line} repeats `{key}`, and the last one counts.",
                 )
-            objects[kind, namespace, name] = Named(
-                kind, name, namespace, Field(item, f"{kind} {name}")["spec"]
-            )
+            objects[kind, namespace, name] = Named(kind, name, namespace, Field(item, f"{kind} {name}"))
     _note_others(others, reading)
     return list(objects.values())
 
@@ -138,7 +168,10 @@ def _labels(labels: Field) -> dict[str, str]:
     return {key: labels[key].text for key in labels.names()}
 
 
-def _pods(workload: Named, fronts: list[Named], reading: Reading) -> Iterator[Endpoint]:
+def _member(
+    workload: Named, fronts: list[Named], reading: Reading, reader: Reader, names: Names
+) -> Iterator[Member]:
+    """Nothing for a workload without pods."""
     name, kind = workload.name, WORKLOADS[workload.kind]
     served = workload.spec["template"]["spec"]["containers"].entries()
     replicas = number(workload.spec["replicas"].text or "1")
@@ -163,9 +196,15 @@ def _pods(workload: Named, fronts: list[Named], reading: Reading) -> Iterator[En
     own = [port for port, _ in _declared(container)] or [0]
     inside = way.inside if way else own[0]
     image = printable(cut(image_name(container["image"].text)))
+    own_containers = [served[0], *(one for one in served[1:] if not containers.is_injected(one["name"].text))]
+    links = names.links(workload.namespace)
+    settings = [reader.settings(one, workload.namespace, links) for one in own_containers]
+    selector: Json = {"workload": f"{kind}/{name}", "namespace": namespace}
+    selector |= {"port": inside} if inside and not is_worker else {}
+    pods = []
     for index in range(min(replicas, MAX_NODES)):
         reading.addresses.spend()
-        yield Endpoint(
+        pod = Endpoint(
             service=name,
             address=f"{way.service.name}.{namespace}.svc:{way.port}" if way else "" if is_worker else name,
             group=f"{namespace}/{kind}/{name}",
@@ -175,9 +214,15 @@ def _pods(workload: Named, fronts: list[Named], reading: Reading) -> Iterator[En
             kind=kind_of([image]) or kind_at(inside) or kind_at(inside if inside in own else own[0]),
             driver={"kubernetes": {"namespace": namespace, "workload": f"{kind}/{name}", "index": index}},
             project=namespace,
+            selector={"kubernetes": selector} if way or is_worker else {},
+            alias=f"{namespace}/{name}",
             inside=inside,
             software=image,
+            logins=logins(settings[0].environment),
         )
+        pods.append(pod)
+    labels = _labels(workload.spec["template"]["metadata"]["labels"])
+    yield Member(workload.namespace, labels, pods, {inside: container}, settings)
 
 
 def _declared(container: Field) -> Iterator[tuple[int, str]]:

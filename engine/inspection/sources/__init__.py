@@ -21,6 +21,7 @@ class Source(ABC):
 
     label: ClassVar[str]
     rank: ClassVar[int]
+    problem = ""  # set by `endpoints`, where they may be incomplete
 
     @abstractmethod
     def endpoints(self) -> Iterable[Endpoint]:
@@ -29,7 +30,7 @@ class Source(ABC):
 
 @dataclass(frozen=True)
 class Searched:
-    """What a source has told; `problem` says why it has told nothing."""
+    """What a source has told; `problem` says why it has told nothing, or not all."""
 
     source: type[Source]
     endpoints: tuple[Endpoint, ...] = ()
@@ -52,7 +53,8 @@ def search(deadline: float = DEADLINE) -> list[Searched]:
 
 def _ask(source: type[Source], answer: "SimpleQueue[Searched]") -> None:
     try:
-        answer.put(Searched(source, tuple(source().endpoints())))
+        asked = source()
+        answer.put(Searched(source, tuple(asked.endpoints()), asked.problem))
     except EngineError as error:
         answer.put(Searched(source, problem=error.message))
     except Exception as error:  # a broken source must not hide the others

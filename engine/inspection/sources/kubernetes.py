@@ -1,20 +1,32 @@
 """Deployments and StatefulSets of the Kubernetes cluster of the usual kubeconfig file, or around this process."""
 
-from collections.abc import Iterable, Iterator
+import json
+import os
+from collections.abc import Collection, Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
 from engine.drivers._kubernetes import client, containers, pods
-from engine.drivers._kubernetes.answers import Object, Place
-from engine.drivers._kubernetes.api import Api
+from engine.drivers._kubernetes.answers import Object
 from engine.errors import Unreachable
 from engine.inspection import workers
+from engine.inspection._workloads import connections
+from engine.inspection._workloads.cluster import Cluster, as_field
+from engine.inspection._workloads.links import Member, linked
+from engine.inspection._workloads.services import Names, Service, bracketed
+from engine.inspection._workloads.variables import Reader, Reference, Settings, references
 from engine.inspection.endpoint import Endpoint
+from engine.inspection.formats.reading import Field
 from engine.inspection.logins import logins
 from engine.inspection.programs import image_name, kind_at, kind_of
 from engine.inspection.sources import Source
 from engine.inspection.sources.processes import BALANCERS
 from engine.inspection.traffic import port_names
 from engine.json_object import Json
+from engine.wire import agent
+
+IMAGE = "CHAOSBOARD_IMAGE"  # in the environment: chaosboard's own, for ephemeral containers
 
 
 class Kubernetes(Source):
@@ -26,73 +38,151 @@ class Kubernetes(Source):
     def endpoints(self) -> Iterable[Endpoint]:
         if not client.is_configured():  # the library takes a second to load
             raise Unreachable("No kubeconfig file.")
-        api = Api(quick=True)
-        running = [pod for pod in api.every(Place("pods")) if not pods.ending(pod)]
-        return [
-            endpoint
-            for kind, plural in pods.PLURALS.items()
-            for workload in api.every(Place(plural))
-            if not pods.why_not_namespace(workload["metadata"]["namespace"])
-            for endpoint in _endpoints(kind, workload, running)
-        ]
+        cluster = Cluster()
+        workloads = list(_workloads(cluster))
+        running = [pod for _, _, own in workloads for pod in own]
+        agents = agent.present() if running else set()
+        with ThreadPoolExecutor(1) as pool:
+            peers = pool.submit(connections.seen, running, agents)
+            names = Names(Service.read(as_field(item)) for item in cluster.every("services"))
+            cluster.load(_references(running))
+        environments = _Environments(Reader(cluster.data), names)
+        members = []
+        for kind, workload, own in workloads:
+            inside = _way_inside(own, agents)
+            for index, pod in enumerate(own):
+                member = _member(kind, workload, index, pod, environments, inside)
+                members.append(replace(member, peers=peers.result().get(pod["metadata"]["uid"], ())))
+        self.problem = f"{cluster.problem} {environments.reader.problem}".strip()
+        return linked(members, names, by_name=client.IN_CLUSTER in os.environ)
 
 
-def _endpoints(kind: str, workload: Object, running: list[Object]) -> Iterator[Endpoint]:
-    name, namespace = workload["metadata"]["name"], workload["metadata"]["namespace"]
-    own = [
-        pod
-        for pod in running
-        if pod["metadata"]["namespace"] == namespace
-        and pods.picks(workload["spec"]["selector"], pod["metadata"].get("labels") or {})
+def _workloads(cluster: Cluster) -> Iterator[tuple[str, Object, list[Object]]]:
+    """Each with its kind and its pods."""
+    running: dict[str, list[Object]] = {}
+    for pod in cluster.every("pods"):
+        if not pods.ending(pod):
+            running.setdefault(pod["metadata"]["namespace"], []).append(pod)
+    for kind, plural in pods.PLURALS.items():
+        for workload in cluster.every(plural):
+            own = [
+                pod
+                for pod in running.get(workload["metadata"]["namespace"], ())
+                if pods.picks(workload["spec"]["selector"], pod["metadata"].get("labels") or {})
+            ]
+            if not pods.why_not_foreign(own):
+                yield kind, workload, sorted(own, key=pods.order)
+
+
+def _own_containers(pod: Object) -> list[Object]:
+    main = containers.application(pod)
+    return [
+        c for c in pod["spec"]["containers"] if c["name"] == main or not containers.is_injected(c["name"])
     ]
-    if pods.why_not_foreign(own):
-        return
-    for index, pod in enumerate(sorted(own, key=pods.order)):
-        member, ip = pod["metadata"]["name"], (pod.get("status") or {}).get("podIP", "")
-        named: Json = {"pod": member}
-        if kind == "deployment":  # whose pods get new names
-            named = {"workload": f"{kind}/{name}", "index": index}
-        host, main = f"[{ip}]" if ":" in ip else ip or member, containers.application(pod)
-        served = {c["name"]: c for c in pod["spec"]["containers"]}
-        declared = [
-            (container, port)
-            for label, container in served.items()
-            if label == main or not containers.is_injected(label)
-            for port in containers.ports(container)
-            if _declared(container, port).get("protocol", "TCP") == "TCP"
-        ]
-        for container, port in declared or [(served[main], 0)]:
-            words = [*(container.get("command") or []), *(container.get("args") or [])]
-            environment = {v["name"]: v["value"] for v in container.get("env") or [] if v.get("value")}
-            image = image_name(container.get("image", ""))
-            names = (
-                _declared(container, port).get("name", ""),
-                port_names(words, environment).get(port, ""),
-                "" if container["name"] == main else container["name"],
-            )
-            found: Json = {"workload": f"{kind}/{name}", "namespace": namespace}
-            is_worker = not port and _is_worker(container, [name, *words], kind_of([image, *words]))
-            called = workers.hosts_in(environment) if is_worker else ()
-            yield Endpoint(
-                service=name,
-                address=f"{host}:{port}" if port else "" if is_worker else host,
-                group=f"{namespace}/{kind}/{name}",
-                member=member,
-                noun="pod",
-                program=f"{kind} in namespace {namespace}",
-                kind=kind_of([image, *words]) or kind_at(port),
-                driver={"kubernetes": {"namespace": namespace, **named}},
-                project=namespace,
-                selector={"kubernetes": found | {"port": port} if port else found}
-                if port or is_worker
-                else {},
-                alias=f"{namespace}/{name}",
-                calls=frozenset(f"{namespace}/{other}" for other in called),
-                balances=image in BALANCERS,
-                port_name=" ".join(names).strip(),
-                software=image,
-                logins=logins(environment),
-            )
+
+
+def _references(running: list[Object]) -> set[tuple[Reference, str]]:
+    return {
+        (reference, pod["metadata"]["namespace"])
+        for pod in running
+        for container in _own_containers(pod)
+        for reference in references(Field(container))
+    }
+
+
+def _way_inside(own: list[Object], agents: Collection[str]) -> Json:
+    """The field of the selector by which faults get into the pods."""
+    machines = {pod["spec"].get("nodeName") for pod in own} - {None}
+    if machines and machines <= set(agents):
+        return {"agents": True}
+    return {"image": image} if (image := os.environ.get(IMAGE, "").strip()) else {}
+
+
+@dataclass
+class _Environments:
+    """The pods of a workload mostly have the same, which is read once."""
+
+    reader: Reader
+    names: Names
+    known: dict[str, Settings] = field(default_factory=dict)
+
+    def of(self, container: Object, namespace: str) -> Settings:
+        key = json.dumps([namespace, *map(container.get, ("env", "envFrom", "command", "args"))])
+        if key not in self.known:
+            self.known[key] = self.reader.settings(Field(container), namespace, self.names.links(namespace))
+        return self.known[key]
+
+
+def _member(
+    kind: str, workload: Object, index: int, pod: Object, environments: _Environments, inside: Json
+) -> Member:
+    name, namespace = workload["metadata"]["name"], workload["metadata"]["namespace"]
+    member, status, labels = (
+        pod["metadata"]["name"],
+        pod.get("status") or {},
+        pod["metadata"].get("labels") or {},
+    )
+    named: Json = {"pod": member}
+    if kind == "deployment":  # whose pods get new names
+        named = {"workload": f"{kind}/{name}", "index": index}
+    host, main = bracketed(status.get("podIP", "")) or member, containers.application(pod)
+    settings = {c["name"]: environments.of(c, namespace) for c in _own_containers(pod)}
+    served = _served(pod, environments.names.selecting(namespace, labels))
+    endpoints = []
+    for container, port in served:
+        own = settings[container["name"]]
+        words, image = own.words, image_name(container.get("image", ""))
+        names = (
+            _declared(container, port).get("name", ""),
+            port_names(words, own.environment).get(port, ""),
+            "" if container["name"] == main else container["name"],
+        )
+        found: Json = {"workload": f"{kind}/{name}", "namespace": namespace, **inside}
+        is_worker = not port and _is_worker(container, [name, *words], kind_of([image, *words]))
+        endpoint = Endpoint(
+            service=name,
+            address=f"{host}:{port}" if port else "" if is_worker else host,
+            group=f"{namespace}/{kind}/{name}",
+            member=member,
+            noun="pod",
+            program=f"{kind} in namespace {namespace}",
+            kind=kind_of([image, *words]) or kind_at(port),
+            driver={"kubernetes": {"namespace": namespace, **named}},
+            project=namespace,
+            selector={"kubernetes": found | {"port": port} if port else found} if port or is_worker else {},
+            alias=f"{namespace}/{name}",
+            balances=image in BALANCERS,
+            port_name=" ".join(names).strip(),
+            software=image,
+            logins=logins(own.environment),
+        )
+        endpoints.append(endpoint)
+    probed = {port: _as_written(container, workload) for container, port in served}
+    return Member(
+        namespace, labels, endpoints, probed, list(settings.values()), node_ip=status.get("hostIP", "")
+    )
+
+
+def _served(pod: Object, fronts: list[Service]) -> list[tuple[Object, int]]:
+    """Its ports, each with its container. Without declared ones, those that Services lead to; else 0."""
+    own = _own_containers(pod)
+    declared = [
+        (container, port)
+        for container in own
+        for port in containers.ports(container)
+        if _declared(container, port).get("protocol", "TCP") == "TCP"
+    ]
+    main = next(container for container in own if container["name"] == containers.application(pod))
+    targets = {int(port.target) for service in fronts for port in service.ports if port.target.isdecimal()}
+    undeclared = set() if main.get("ports") else targets - {port for _, port in declared}
+    return [*declared, *((main, port) for port in sorted(undeclared))] or [(main, 0)]
+
+
+def _as_written(container: Object, workload: Object) -> Field:
+    """Its ports and its readiness probe. The probe is the workload's, since Istio changes that of the pod."""
+    written = (workload["spec"]["template"].get("spec") or {}).get("containers") or ()
+    own = next((one for one in written if one["name"] == container["name"]), container)
+    return as_field({"ports": container.get("ports"), "readinessProbe": own.get("readinessProbe")})
 
 
 def _is_worker(container: Object, words: list[str], kind: str) -> bool:

@@ -1,0 +1,105 @@
+"""Reads a cluster as far as the credentials may, and notes each right that they lack."""
+
+import json
+import os
+import time
+from collections.abc import Collection, Iterable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+
+from engine.drivers._kubernetes import pods
+from engine.drivers._kubernetes.answers import Object, Place
+from engine.drivers._kubernetes.api import Api
+from engine.errors import Refused, Unreachable
+from engine.inspection._workloads import variables
+from engine.inspection._workloads.variables import Reference
+from engine.inspection.formats.reading import Field, listed
+from engine.text import join
+
+NAMESPACES = "CHAOSBOARD_DISCOVERY_NAMESPACES"  # in the environment; all if not set
+MAX_PARALLEL = 8  # requests
+PATIENCE = 5.0  # seconds after which no more ConfigMaps and Secrets are asked for; a source has 10
+LOSSES = {
+    "services": "Entry addresses are missing",
+    "configmaps": "Dependencies may be missing",
+    "secrets": "Dependencies may be missing",
+}
+
+
+class Cluster:
+    def __init__(self) -> None:
+        self._api = Api(quick=True)
+        self._end = time.monotonic() + PATIENCE
+        self._namespaces = [
+            name for text in os.environ.get(NAMESPACES, "").split(",") if (name := text.strip())
+        ]
+        self._denied: dict[tuple[str, str], set[str]] = {}  # the namespaces, by verb and resource
+        self._data: dict[tuple[Reference, str], dict[str, str]] = {}
+        self._unread: set[str] = set()
+
+    def every(self, resource: str) -> list[Object]:
+        """Raises Unreachable."""
+        with ThreadPoolExecutor(MAX_PARALLEL) as pool:
+            lists = pool.map(lambda namespace: self._list(resource, namespace), self._namespaces or [""])
+        return [i for items in lists for i in items if not pods.why_not_namespace(i["metadata"]["namespace"])]
+
+    def _list(self, resource: str, namespace: str) -> list[Object]:
+        try:
+            return self._api.every(Place(resource, namespace))
+        except Refused:
+            self._denied.setdefault(("list", resource), set()).add(namespace)
+            return []
+
+    def load(self, wanted: Iterable[tuple[Reference, str]]) -> None:
+        """Gets these ConfigMaps and Secrets, each in its namespace. No other is read."""
+        with ThreadPoolExecutor(MAX_PARALLEL) as pool:
+            list(pool.map(lambda each: self._load(*each), sorted(wanted)))
+
+    def _load(self, reference: Reference, namespace: str) -> None:
+        kind, name = reference
+        resource = f"{kind.lower()}s"
+        if time.monotonic() > self._end:
+            self._unread.add(name)
+            return
+        try:
+            item = self._api.get(Place(resource, namespace, name))
+            self._data[reference, namespace] = variables.data_of(kind, Field(item))
+        except Refused:
+            self._denied.setdefault(("get", resource), set()).add(namespace)
+        except Unreachable:
+            self._unread.add(name)
+
+    def data(self, reference: Reference, namespace: str) -> Mapping[str, str]:
+        return self._data.get((reference, namespace), {})
+
+    @property
+    def problem(self) -> str:
+        """What is missing and why; "" if all was read."""
+        by_loss: dict[tuple[str, str], list[str]] = {}
+        for (verb, resource), namespaces in self._denied.items():
+            loss = LOSSES.get(resource, "Services are missing")
+            by_loss.setdefault((loss, _where(namespaces)), []).append(f"{verb} {resource}")
+        notes = [
+            f"{loss}: the credentials may not {join(sorted(rights))} {where}."
+            for (loss, where), rights in by_loss.items()
+        ]
+        if notes:
+            roles = {f"chaosboard-{'secrets' if what == 'secrets' else 'view'}" for _, what in self._denied}
+            is_everywhere = any("" in namespaces for namespaces in self._denied.values())
+            narrow = f", or name your namespaces in {NAMESPACES}" if is_everywhere else ""
+            notes.append(f"Grant the rights of {join(sorted(roles))}{narrow}.")
+        if self._unread:
+            notes.append(
+                f"Dependencies may be missing: no answer in time for {listed(sorted(self._unread))}."
+            )
+        return " ".join(notes)
+
+
+def _where(namespaces: Collection[str]) -> str:
+    if "" in namespaces:
+        return "in all namespaces"
+    return f"in namespace{'s' * (len(namespaces) > 1)} {listed(sorted(namespaces))}"
+
+
+def as_field(item: Object) -> Field:
+    """With its numbers as texts, as in a manifest."""
+    return Field(json.loads(json.dumps(item), parse_int=str, parse_float=str))

@@ -1,0 +1,82 @@
+"""The hosts that variables and options name. Nothing else of a value is kept, since it may have a password."""
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from typing import NamedTuple
+
+from engine.inspection.traffic import _options
+from engine.target.connection import SCHEMES
+
+_NAMES_HOST = re.compile(
+    r"HOST|ADDR|SERVER|BROKER|ENDPOINT|UPSTREAM|SENTINEL|SEEDS|NODES|(UR[LI]S?|SERVICE|SVC)$", re.IGNORECASE
+)
+# These say where others reach the application, or who may.
+_NAMES_CALLER = re.compile(
+    r"ORIGIN|CORS|CSRF|ALLOW|TRUSTED|PUBLIC|REDIRECT|CALLBACK|NO_PROXY|ADVERTISE|LISTEN|BIND|^DD_SERVICE$",
+    re.IGNORECASE,
+)
+_NAMES_SECRET = re.compile(r"PASS|SECRET|TOKEN|KEY|USER", re.IGNORECASE)
+_HOST_WORD = re.compile(r"HOST(NAME)?|SERVER|ADDR(ESS)?|ENDPOINT", re.IGNORECASE)
+_URL = re.compile(r"([a-z][a-z0-9]{0,20})(?:\+[a-z0-9]{1,20})?://((?:(?!,[a-z+]{1,20}://)[^\s\"'])*)")
+_ADDRESS = re.compile(r"([a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?|\[[0-9a-f:]+\])\.?(?::(\d{1,5}))?")
+_IN_DSN = re.compile(
+    r"(?:^|[\s;])(?:host|server|data source)=(?:tcp:)?([^\s;]+)|@tcp\(([^)]+)\)", re.IGNORECASE
+)
+_PORT_IN_DSN = re.compile(r"(?:^|[\s;])port=(\d+)", re.IGNORECASE)
+
+
+class Named(NamedTuple):
+    """`port` is 0 and `kind` "" where the setting doesn't say. Unless it `is_sure`, it only looks like an address."""
+
+    host: str
+    port: int = 0
+    kind: str = ""
+    is_sure: bool = True
+
+
+def named(environment: Mapping[str, str], words: Iterable[str]) -> set[Named]:
+    words = list(words)
+    settings = {name.lstrip("-"): value for name, value in _options(words)} | dict(environment)
+    found = {host for word in words if not word.startswith("-") for host in _in_urls(word)}
+    for name, value in settings.items():
+        if _NAMES_CALLER.search(name):
+            found -= set(_in_urls(value)) if value in words else set()
+        else:
+            found.update(_in_setting(name, value.strip(), settings))
+    return found
+
+
+def _in_setting(name: str, value: str, settings: Mapping[str, str]) -> Iterator[Named]:
+    if "://" in value:
+        yield from _in_urls(value)
+    elif dsn := _IN_DSN.search(value):
+        port = _PORT_IN_DSN.search(value)
+        yield from _in_list(re.sub(r",(?=\d+$)", ":", dsn[1] or dsn[2]), port[1] if port else "")
+    elif _NAMES_SECRET.search(name.upper().replace("VALKEY", "").replace("KEYCLOAK", "")):
+        return
+    elif _NAMES_HOST.search(name):
+        beside = _HOST_WORD.sub(lambda word: "PORT" if word[0].isupper() else "port", name)
+        yield from _in_list(value, settings.get(beside, "") if beside != name else "")
+    else:
+        yield from (
+            host._replace(is_sure=False) for host in _in_list(value) if host.port or ".svc" in host.host
+        )
+
+
+def _in_urls(text: str) -> Iterator[Named]:
+    for scheme, rest in _URL.findall(text):
+        authority = re.split(r"[/?#;]", rest.lstrip("/"))[0]  # gRPC writes dns:///host:port
+        if "@" in rest and re.search("[:@]", authority):  # the password may have any character
+            authority = re.split(r"[/?#;]", rest.rpartition("@")[2])[0]
+        if scheme not in ("file", "unix", "sqlite", "s3", "gs"):
+            kind, usual, _ = SCHEMES.get(scheme, ("", 0, False))
+            yield from (host._replace(kind=kind) for host in _in_list(authority, str(usual)))
+
+
+def _in_list(text: str, port: str = "") -> Iterator[Named]:
+    """`a:1,b:2`, with `port` for those that have none."""
+    for part in re.split(r"[,;\s]+", text.lower()):
+        if (match := _ADDRESS.fullmatch(part)) and not match[1].isdecimal():
+            given = match[2] or port
+            number = int(given) if re.fullmatch(r"[0-9]{1,5}", given) else 0
+            yield Named(match[1], number if number < 65536 else 0)
