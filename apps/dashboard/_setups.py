@@ -7,7 +7,7 @@ import base64
 import logging
 import threading
 import zlib
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
 from itertools import compress
@@ -33,7 +33,7 @@ from apps.targets.models import Target
 from engine import credentials
 from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.exchange.journeys import Paste, proposal
-from engine.inspection.discovery import free_name
+from engine.inspection.discovery import Discovered, free_name
 from engine.json_object import Json
 from engine.parameters import privileges
 from engine.run import _front_page, _survey
@@ -50,17 +50,25 @@ log = logging.getLogger(__name__)
 
 def begin(url: str, source: bytes | None, by: User) -> Setup:
     """Adds the service unless it is known, after a GET of the address. Raises EngineError."""
-    offered = discovery.offers([_survey.find(url)])
-    if not offered:
+    plain = _survey.find(url)
+    cluster = _survey.in_cluster(plain.service)
+    wanted = cluster.services or [plain]
+    offered = discovery.offers(wanted)
+    if not offered or offered[-1].discovered.service.nodes != wanted[-1].service.nodes:
         raise Refused("This address belongs to a service that you may not change.", "Ask one of its owners.")
-    found, target = offered[0].discovered, offered[0].registered
-    if problems := rights.problems(privileges(found.service.connection, "url"), by):
+    found, target = offered[-1].discovered, offered[-1].registered
+    if problems := rights.problems(privileges(plain.service.connection, "url"), by):
         raise BadInput(problems)
     if target and target.local and target.site not in sites.here():
         raise Refused(f"{target.name} runs on another host of chaosboard.", "Use Add journey on its page.")
     service = target.to_engine() if target else found.service
     paste = _read(source, service) if source else None
-    if target is None:
+    notes = list(map(": ".join, cluster.problems.items()))
+    if target is None and cluster.services:
+        page = _front_page.find(plain.service, may_look_around=paste is not None)
+        served = replace(found, service=_survey.at_pods(page, found.service).service)
+        target = _save_workloads(served, offered[:-1], by, notes)
+    elif target is None:
         page = _front_page.find(service, may_look_around=paste is not None)
         target = calls.save_found(replace(found, service=page.service).document(), by, force=True)
     if (earlier := latest(target, by)) and earlier.is_busy:
@@ -69,11 +77,36 @@ def begin(url: str, source: bytes | None, by: User) -> Setup:
     requests = _listed(paste) if paste else []
     recording = credentials.seal(base64.b64encode(zlib.compress(source, 1)).decode()) if source else ""
     setup: Setup = Setup.objects.create(
-        target=target, requested_by=by.username, recording=recording, requests=requests
+        target=target,
+        requested_by=by.username,
+        path=(plain.service.connection.path or "/") if cluster.services else "",
+        recording=recording,
+        requests=requests,
+        notes=notes,
     )
     if not any(request["changes_data"] for request in requests):
         start(setup, range(len(requests)))
     return setup
+
+
+def _save_workloads(
+    served: Discovered, behind: Sequence[discovery.Offer], by: User, notes: list[str]
+) -> Target:
+    """Adds `served` after what it calls. A dependency that is refused gets a note."""
+    refused: set[str] = set()
+
+    def save(found: Discovered) -> Target:
+        needed = [name for name in found.service.depends_on if name not in refused]
+        return calls.save_found(found.document() | {"depends_on": needed}, by, force=True)
+
+    for offer in behind:
+        try:
+            if not offer.registered:
+                save(offer.discovered)
+        except EngineError as error:
+            refused.add(offer.name)
+            notes.append(f"{offer.name} is not added: {error}")
+    return save(served)
 
 
 def _listed(paste: Paste) -> list[Json]:
@@ -188,7 +221,8 @@ def _play(setup: Setup, target: Target, by: User, held: QuerySet[Setup]) -> dict
         # It may name secrets of the host. Stores that it neither names nor calls are not read.
         checked = journeys.check(proposal.propose(paste, service, _others(service)).document, target, by)
         named = [other.to_engine() for other in checked.others]
-    page = _front_page.find(service, may_look_around=False)._replace(service=service)
+    first = _front_page.with_connection(service, path=setup.path) if setup.path else service
+    page = _front_page.find(first, may_look_around=False)._replace(service=service)
     played, _ = _survey.play(
         page, paste, named, _learning(target, by), lambda text: held.update(progress=text)
     )
@@ -196,7 +230,7 @@ def _play(setup: Setup, target: Target, by: User, held: QuerySet[Setup]) -> dict
     if played.journey and (paste or not taken):
         name = free_name(played.journey["name"], taken)
         journey = journeys.save(played.journey | {"name": name}, target, by)
-    return {"journey": journey, "error": played.error, "notes": played.notes}
+    return {"journey": journey, "error": played.error, "notes": [*setup.notes, *played.notes]}
 
 
 def _chosen(setup: Setup, service: EngineTarget) -> Paste:

@@ -21,6 +21,7 @@ class Setup(models.Model):
     target = models.ForeignKey("targets.Target", models.CASCADE, related_name="+")
     requested_by = models.CharField(max_length=150)
     state = models.CharField(max_length=10, choices=State, default=State.CHOOSING)
+    path = models.TextField(blank=True, db_default="", help_text="of the first page, if not the health path")
     recording = models.TextField(blank=True, help_text="compressed and sealed; removed once it is a journey")
     requests = models.JSONField(default=list, help_text="of the recording: line, changes_data and chosen")
     progress = models.CharField(max_length=120, blank=True)

@@ -102,10 +102,18 @@ def _write_file(
     page: FrontPage, paste: Paste | None, stores: Sequence[Target], output: Path, arguments: Namespace
 ) -> int:
     is_declined = bool(paste and not _is_allowed(paste, ask=not arguments.yes and sys.stdin.isatty()))
+    cluster = _survey.in_cluster(page.service)
+    if cluster.services:
+        *called, served = cluster.services
+        _say(f"Found {served.service.name} in Kubernetes: {served.about}")
+        page = _survey.at_pods(page, served.service)
+        stores = _survey.with_logins([each.service for each in called], stores)
+    page = page._replace(notes=(*page.notes, *map(": ".join, cluster.problems.items())))
     learning = _survey.learning(page.service, stores)
     played, behind = _survey.play(
         page, None if is_declined else paste, stores, learning, lambda text: _say(f"{text} …")
     )
+    behind.outside |= {each.service.name: list(each.elsewhere) for each in cluster.services if each.elsewhere}
     if paste and is_declined:
         played = _survey.unplayed(paste, page.service, stores, "It was not played.")
     file = shlex.quote(str(output))

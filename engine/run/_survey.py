@@ -15,9 +15,12 @@ from engine.exchange import journeys as pastes
 from engine.exchange.journeys import Call, Paste, _replay, proposal
 from engine.experiment import journeys
 from engine.host.processes import is_local
-from engine.inspection import Discovered, _calls, _serving
+from engine.inspection import Discovered, Discovery, _calls, _serving
+from engine.inspection._workloads import serving
+from engine.inspection.discovery import free_name
 from engine.journeys import trial
 from engine.json_object import Json
+from engine.parameters import dump
 from engine.run._front_page import FrontPage, with_connection
 from engine.target import Target, split_address
 from engine.text import join
@@ -54,6 +57,33 @@ def find(url: str) -> Discovered:
             [Problem("url", "Enter the address of a web application, such as http://localhost:8000.")]
         )
     return found
+
+
+def in_cluster(service: Target) -> Discovery:
+    """The Kubernetes workload behind the address of `find`, after all that it calls. It asks their pods."""
+    return serving.behind(service.nodes[0])
+
+
+def at_pods(page: FrontPage, workload: Target) -> FrontPage:
+    """The page stays for the journey. Checks ask it too, unless the pods have a health path."""
+    given = dump(page.service.connection)
+    kept = ("user", "password", "token", *(() if workload.connection.path else ("path", "status")))
+    connection = workload.connection.over({name: given[name] for name in kept if name in given})
+    return page._replace(service=replace(workload, kind="http", connection=connection))
+
+
+def with_logins(called: Sequence[Target], stores: Sequence[Target]) -> list[Target]:
+    """A store that a person named gives its login to the workload at its address. Other stores are added."""
+    services = list(called)
+    for store in stores:
+        addresses = serving.aliases(store.nodes[0])
+        for i, service in enumerate(services):
+            if not addresses.isdisjoint(a for node in service.nodes_and_entry for a in serving.aliases(node)):
+                services[i] = replace(service, kind=store.kind, connection=store.connection)
+                break
+        else:
+            services.append(replace(store, name=free_name(store.name, [each.name for each in services])))
+    return services
 
 
 def whole_url(url: str) -> str:

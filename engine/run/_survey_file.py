@@ -57,6 +57,8 @@ def _service(service: Target, outside: list[str], *, is_entry: bool) -> Iterator
     for key in ("selector", "entry"):
         if key in described:
             yield _entry(key, described[key], 4)
+    if "kubernetes" in service.selector:  # its pods are others at the next rollout
+        return
     yield "    nodes:\n"
     for node in described["nodes"]:
         yield _item({key: value for key, value in node.items() if value}, 6)

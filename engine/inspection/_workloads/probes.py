@@ -31,7 +31,7 @@ def checked(container: Field, port: int, kind: str) -> tuple[str, Json]:
     asked, path = _port(page, container), "/" + page["path"].text.removeprefix("/")
     if not (asked and kind in ("", "http") and _PATH.fullmatch(path)) or page["host"].text:
         return kind, {}
-    connection: Json = {"path": path} if path != "/" else {}
+    connection: Json = {"path": path}
     is_secure = page["scheme"].text == "HTTPS"
     if asked != port:
         if not kind or is_secure:  # the other port tells nothing of this one's protocol

@@ -8,11 +8,12 @@ from dataclasses import replace
 from engine.drivers._kubernetes import client
 from engine.errors import EngineError
 from engine.inspection._workloads.services import bracketed, without_domain
-from engine.inspection.checks import check_entry
+from engine.inspection.checks import check_entry, unreachable
 from engine.inspection.discovery import Discovered, Discovery, described
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.sources.kubernetes import Kubernetes
 from engine.target import Node
+from engine.target.connection import Connection
 
 LOOPBACK = ("127.0.", "[::1]")
 
@@ -33,11 +34,18 @@ def behind(node: Node) -> Discovery:
     fronts = [one for one in found if any(each.address in own for each in one.service.nodes)]
     if not fronts:
         return Discovery((), problems)
-    by_name, needed = {one.service.name: one for one in found}, [fronts[0].service.name]
+    front = fronts[0]
+    if len(unreachable(replace(front.service, kind="tcp", connection=Connection()))) == len(
+        front.service.nodes
+    ):
+        why = (
+            f"Can't reach the pods of {front.service.name}. Run chaosboard in the cluster, or on its network."
+        )
+        return Discovery((), {source.label: why})
+    by_name, needed = {one.service.name: one for one in found}, [front.service.name]
     for name in needed:
         needed += [other for other in by_name[name].service.depends_on if other not in needed]
     others = [_usable(one) for one in found if one.service.name in needed[1:]]
-    front = fronts[0]
     if addresses.isdisjoint(own):  # a pod's own address is no entry address
         scheme = "https://" if node.connection.tls else "http://"
         entry = scheme * (node.connection.tls != front.service.connection.tls) + node.address
