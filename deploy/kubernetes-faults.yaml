@@ -50,19 +50,13 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [patch]}
   - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [list, create, delete]}
 ---
+# scale, and deploy as a rollout
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: chaosboard-scale}
 rules:
   - {apiGroups: [apps], resources: [deployments, statefulsets, deployments/scale, statefulsets/scale], verbs: [patch]}
   - {apiGroups: [autoscaling], resources: [horizontalpodautoscalers], verbs: [list]}
----
-# A rollout, as by `kubectl rollout restart`
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata: {name: chaosboard-rollout}
-rules:
-  - {apiGroups: [apps], resources: [deployments, statefulsets, daemonsets], verbs: [patch]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

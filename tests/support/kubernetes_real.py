@@ -27,6 +27,7 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from engine import ROOT
+from engine.host.namespaces import enter_network
 from engine.json_object import Json
 from engine.lab.programs import CONDA, ETCD, VALKEY, Program
 from tests.support.deadline import until
@@ -175,8 +176,11 @@ class RealCluster:
         return url
 
     def add_engine_image(self) -> None:
-        self.inside("engine.tar").write_bytes(_image(ENGINE_IMAGE, _engine_files()))
-        self.add_images(self.folder / "engine.tar")
+        self.add_image(ENGINE_IMAGE, _engine_files())
+
+    def add_image(self, tag: str, layer: bytes, settings: Json | None = None) -> None:
+        self.inside("added.tar").write_bytes(_image(tag, layer, settings))
+        self.add_images(self.folder / "added.tar")
 
     def add_images(self, archive: Path) -> None:
         for name in NODES:
@@ -345,6 +349,16 @@ conf_dir = "{home}/networks"
     def kubectl(self, *arguments: str, check: bool = True, stdin: str = "") -> str:
         return self.run(KUBECTL.get(), f"--kubeconfig={self.config}", *arguments, check=check, stdin=stdin)
 
+    @contextmanager
+    def joined(self) -> Iterator[None]:
+        """While this lasts, this thread, and all that it starts, is on the network of the cluster."""
+        with open("/proc/thread-self/ns/net") as home:
+            enter_network(f"/proc/{self.pid}/ns/net")
+            try:
+                yield
+            finally:
+                enter_network(f"/proc/self/fd/{home.fileno()}")
+
     def end(self) -> None:
         self.space.kill()  # and the kernel ends all in its namespaces
         self.space.wait()
@@ -378,9 +392,9 @@ def _engine_files() -> bytes:
     return buffer.getvalue()
 
 
-def _image(tag: str, layer: bytes) -> bytes:
+def _image(tag: str, layer: bytes, settings: Json | None = None) -> bytes:
     """The archive of an image, as `docker save` writes it. It sleeps, as the one that keeps a pod's network must."""
-    settings = {"Cmd": ["sleep", "infinity"], "Env": ["PATH=/bin"]}
+    settings = settings or {"Cmd": ["sleep", "infinity"], "Env": ["PATH=/bin"]}
     config = {
         "architecture": "amd64",
         "os": "linux",

@@ -20,8 +20,6 @@ isolate:
 scale:
   - {apiGroups: [apps], resources: [deployments, statefulsets, deployments/scale, statefulsets/scale], verbs: [patch]}
   - {apiGroups: [autoscaling], resources: [horizontalpodautoscalers], verbs: [list]}
-rollout:
-  - {apiGroups: [apps], resources: [deployments, statefulsets, daemonsets], verbs: [patch]}
 exec:
   - {apiGroups: [""], resources: [pods], verbs: [patch]}
   - {apiGroups: [""], resources: [pods/exec], verbs: [get, create]}

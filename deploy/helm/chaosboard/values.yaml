@@ -13,8 +13,7 @@ rights:
   logs: true
   kill: true
   evict: true
-  scale: true
-  rollout: true
+  scale: true  # also for rollouts
   isolate: false
   bare-pods: false
   exec: false
