@@ -67,6 +67,7 @@ test-systems: $(TOOLS) browser
 	@.ci/package default-jdk-headless javac 'the tests of stacks'
 	@.ci/package maven mvn 'the test of Spring Boot'
 	@.ci/package kubernetes-client kubectl 'the tests of the kubernetes driver' kubernetes-client
+	@.ci/package '' helm 'the tests of the chart' kubernetes-helm
 	@.ci/package prometheus promtool 'the test of alerts'
 	@.ci/package prometheus-alertmanager prometheus-alertmanager 'the test of alerts'
 	@.ci/package poppler-utils pdftotext 'the tests of reports, which read the PDF'
@@ -102,6 +103,7 @@ bench: $(TOOLS) redis browser
 	@.ci/package containernetworking-plugins /usr/lib/cni/bridge 'the bench of Kubernetes'
 	@.ci/package nftables nft 'the bench of Kubernetes'
 	@.ci/package '' coredns 'the bench of Kubernetes' coredns
+	@.ci/package '' helm 'the bench of the chart' kubernetes-helm
 	@.ci/package golang-go go 'the bench of recall'
 	@.ci/package maven mvn 'the bench of recall'
 	@.ci/package puma puma 'the bench of recall'

@@ -16,6 +16,7 @@ import httpx
 import psutil
 
 from engine import ROOT
+from engine.errors import EngineError
 from engine.host import networks, nft_tables
 from engine.json_object import Json
 from engine.lab.programs import Program
@@ -114,6 +115,15 @@ class Release:
         until(lambda: self.cluster.kubectl(f"-n={NAME}", *logs, check=False).count(" ready.") == agents)
         return board
 
+    def kill_board(self) -> None:
+        """Freezes the processes of its pod, so that they roll nothing back, and then has the kubelet kill them."""
+        for process in _processes(
+            self.cluster, [self.kubectl("get", f"pod/{NAME}-0", "-o=jsonpath={.metadata.uid}")]
+        ):
+            with suppress(psutil.Error):
+                process.suspend()
+        self.kubectl("delete", f"pod/{NAME}-0", "--grace-period=1")
+
     def uninstall(self, *options: str) -> None:
         """Returns when none of its pods is left to roll anything back."""
         self.helm("uninstall", NAME, *options)
@@ -168,14 +178,23 @@ def traces(cluster: real.RealCluster, namespace: str) -> Json:
         "marked": sorted(i["metadata"]["name"] for i in items if "chaosboard/" in json.dumps(i["metadata"])),
     }
     tables, stopped, guests = set[str](), set[str](), set[str]()
-    for process in psutil.Process(cluster.pid).children(recursive=True):
-        with suppress(psutil.Error, OSError):  # it has ended
-            if any(uid in Path(f"/proc/{process.pid}/cgroup").read_text() for uid in uids):
-                tables.update(
-                    table.name for table in networks.inside(f"/proc/{process.pid}/ns/net", nft_tables.tables)
-                )
-                if process.status() == psutil.STATUS_STOPPED:
-                    stopped.add(process.name())
-                if any(word.startswith("engine.") for word in process.cmdline()):
-                    guests.add(process.name())
+    for process in _processes(cluster, uids):
+        with suppress(psutil.Error, OSError, EngineError):  # it has ended
+            tables.update(
+                table.name for table in networks.inside(f"/proc/{process.pid}/ns/net", nft_tables.tables)
+            )
+            if process.status() == psutil.STATUS_STOPPED:
+                stopped.add(process.name())
+            if any(word.startswith("engine.") for word in process.cmdline()):
+                guests.add(process.name())
     return found | {"nftables": sorted(tables), "stopped": sorted(stopped), "actors": sorted(guests)}
+
+
+def _processes(cluster: real.RealCluster, uids: list[str]) -> list[psutil.Process]:
+    """Those in the control groups of these pods."""
+    found = []
+    for process in psutil.Process(cluster.pid).children(recursive=True):
+        with suppress(OSError):  # it has ended
+            if any(uid in Path(f"/proc/{process.pid}/cgroup").read_text() for uid in uids):
+                found.append(process)
+    return found

@@ -268,6 +268,12 @@ class RealCluster:
         for controller in GROUPS.iterdir():
             if (controller / "cgroup.procs").exists():
                 Path(f"{controller}{group}").mkdir(parents=True, exist_ok=True)
+        for weight, value in (
+            (GROUPS / "cpu" / GROUP / "cpu.shares", 8192),
+            (GROUPS / GROUP / "cpu.weight", 800),
+        ):
+            if weight.exists():  # on a busy host, all pods together would get the time of one process
+                weight.write_text(str(value))
         number = address[-1]
         pods = {
             "subnet": "10.88.0.0/16",
