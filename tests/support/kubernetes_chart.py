@@ -156,7 +156,7 @@ class Board(httpx.Client):
         """Starts a run whose faults last five minutes, and returns when all are active."""
         probe = {"probe": "tcp", "every": "1s", "tolerance": {"availability": ">= 1%"}}
         document = {"name": os.urandom(4).hex(), "target": service, "baseline": "1s", "steady_state": [probe]}
-        document["faults"] = [{"at": "0s", "for": "5m", **fault} for fault in faults]
+        document |= {"together": True, "faults": [{"at": "0s", "for": "5m", **fault} for fault in faults]}
         run = self.api(f"experiments/{self.api('experiments', document)['id']}/start", {})["id"]
 
         def are_active() -> bool:
