@@ -15,7 +15,7 @@ from engine.judge.result import Fault
 from engine.verdict import Judgement, Verdict
 
 SURROUNDINGS = ("Network", "Requests", "DNS", "Clocks", "Disks and files")
-NOTICED = 5.0  # seconds by which an exit and the end of a fault may be seen apart
+NOTICED = 5.0  # seconds by which an exit may be seen later than the end of the fault
 OF_RECOVERY = ("recovers", "recovery after rollback")
 
 
@@ -32,8 +32,7 @@ def marked(run: Recording, fault: Fault, exits: Sequence[Json]) -> Fault:
         if row["service"] == (fault.service or run.target.name)
         and not (row["worker"] or row["caused"])
         and row["node"] in lasted
-        and max(active_at, active_at + lasted[row["node"]] - NOTICED) < row["at"]
-        and row["at"] < active_at + lasted[row["node"]] + NOTICED
+        and active_at < row["at"] < active_at + lasted[row["node"]] + NOTICED
     ]
     if not ends:
         return fault
