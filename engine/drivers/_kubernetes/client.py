@@ -51,5 +51,6 @@ def _connected(file: str, context: str, changed: int) -> Any:
         config.load_kube_config(file, context or None, settings, persist_config=False)
     else:
         config.load_incluster_config(client_configuration=settings)
+    settings.connection_pool_maxsize = 64  # a run's collectors, samplers and logs ask at the same time
     settings.retries = False  # `Api.call` tries again, and knows what may be
     return client.ApiClient(settings)

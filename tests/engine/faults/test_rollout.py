@@ -76,7 +76,7 @@ def test_a_workload_that_would_not_roll_is_refused(cluster, params, state, spec,
 
 
 def test_unavailable_pods_of_a_rollout_count_against_the_blast_radius(cluster, params):
-    web = service(params, max_down=1)
+    web = service(params, max_down="50%")
     Deploy().rehearse(web)
     strategy = {"rollingUpdate": {"maxUnavailable": "70%"}}
     cluster.patch("deployments", "shop", "web", {"spec": {"strategy": strategy}})
