@@ -104,7 +104,7 @@ class _Watch:
 
     async def _read(self, lags: dict[str, int]) -> None:
         """A group whose coordinator or leaders are down has no value in this round."""
-        cluster, coordinators = self._cluster, {}
+        cluster, coordinators = self._cluster, dict[str, int]()
         known = await cluster.metadata([], self._node)
         for broker in known.brokers:
             with suppress(WireError):

@@ -110,7 +110,7 @@ async def all_offsets(
     cluster: Cluster, known: Metadata, partitions: Sequence[Partition], at: int = LATEST
 ) -> dict[Partition, int]:
     """As `offsets`, from the leader of each."""
-    found = {}
+    found: dict[Partition, int] = {}
     for number in {partition.leader for partition in partitions}:
         led = [partition for partition in partitions if partition.leader == number]
         async with cluster.leader(led[0], known) as leader:
