@@ -59,6 +59,7 @@ class RemoteAnswer(TypedDict, total=False):
     copy: Json
     watch: Json  # the life and the exits of a node
     calls: dict[str, list[str]]  # by the id of a container
+    stacks: Json  # of the threads of a node
     python: str
     host: str
 

@@ -8,6 +8,7 @@ Each message is one JSON mapping and has one answer; `engine.drivers.RemoteDrive
     {"do": "runs", "node": …}                        -> {"why": ""}          as Driver.why_not_running
     {"do": "exits", "id": …, "node": …, "last": false} -> {"watch": …}   the exits since the last message with this id
     {"do": "calls", "containers": [ID]}              -> {"calls": {ID: ["10.96.0.7:6379"]}}   for discovery
+    {"do": "stacks", "node": …}                      -> {"stacks": …}        of the threads of its processes
     {"do": "ready", "node": …}                       -> {"started": false}   as Driver.prepare, and its release
     {"do": "release", "node": …}                     -> {}
     {"do": "prepare", "record": …, "node": …, "peers": […]} -> {}      the undo record is on this host's disk
@@ -86,6 +87,12 @@ def _exits(state: Path, message: Message) -> RemoteAnswer:
 
 def _calls(state: Path, message: Message) -> RemoteAnswer:
     return {"calls": _container_calls.calls(message["containers"])}
+
+
+def _stacks(state: Path, message: Message) -> RemoteAnswer:
+    from engine.collectors._stacks.sampling import Sampler  # only agents are asked, and have its libraries
+
+    return {"stacks": Sampler().dump(_node(message))}
 
 
 def _ready(state: Path, message: Message) -> RemoteAnswer:
@@ -212,6 +219,7 @@ _DO: dict[str, Callable[[Path, Message], RemoteAnswer]] = {
     "runs": _runs,
     "exits": _exits,
     "calls": _calls,
+    "stacks": _stacks,
     "ready": _ready,
     "release": _release,
     "prepare": _prepare,

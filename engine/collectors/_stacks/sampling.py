@@ -17,6 +17,7 @@ from engine.drivers._remote import RemoteDriver
 from engine.drivers.kubernetes import Kubernetes
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import _own_code, processes
+from engine.json_object import Json
 from engine.target import Node
 
 APPLICATIONS = ("http", "grpc", "worker", "tcp")  # kinds of service
@@ -72,46 +73,68 @@ class Sampler:
         self._packages: dict[int, list[str]] = {}
 
     def take(self, node: Node) -> Sample:
+        sample = Sample()
+        try:
+            dump = _ask_agent(node) or self.dump(node)
+        except EngineError as error:
+            return Sample(missing=str(error))
+        sample.missing = dump["missing"]
+        for process in dump["processes"]:
+            for frames, threads in process["stacks"]:
+                stack = sample.stacks.setdefault(*_stack(tuple(frames), process["root"], process["own"]))
+                stack.threads |= {id: Wait(*wait) for id, wait in threads.items()}
+        return sample
+
+    def dump(self, node: Node) -> Json:
+        """Reads the node's processes on this host. An agent sends the result to the run."""
+        dump: Json = {"processes": [], "missing": ""}
         try:
             pids = _pids(node)
         except EngineError as error:
-            return Sample(missing=str(error))
+            return {**dump, "missing": str(error)}
         except (psutil.AccessDenied, PermissionError):
-            return Sample(missing=_NO_RIGHTS)
+            return {**dump, "missing": _NO_RIGHTS}
         except (psutil.Error, OSError):
-            return Sample(missing=_NO_ANSWER)
-        sample = Sample()
+            return {**dump, "missing": _NO_ANSWER}
         for pid in pids:
             try:
-                if pid not in self._refusals:
-                    self._add(sample, node, pid, pids[0])
+                if pid not in self._refusals and (process := self._read(node, pid, pids[0])):
+                    dump["processes"].append(process)
             except PermissionError:
                 self._refusals[pid] = _NO_RIGHTS
             except Refused as error:
                 self._refusals[pid] = str(error)
             except EngineError as error:
-                sample.missing = str(error)
+                dump["missing"] = str(error)
             except (OSError, ValueError, subprocess.TimeoutExpired):
-                sample.missing = _NO_ANSWER
-        if not sample.stacks and not sample.missing:
+                dump["missing"] = _NO_ANSWER
+        if not dump["processes"] and not dump["missing"]:
             reasons = (self._refusals[pid] for pid in pids if pid in self._refusals)
-            sample.missing = next(reasons, f"it runs on none of Python, the JVM and Go. {LOG_ERRORS}")
-        return sample
+            dump["missing"] = next(reasons, f"it runs on none of Python, the JVM and Go. {LOG_ERRORS}")
+        return dump
 
-    def _add(self, sample: Sample, node: Node, pid: int, main: int) -> None:
+    def _read(self, node: Node, pid: int, main: int) -> Json | None:
         if not (threads := [thread for thread in _threads(pid, node) if thread.frames]):
-            return
+            return None
         if pid not in self._packages:
             self._packages[pid] = _own_code.packages(pid) or _own_code.packages(main)
         root, by_task = processes.link(f"/proc/{pid}/cwd"), waits(pid)
-        distinct = dict.fromkeys(thread.frames for thread in threads)
-        read = {frames: _stack(frames, root, self._packages[pid]) for frames in distinct}
+        stacks: dict[tuple[str, ...], dict[str, Wait]] = {}
         for thread in threads:
-            stack = sample.stacks.setdefault(*read[thread.frames])
             wait = (
                 Wait(is_idle=True) if any(map(_SLEEP.match, thread.frames[:5])) else by_task.get(thread.task)
             )
-            stack.threads[f"{pid} {thread.id}"] = wait or Wait()
+            stacks.setdefault(thread.frames, {})[f"{pid} {thread.id}"] = wait or Wait()
+        return {"root": root, "own": self._packages[pid], "stacks": list(stacks.items())}
+
+
+def _ask_agent(node: Node) -> Json | None:
+    """Returns None unless the node is a pod with an agent. Raises EngineError."""
+    if not isinstance(driver := drivers.control(node), Kubernetes) or not driver.agent:
+        return None
+    ((_, agent),) = driver.others()
+    assert isinstance(agent, RemoteDriver)
+    return agent.ask({"do": "stacks", "node": agent.remote_node(node)})["stacks"]
 
 
 def _pids(node: Node) -> list[int]:
@@ -126,7 +149,10 @@ def _pids(node: Node) -> list[int]:
     except Unreachable:
         pids = []
     if not pids:
-        raise Unreachable("its process is not on chaosboard's host.", "Run chaosboard where the node runs.")
+        raise Unreachable(
+            "its process is not on chaosboard's host.",
+            "Run chaosboard where the node runs, or use agents for pods.",
+        )
     if why := processes.why_protected(pids[0]):
         raise Refused(why)
     return pids[:MAX_PROCESSES]

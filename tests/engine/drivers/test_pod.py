@@ -1,6 +1,7 @@
 """Faults inside a pod by an agent or an ephemeral container. A container of Docker stands for the pod's."""
 # ruff: noqa: F811 - the fixtures are imported
 
+import json
 import signal
 import subprocess
 import sys
@@ -15,6 +16,7 @@ import psutil
 import pytest
 
 from engine import ROOT, drivers, undo
+from engine.collectors._stacks.sampling import Sampler
 from engine.drivers import ephemeral
 from engine.drivers import pod as pods
 from engine.drivers.kubernetes import Kubernetes
@@ -132,6 +134,28 @@ def test_the_agent_of_the_kubernetes_node_acts_in_the_pod(
             undo.prepare(board, "r", "f0", "slow-disk", fault, moved, 60)
     finally:
         end_warden(state)
+
+
+def test_the_agent_takes_the_stacks_of_a_pod(
+    params: dict[str, Any], state: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def post(host: str, message: Any, seconds: float) -> Any:
+        return json.loads(json.dumps(remote.answer(state, message)))
+
+    waiting = (
+        "import threading\ndef wait_for_db(): print(flush=True); threading.Event().wait()\nwait_for_db()"
+    )
+    with subprocess.Popen([sys.executable, "-c", waiting], stdout=subprocess.PIPE) as application:
+        try:
+            application.stdout.readline()
+            monkeypatch.setattr(agent, "_post", post)
+            monkeypatch.setattr(Pod, "_main", lambda self: application.pid)
+            sample = Sampler().take(in_target(Kubernetes(pod="db-0", agent="node-1", **params)))
+        finally:
+            application.kill()
+    (stack,) = sample.stacks.values()
+    assert "line 2, in wait_for_db" in stack.text
+    assert len(stack.threads) == 1
 
 
 def run_in_db_0(server: Server, id: str) -> None:
