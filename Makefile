@@ -67,6 +67,12 @@ test-systems: $(TOOLS) browser
 	@.ci/package default-jdk-headless javac 'the tests of stacks'
 	@.ci/package maven mvn 'the test of Spring Boot'
 	@.ci/package kubernetes-client kubectl 'the tests of the kubernetes driver' kubernetes-client
+	@.ci/package kubernetes-server kube-apiserver 'the tests of the chart' kubernetes-server
+	@.ci/package kubectl $(VENV)/servers/bin/kubectl 'the tests of the chart' kubernetes-client
+	@.ci/package containerd containerd 'the tests of the chart'
+	@.ci/package containernetworking-plugins /usr/lib/cni/bridge 'the tests of the chart'
+	@.ci/package nftables nft 'the tests of the chart'
+	@.ci/package '' coredns 'the tests of the chart' coredns
 	@.ci/package '' helm 'the tests of the chart' kubernetes-helm
 	@.ci/package prometheus promtool 'the test of alerts'
 	@.ci/package prometheus-alertmanager prometheus-alertmanager 'the test of alerts'
