@@ -164,7 +164,7 @@ def reverted(api: Api, captured: Captured, mark: str) -> ReadBack:
     members = pods.of_workload(api, owner, at.resource)
     left = sum(_mark_of(pod) == mark for pod in members)
     ready, wanted = sum(map(pods.ready, members)), min(captured["ready"], owner["spec"].get("replicas", 1))
-    text = f"{ready} of {count(wanted, 'pod')} of {at.name} ready"
+    text = f"{min(ready, wanted)} of {count(wanted, 'pod')} of {at.name} ready"
     if left or not is_settled:
         return ReadBack(False, f"{text}, and {left} of the rollout still there", returning=True)
     return ReadBack(ready >= wanted, f"{text}, with the earlier template", returning=ready < wanted)
