@@ -15,7 +15,6 @@ from engine import state
 from engine.lab import CannotRun
 
 POLL_INTERVAL = 0.05  # seconds
-ERRORS = ("E: ", "[ERROR] ")  # how apt and Maven begin such a line
 
 
 class Interrupted(Exception):
@@ -27,7 +26,7 @@ class Failed(CannotRun):
 
     def __init__(self, program: str, output: str) -> None:
         lines = [line.strip() for line in output.splitlines() if line.strip()] or ["no message"]
-        errors = [line.partition(" ")[2] for line in lines if line.startswith(ERRORS)] or lines[-1:]
+        errors = [line.removeprefix("E: ") for line in lines if line.startswith("E: ")] or lines[-1:]
         super().__init__(f"{Path(program).name} says `{errors[0][:200]}`")
         self.output = output
 

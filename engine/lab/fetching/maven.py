@@ -4,8 +4,10 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
-from engine.lab.fetching.commands import Commands
+from engine.lab import CannotRun
+from engine.lab.fetching.commands import Commands, Failed
 
+MAX_ERROR = 300  # characters
 GOAL = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies"
 POM = """\
 <project>
@@ -25,16 +27,16 @@ def download(commands: Commands, mvn: str, artifacts: Sequence[str], folder: Pat
     folder.mkdir()
     listed = (DEPENDENCY.format(*name.split(":"), ALONE if i else "") for i, name in enumerate(artifacts))
     (folder / "pom.xml").write_text(POM.format("".join(listed)))
-    commands.run(
-        mvn,
-        "--batch-mode",
-        "--quiet",
-        "--strict-checksums",
-        f"-Dmaven.repo.local={folder / 'repository'}",
-        "-DoutputDirectory=libs",
-        GOAL,
-        cwd=folder,
-        # A fetched Maven has its Java beside it.
-        variables={"PATH": os.pathsep.join([os.environ.get("PATH", os.defpath), str(Path(mvn).parent)])},
-    )
+    options = ("--batch-mode", "--quiet", "--strict-checksums", f"-Dmaven.repo.local={folder / 'repository'}")
+    path = os.pathsep.join([os.environ.get("PATH", os.defpath), str(Path(mvn).parent)])  # for a fetched Java
+    try:
+        commands.run(mvn, *options, "-DoutputDirectory=libs", GOAL, cwd=folder, variables={"PATH": path})
+    except Failed as failed:
+        raise CannotRun(f"mvn says `{_cause(failed.output)}`") from None
     return folder / "libs"
+
+
+def _cause(output: str) -> str:
+    """The end of the error, which may have several lines: Maven names the cause last, and then its help."""
+    error = " ".join(output.partition("-> [Help")[0].replace("[ERROR]", "").split()) or "no message"
+    return error if len(error) <= MAX_ERROR else f"…{error[-MAX_ERROR:]}"

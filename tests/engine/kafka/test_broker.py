@@ -1,6 +1,7 @@
 """One real broker with three listeners: SASL over TLS, a plain one, and one that advertises a name which does not exist."""
 
 import asyncio
+import re
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -11,7 +12,7 @@ from unittest import mock
 import pytest
 from aiokafka import AIOKafkaProducer
 
-from engine import inspection
+from engine import inspection, kinds
 from engine.clients import LIFETIME, Failed
 from engine.errors import Refused
 from engine.experiment import Experiment, destinations
@@ -228,7 +229,6 @@ def test_a_run_loses_nothing_measures_the_lag_and_leaves_no_topic(
 def test_discovery_finds_the_process_and_knows_the_protocol(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("engine.inspection.protocols.KNOCK_TIMEOUT", 3.0)
     own = [cluster.nodes[0].address, *(door.listen for door in cluster.nodes[0].doors)]
     monkeypatch.setenv(PORTS, ",".join(str(split_address(address)[1]) for address in own))
     (found,) = described([e for e in Processes().endpoints() if e.address in own], "test")
@@ -236,7 +236,8 @@ def test_discovery_finds_the_process_and_knows_the_protocol(
     assert [node.control for node in found.service.nodes] == ["process"]
     (secured,) = inspection.read(f"kafka+ssl://{own[0]}")
     assert (secured.service.kind, secured.missing) == ("kafka", ("user", "password"))
-    assert asyncio.run(protocols._knock(own[1])) == "kafka"
+    knock = kinds.of("kafka").knock
+    assert re.match(knock.answer, asyncio.run(protocols._reply(own[1], knock.message, DEADLINE)))
 
 
 def test_calls_to_another_listener_are_those_of_the_service(cluster: Cluster) -> None:

@@ -185,12 +185,12 @@ def test_a_failure_of_maven_is_quoted_and_leaves_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (mvn := tmp_path / "mvn").write_text(
-        "#!/bin/sh\necho '[ERROR] Could not resolve a:toy:1'\necho '[ERROR] Help'\nexit 1"
+        "#!/bin/sh\necho '[ERROR] Could not resolve a:toy:1'\necho '[ERROR] PKIX -> [Help 1]'\nexit 1"
     )
     mvn.chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     monkeypatch.setenv("CHAOSBOARD_STATE", str(tmp_path))
     monkeypatch.delenv("CHAOSBOARD_FETCH", raising=False)
     toy = Program("Toy", (), "", maven=("a:toy:1",))
-    assert "mvn says `Could not resolve a:toy:1`" in fetch([toy], programs.folder(), list)[toy]
+    assert "mvn says `Could not resolve a:toy:1 PKIX`" in fetch([toy], programs.folder(), list)[toy]
     assert not list((programs.folder() / "packages").iterdir())
