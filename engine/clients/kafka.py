@@ -11,8 +11,8 @@ from engine.parameters import param
 from engine.target import Target
 from engine.target.client_options.kafka import kafka_cluster
 from engine.wire import NotSent, WireError
-from engine.wire import kafka_records as records
-from engine.wire.kafka import (
+from engine.wire._kafka import records
+from engine.wire._kafka.broker import (
     NOT_LEADER,
     OUT_OF_RANGE,
     UNKNOWN_TOPIC,

@@ -9,7 +9,8 @@ from engine.collectors import Collector, Entry, NodeRecording, WatchedNode
 from engine.json_object import Json
 from engine.target import Target
 from engine.target.client_options.kafka import kafka_cluster
-from engine.wire import WireError, kafka_groups
+from engine.wire import WireError
+from engine.wire._kafka import groups
 
 MAX_GROUPS = 20  # of one service
 TURN = 0.5  # seconds that a poll waits; a slower round goes on in the next one
@@ -108,9 +109,9 @@ class _Watch:
         known = await cluster.metadata([], self._node)
         for broker in known.brokers:
             with suppress(WireError):
-                coordinators |= dict.fromkeys(await kafka_groups.groups(cluster, known, broker), broker)
+                coordinators |= dict.fromkeys(await groups.listed(cluster, known, broker), broker)
         wanted = str(self._options.get("group", "")).split()
         for group in sorted(name for name in coordinators if name in wanted or not wanted)[:MAX_GROUPS]:
             with suppress(WireError):
-                if (lag := await kafka_groups.lag(cluster, known, coordinators[group], group)) is not None:
+                if (lag := await groups.lag(cluster, known, coordinators[group], group)) is not None:
                     lags[group] = lag

@@ -6,9 +6,9 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 
 from engine.wire import WireError
-from engine.wire import kafka_records as records
-from engine.wire.kafka import Metadata, Partition
-from engine.wire.kafka_cluster import Cluster
+from engine.wire._kafka import records
+from engine.wire._kafka.broker import Metadata, Partition
+from engine.wire._kafka.cluster import Cluster
 
 LISTING_PAUSE = 0.5  # seconds at least, and
 LISTING_SHARE = 0.02  # of the time at most: a cluster may have thousands of topics

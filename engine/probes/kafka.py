@@ -26,10 +26,10 @@ from engine.probes._kafka_topics import IDLE, Topics
 from engine.target import Node
 from engine.target.client_options.kafka import kafka_cluster
 from engine.target.connection import Connection
-from engine.wire import Lost, WireError, kafka_groups
-from engine.wire import kafka_records as records
-from engine.wire.kafka import BAD_TIMESTAMP, DENIED, LoginError, Metadata, Partition, ServerError
-from engine.wire.kafka_cluster import Cluster, split
+from engine.wire import Lost, WireError
+from engine.wire._kafka import groups, records
+from engine.wire._kafka.broker import BAD_TIMESTAMP, DENIED, LoginError, Metadata, Partition, ServerError
+from engine.wire._kafka.cluster import Cluster, split
 
 CREATION = 10.0  # seconds in which the leader of a new topic may not know of it yet
 DELETED = 30.0  # seconds for which the last leader of a deleted workload's topic still counts
@@ -43,7 +43,7 @@ class Kafka(Probe):
     """Check a Kafka broker, and the leaders that it names.
 
     The service's leader is that of the workload's partition. Without a workload, it is that of `partition` of `topic`.
-    Without a topic, it is the broker that leads the most partitions.
+    Without a topic, it is the broker that is the leader of the most partitions.
     """
 
     check: str = param(
@@ -142,9 +142,9 @@ class _Session(Session, Leads):
         group, most = self.probe.group, self.probe.max_lag
         known = await self.client.metadata([])
         broker, self.coordinator = self.coordinator, None
-        if broker is None and (broker := await kafka_groups.coordinator(self.client, known, group)) is None:
+        if broker is None and (broker := await groups.coordinator(self.client, known, group)) is None:
             return untested(f"there is no group {group}, or the user may not describe it")
-        lag = await kafka_groups.lag(self.client, known, broker, group, self.probe.topic)
+        lag = await groups.lag(self.client, known, broker, group, self.probe.topic)
         self.coordinator = broker
         if lag is None:
             return untested(f"group {group} has committed no offset")

@@ -10,9 +10,9 @@ from engine.journeys.sending import Failure
 from engine.target import Target
 from engine.target.client_options.kafka import kafka_cluster
 from engine.wire import WireError
-from engine.wire import kafka_records as records
-from engine.wire.kafka import Metadata, Partition
-from engine.wire.kafka_cluster import Cluster
+from engine.wire._kafka import records
+from engine.wire._kafka.broker import Metadata, Partition
+from engine.wire._kafka.cluster import Cluster
 
 READS_SERVICE = True
 CLOCK_SKEW = 60.0  # seconds by which the clock of a producer may be behind

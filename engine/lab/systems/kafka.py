@@ -17,7 +17,7 @@ from engine.lab.systems import ClusterServers, System, _certificate
 from engine.parameters import param
 from engine.target import split_address
 from engine.wire import WireError
-from engine.wire.kafka import MECHANISMS, Broker, Settings
+from engine.wire._kafka.broker import MECHANISMS, Broker, Settings
 
 VERSION = "4.1.2"
 KAFKA = Program(

@@ -2,8 +2,8 @@ from collections.abc import Sequence
 
 from engine.errors import Refused
 from engine.target import Node
-from engine.wire.kafka import MECHANISMS, Settings
-from engine.wire.kafka_cluster import Cluster
+from engine.wire._kafka.broker import MECHANISMS, Settings
+from engine.wire._kafka.cluster import Cluster
 
 
 def kafka_cluster(nodes: Sequence[Node]) -> Cluster:

@@ -1,7 +1,7 @@
 import pytest
 
 from engine.probes import _advertised
-from engine.wire import kafka_cluster
+from engine.wire._kafka import cluster as kafka_cluster
 from tests.engine.journeys.conftest import app as app
 from tests.support.deadline import DEADLINE
 

@@ -31,8 +31,8 @@ from engine.lab.fetching import fetch
 from engine.lab.programs import Program
 from engine.target import Node, Target
 from engine.target.connection import read_url
-from engine.wire import kafka_records
-from engine.wire.kafka import Partition
+from engine.wire._kafka import records as kafka_records
+from engine.wire._kafka.broker import Partition
 
 PRODUCE, METADATA, API_VERSIONS = 0, 3, 18
 TOPIC = "chaosboard.workload.1800000000.x"

@@ -7,7 +7,7 @@ from aiokafka.protocol.admin import CreateAclsRequest
 
 from engine.lab.systems.kafka import Kafka
 from engine.target import split_address
-from engine.wire.kafka import Broker, Settings
+from engine.wire._kafka.broker import Broker, Settings
 from tests.engine.refusals.servers import PASSWORD, lab, login
 from tests.engine.refusals.sweep import Scene, Scenes, workloads_of
 from tests.support.kafka import peers

@@ -1,13 +1,13 @@
 """How far Kafka's consumer groups are behind. It only reads their committed offsets."""
 
-from engine.wire import kafka_records as records
-from engine.wire.kafka import Metadata, ServerError
-from engine.wire.kafka_cluster import Cluster
+from engine.wire._kafka import records
+from engine.wire._kafka.broker import Metadata, ServerError
+from engine.wire._kafka.cluster import Cluster
 
 Committed = dict[tuple[str, int], int]  # offsets by topic and partition
 
 
-async def groups(cluster: Cluster, known: Metadata, broker: int) -> list[str]:
+async def listed(cluster: Cluster, known: Metadata, broker: int) -> list[str]:
     """The consumer groups that this broker coordinates, as far as the user may see them."""
     from aiokafka.protocol.admin import ListGroupsRequest
 
@@ -21,7 +21,7 @@ async def groups(cluster: Cluster, known: Metadata, broker: int) -> list[str]:
 async def coordinator(cluster: Cluster, known: Metadata, group: str) -> int | None:
     """None if there is no such group. FindCoordinator is not used: it creates the topic of offsets."""
     for broker in known.brokers:
-        if group in await groups(cluster, known, broker):
+        if group in await listed(cluster, known, broker):
             return broker
     return None
 

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from engine.wire import Lost
-from engine.wire.kafka import Broker, Metadata, Partition, ServerError
-from engine.wire.kafka_cluster import Cluster
+from engine.wire._kafka.broker import Broker, Metadata, Partition, ServerError
+from engine.wire._kafka.cluster import Cluster
 
 OWN_TOPIC = re.compile(
     r"chaosboard\.workload\.([0-9]{10})\.[\w.-]+", re.ASCII
