@@ -35,7 +35,7 @@ from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.exchange.journeys import Paste, proposal
 from engine.inspection.discovery import Discovered, free_name
 from engine.json_object import Json
-from engine.parameters import privileges
+from engine.parameters import Privilege, privileges
 from engine.run import _front_page, _survey
 from engine.target import Target as EngineTarget
 
@@ -97,7 +97,14 @@ def _save_workloads(
 
     def save(found: Discovered) -> Target:
         needed = [name for name in found.service.depends_on if name not in refused]
-        return calls.save_found(found.document() | {"depends_on": needed}, by, force=True)
+        document, pods = (
+            found.document() | {"depends_on": needed},
+            dict(found.service.selector.get("kubernetes", {})),
+        )
+        if "image" in pods and (why := rights.problems([Privilege("", "program", pods.pop("image"))], by)):
+            notes.append(f"{found.service.name} gets no faults inside its pods: {why[0].message}.")
+            document["selector"] = {"kubernetes": pods}
+        return calls.save_found(document, by, force=True)
 
     for offer in behind:
         try:

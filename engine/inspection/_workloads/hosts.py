@@ -15,8 +15,8 @@ _NAMES_CALLER = re.compile(
     r"ORIGIN|CORS|CSRF|ALLOW|TRUSTED|PUBLIC|REDIRECT|CALLBACK|NO_PROXY|ADVERTISE|LISTEN|BIND|^DD_SERVICE$",
     re.IGNORECASE,
 )
-_NAMES_SECRET = re.compile(r"PASS|SECRET|TOKEN|KEY|USER", re.IGNORECASE)
-_HOST_WORD = re.compile(r"HOST(NAME)?|SERVER|ADDR(ESS)?|ENDPOINT", re.IGNORECASE)
+_NAMES_SECRET = re.compile(r"(PASS|PASSWORD|PWD|SECRET|TOKEN|KEY|USER|USERNAME)$", re.IGNORECASE)
+_HOST_WORD = re.compile(r"(HOST(NAME)?|SERVER|ADDR(ESS)?|ENDPOINT)(?!.*(HOST|ADDR))", re.IGNORECASE)
 _URL = re.compile(r"([a-z][a-z0-9]{0,20})(?:\+[a-z0-9]{1,20})?://((?:(?!,[a-z+]{1,20}://)[^\s\"'])*)")
 _ADDRESS = re.compile(r"([a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?|\[[0-9a-f:]+\])\.?(?::(\d{1,5}))?")
 _IN_DSN = re.compile(
@@ -52,7 +52,7 @@ def _in_setting(name: str, value: str, settings: Mapping[str, str]) -> Iterator[
     elif dsn := _IN_DSN.search(value):
         port = _PORT_IN_DSN.search(value)
         yield from _in_list(re.sub(r",(?=\d+$)", ":", dsn[1] or dsn[2]), port[1] if port else "")
-    elif _NAMES_SECRET.search(name.upper().replace("VALKEY", "").replace("KEYCLOAK", "")):
+    elif _NAMES_SECRET.search(name.upper().removesuffix("VALKEY")):
         return
     elif _NAMES_HOST.search(name):
         beside = _HOST_WORD.sub(lambda word: "PORT" if word[0].isupper() else "port", name)

@@ -62,7 +62,10 @@ def application(live: Live) -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("application")
-def test_the_workload_is_added_once_with_what_it_calls(client: Client) -> None:
+def test_the_workload_is_added_once_with_what_it_calls(
+    client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("CHAOSBOARD_IMAGE", "not-in-the-settings")
     client.force_login(factories.user("anna", Role.OWNER), "django.contrib.auth.backends.ModelBackend")
     for _ in range(2):
         answer = client.post(reverse("add_address"), {"url": f"http://{FRONT}:{PORT}/products"})
@@ -75,6 +78,7 @@ def test_the_workload_is_added_once_with_what_it_calls(client: Client) -> None:
         {"path": "/ready"},
         [api],
     )
+    assert web.selector == {"kubernetes": {"workload": "deployment/web", "namespace": "shop", "port": PORT}}
     assert web.journeys.get().document["steps"] == [{"get": "/products"}]
 
     reading = Reading()

@@ -36,6 +36,7 @@ CALLERS = [
     env(REDIS_URL="redis://cache.shop:6380/1"),
     env(CACHE="cache.shop.svc.cluster.local.:6380"),
     env(CACHE_HOST="cache", CACHE_PORT="6380"),
+    env(USER_CACHE_ADDR="cache:6380"),
     env(CACHE_HOST="127.2.0.2"),
     env(NAME="cache", NS={"fieldRef": {"fieldPath": "metadata.namespace"}}, URL="redis://$(NAME).$(NS):6380"),
     env(URL="redis://$(CACHE_SERVICE_HOST):$(CACHE_SERVICE_PORT)"),
@@ -85,6 +86,13 @@ def test_a_dependency_is_what_the_settings_lead_to(container: Json) -> None:
 )
 def test_the_usual_forms_of_an_address(value: str, hosts: set[tuple[str, int, str]]) -> None:
     assert {host[:3] for host in named({"SETTING": value}, ())} == hosts
+
+
+def test_a_host_gets_the_port_beside_it() -> None:
+    found = named(
+        {"MAIL_SERVER_HOST": "mail", "MAIL_SERVER_PORT": "25", "PGHOST": "db", "PGPORT": "6432"}, ()
+    )
+    assert {host[:2] for host in found} == {("mail", 25), ("db", 6432)}
 
 
 @pytest.mark.usefixtures("unasked")
