@@ -45,7 +45,12 @@ def assessed(board: Board, service: int, form: Literal["weak", "fixed"]) -> Iter
         time.sleep(5)
     ended, report = board.api(path), board.api(f"{path}/report/json")
     defects = {finding["kind"] for finding in report["findings"] if finding["class"] == "defect"}
+    untested = DEFECTS["weak"] & {kind["kind"] for kind in report["kinds"] if kind["state"] == "not-tested"}
     is_right = defects == DEFECTS[form] and ended["verdict"] == ("violated" if defects else "held")
+    if untested:
+        yield False, f"{form}: not tested: {', '.join(sorted(untested))}"
+    if closed := ended["closed_findings"]:
+        yield True, f"{form}: {len(closed)} findings closed"
     yield is_right, f"{form}: {ended['headline']}, after {time.monotonic() - began:.0f} s"
     for finding in report["findings"]:
         yield True, f"  {finding['class']} {finding['kind']}: {finding['text']}"

@@ -37,8 +37,6 @@ class Release:
 
     def __init__(self, cluster: real.RealCluster, *namespaces: str) -> None:
         self.cluster = cluster
-        self._add_image()
-        self._add_volume()
         python = {os.path.realpath(path) for path in (sys.prefix, sys.base_prefix)}
         folders = dict(enumerate(sorted({"/usr", "/lib", "/lib64", str(ROOT), *python})))
         values = {
@@ -52,6 +50,11 @@ class Release:
             ],
         }
         self.values = cluster.write("values.json", json.dumps(values))
+
+    def provide(self) -> None:
+        """Gives the cluster what the pods need."""
+        self._add_image()
+        self._add_volume()
 
     def _add_image(self) -> None:
         python = os.path.realpath(sys.prefix) + "/bin"
