@@ -25,6 +25,7 @@ MIN_BACKOFF = 0.02  # seconds
 MIN_RETRIES = 1.1  # times the usual calls per pass, from which on a caller retries
 SAME_MOMENT = 2_000_000  # ns by which a retry may be seen before the end of the call that it repeats
 HANGS = 0.5  # seconds from which on the longest wait, if it has not ended, may be one without a timeout
+LAST_MOMENT = NS // 20  # a shorter attempt to connect had only the rest of a timeout
 SAME_WAIT = 0.1  # share by which the waits of one timeout differ
 MIN_AGREEING = 0.5  # share of all waits
 NO_FAULT = "no fault has `to`"
@@ -141,7 +142,7 @@ def _with_waits(figures: CallsUnderFault, calls: Calls, end: int) -> CallsUnderF
         gave_up=len(gave_up),
         gave_up_after=_timeout(gave_up),
         read_timeout=_timeout(reads),
-        connect_timeout=_timeout(connects),
+        connect_timeout=_timeout(_whole_attempts(connects)),
         died=len(died),
         died_after=_most((died["ended"] - died["began"]) / NS),
         waiting=int(waiting.sum()),
@@ -149,6 +150,12 @@ def _with_waits(figures: CallsUnderFault, calls: Calls, end: int) -> CallsUnderF
         longest_wait=_most(waits[timed]),
         longest_shared_wait=_most(waits[outcomes == Outcome.SHARED]),
     )
+
+
+def _whole_attempts(connects: Calls) -> Calls:
+    """A client may spend the last moment of its timeout on another attempt, as pgjdbc does without TLS."""
+    whole: Calls = connects[connects["ended"] - connects["began"] >= LAST_MOMENT]
+    return whole if len(whole) else connects
 
 
 def _timeout(calls: Calls) -> float | None:

@@ -151,6 +151,17 @@ def test_waits_to_connect_to_read_and_until_death_are_apart(tmp_path: Path, reco
     assert (figures.waiting_for, figures.connecting_for) == (7, 4)
 
 
+def test_an_attempt_with_the_rest_of_a_timeout_is_not_the_connect_timeout(
+    tmp_path: Path, record: Any
+) -> None:
+    end = START + 5 * NS
+    rows = [(START, end, Outcome.GAVE_UP_CONNECTING), (end, end + NS // 100, Outcome.GAVE_UP_CONNECTING)]
+    line = {"node": "a", "to": "db", "meter": "other", "at": END, "now": END, "opened": 0, "missed": 0}
+    ended = b64encode(np.array(rows, CALL).tobytes()).decode()
+    (tmp_path / FILE_NAME).write_text(json.dumps({**line, "ended": ended, "waiting": ""}) + "\n")
+    assert record(Caller(hangs=False))[0].connect_timeout == 5
+
+
 def test_a_backlog_does_not_change_the_calls_of_a_pass(record: Any) -> None:
     class Stalled(Caller):
         def events(self, due: int) -> list[tuple[int, int, bytes | None]]:
