@@ -139,14 +139,13 @@ class Places:
             number, key = packed(host), (pid, host)
             if not number and key not in self._looked_up:
                 self._looked_up[key] = host_names.look_up(*key)
-            for address in sorted([number] if number else self._looked_up[key], key=lambda a: (len(a), a))[
-                :1
-            ]:
-                connect = Connect(
-                    [pid], networks.home(pid), str(ip_address(address)), port, "" if number else host
-                )
-                if not self.is_refused(connect):
-                    yield connect
+            if not (address := number or min(sorted(self._looked_up[key]), key=len, default=None)):
+                continue
+            connect = Connect(
+                [pid], networks.home(pid), str(ip_address(address)), port, "" if number else host
+            )
+            if not self.is_refused(connect):
+                yield connect
 
     def endpoints(self, connect: Connect) -> list[Endpoint]:
         """Returns those of the called server, as discovery has them. A Unix socket stands for all ports of its server."""

@@ -2,6 +2,7 @@
 
 import os
 import re
+import unicodedata
 import zipfile
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -126,6 +127,7 @@ def _built_as(command: JavaCommand, main: str) -> str:
 
 def _as_name(text: str) -> str:
     """Is empty for a placeholder that the build did not fill in, such as @project.name@."""
+    text = unicodedata.normalize("NFC", text)
     return "" if re.fullmatch("@.*@", text) else re.sub(r"[^\w.]+", "-", text)[:MAX_NAME].strip("-.")
 
 

@@ -11,11 +11,15 @@ from pathlib import Path
 import psutil
 import pytest
 
-from engine.host import ports
+from engine.drivers._docker.reach import Reach
+from engine.host import networks, ports
+from engine.host._call_record import Listener, Record
 from engine.inspection import _spring, protocols
+from engine.inspection._places import Places
 from engine.inspection._spring import Boot
 from engine.inspection.discovery import described, of_endpoints
 from engine.inspection.endpoint import Endpoint
+from engine.inspection.sources import containers
 from engine.inspection.sources.processes import PORTS, Processes
 from engine.run import _front_page, _survey
 from tests.engine.inspection.test_traffic import Serve, serve  # noqa: F401 - a fixture
@@ -82,6 +86,7 @@ def test_each_source_of_the_name_beats_those_before_it(start: Start) -> None:
         ("properties", f"{NAME}=${{APP:${{team.name}}-api}}\nteam.name=orders", "orders-api"),
         ("properties", f"{NAME}=${{UNSET}}", ""),
         ("properties", f"{NAME}=${{{NAME}}}${{{NAME}}}", ""),
+        ("properties", f"{NAME}=cafe\u0301s", "caf\xe9s"),
         ("properties", f"{NAME}=@project.name@", ""),
         ("properties", f"{NAME}=orders\n#---\nspring.config.activate.on-profile=dev\n{NAME}=dev", "orders"),
         ("yml", "spring:\r\n  application:\r\n    name: 'orders' # a note\r\n", "orders"),
@@ -186,6 +191,33 @@ def test_dependencies_come_from_the_settings(start: Start, settings: str, calls:
 def test_a_variable_replaces_the_address_in_the_jar(start: Start) -> None:
     files = {"jar:application.yml": "spring.kafka.bootstrap-servers: [k1:9092, k2:9092]"}
     assert start(files, SPRING_KAFKA_BOOTSTRAP_SERVERS="k3:9092").calls == (("k3", 9092),)
+
+
+def test_init_takes_the_addresses_of_the_settings_for_calls_unless_nothing_listens_there(
+    start: Start,
+) -> None:
+    start({"application.properties": "spring.data.redis.port=1\nspring.rabbitmq.port=2"})
+    record = Record(listeners=(Listener([], networks.home("self"), "0.0.0.0", 1),))
+    assert [(each.host, each.port) for each in Places(record).configured([os.getpid()])] == [("127.0.0.1", 1)]
+
+
+def test_a_container_is_checked_at_its_published_management_port(start: Start) -> None:
+    published = [{"PrivatePort": port, "PublicPort": 10000 + port, "Type": "tcp"} for port in (8080, 8081)]
+    container = {
+        "Names": ["/orders"],
+        "Labels": {},
+        "Image": "orders",
+        "Command": "java -jar app.jar",
+        "Ports": published,
+        "HostConfig": {},
+        "NetworkSettings": {"Networks": {}},
+        "Spring": start({}, MANAGEMENT_SERVER_PORT="8081"),
+    }
+    reach = Reach("unix:///missing")
+    reach.inside = None
+    (found,) = of_endpoints(list(containers._endpoints(container, reach)), ask=False)
+    service = found.service
+    assert (service.nodes[0].port, service.connection.port, found.other_ports) == (18080, 18081, (8081,))
 
 
 def test_only_pages_that_answer_as_actuator_are_offered(serve: Serve) -> None:  # noqa: F811
