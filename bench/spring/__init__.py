@@ -7,5 +7,5 @@ The service in orders/ has HikariCP, PostgreSQL, a Kafka producer and a listener
   commits-first  does the same with a listener that commits before it works
   checks         repeats the findings without chaosboard, with curl, signals, psql and jstack
 
-It needs root, Maven, a JDK, PostgreSQL and the Kafka of the lab. The options after -- are those of `assess`.
+It needs root, Maven, a JDK, PostgreSQL and the Kafka of the lab. The options after -- are those of `assess` in the part `stock`.
 """

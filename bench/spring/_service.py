@@ -7,6 +7,7 @@ import signal
 import subprocess
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import cached_property
 from pathlib import Path
 
 import psutil
@@ -58,6 +59,7 @@ def build(folder: Path, version: str) -> Path:
 class Service:
     def __init__(self, stack: Stack, jar: Path) -> None:
         self.stack, self.jar = stack, jar
+        self.line = f"-jar {jar}"  # the options and the code with which `start` runs it
         stack.env["SPRING_DATASOURCE_PASSWORD"] = PASSWORD
         _servers.postgres(stack, SQL)
         small = "".join(f"{key}={value}\n" for key, value in kafka.SMALL.items())
@@ -67,11 +69,21 @@ class Service:
         )
         stack.start("kafka", shlex.join(kafka.java("kafka.Kafka", file, heap=256 << 20)), at=9092)
 
-    def start(self, properties: Sequence[str] = (), line: str = "") -> None:
+    @cached_property
+    def extracted(self) -> str:
+        """A `line` for the extracted jar, with an archive of its classes. It starts in half the time."""
+        self.stack.run(f"java {SMALL_JVM} -Djarmode=tools -jar {self.jar} extract --destination extracted")
+        line = f"-jar extracted/{self.jar.name}"
+        self.stack.run(
+            f"java {SMALL_JVM} -XX:ArchiveClassesAtExit=app.jsa -Dspring.context.exit=onRefresh {line}"
+        )
+        return f"-XX:SharedArchiveFile=app.jsa {line}"
+
+    def start(self, properties: Sequence[str] = ()) -> None:
         """Replaces the running process, and waits until an order is shipped. `properties` are beside the jar."""
         self.stop()
         self.stack.write("application.properties", "\n".join([*properties, ""]))
-        self.stack.start("orders", f"java {SMALL_JVM} {line or f'-jar {self.jar}'}", at=8080)
+        self.stack.start("orders", f"java {SMALL_JVM} {self.line}", at=8080)
         before = self.shipped("started")
         self.order(f"started {self.pid(8080)}")
         until(lambda: self.shipped("started") > before, 300)

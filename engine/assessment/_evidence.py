@@ -51,7 +51,8 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     if finding.is_risk:
         return replace(finding, evidence=tuple(responses))
     logs, stacks = _logs(observation, finding.service), _stacks(observation, finding.service)
-    if finding.service == finding.dependency:  # the banner of its restart explains nothing
+    # The banner of its restart explains nothing.
+    if finding.service == finding.dependency or observation.has(Trait.INTERRUPTS_JOBS):
         logs = [log for log in logs if log.trace or log.row["level"] != "info"]
     telling = _telling(finding, observation, exits, stacks, logs)
     source = next((each for each in telling if each.location), telling[0] if telling else None)
@@ -90,6 +91,8 @@ def _telling(
     is_recovery = rules.named(finding.kind).category == rules.RECOVERY
     if is_recovery and exits:
         return _last_words(logs, exits[0])
+    if observation.has(Trait.INTERRUPTS_JOBS):
+        return []
     if observation.has(Trait.STARTS_CALLER):
         return sorted(logs, key=lambda log: (not log.trace, log.row["count"], log.row["at"]))
     if observation.has(Trait.DEPLOYS):
@@ -208,6 +211,8 @@ def _missing(finding: Finding, observation: Observation, source: _Source | None)
     service = finding.service
     if "logs" not in observation.result.measurements:
         return ""
+    if observation.has(Trait.INTERRUPTS_JOBS):
+        return f"No call of {service} shows when it commits a job."
     if source and source.trace:
         return f"The {'stack' if source.type == 'stack' else 'traceback'} of {service} has no frame in its own code."
     if service == finding.dependency and not source:
@@ -230,8 +235,9 @@ def _advised(
         texts += [log.row["text"] for log in _logs(other, service)[:MAX_EXCERPTS]]
         texts += [each.text for each in _responses(finding, other) if each.service == service]
     texts += [f"User-Agent: {o.calls.client}" for o in same_calls if o.calls and o.calls.client]
-    if service == finding.dependency:  # a worker names its library when it starts again
-        is_worker = observation.has(Trait.INTERRUPTS_JOBS) or paths.in_background(observation.plan, service)
+    is_interrupted = observation.has(Trait.INTERRUPTS_JOBS)
+    if service == finding.dependency or is_interrupted:  # a worker names its library when it starts again
+        is_worker = is_interrupted or paths.in_background(observation.plan, service)
         texts = [row["text"] for row in _rows(observation, "logs", service) if is_worker and row.get("text")]
     if _is_of_dead_connection(finding, observation):
         return (
@@ -242,7 +248,7 @@ def _advised(
     dependency = paths.service(observation.plan, finding.dependency)
     advice = _libraries.advice(
         kind,
-        WORKER if observation.has(Trait.INTERRUPTS_JOBS) else dependency.kind,
+        WORKER if is_interrupted else dependency.kind,
         texts,
         connecting=observation.has(Trait.BLOCKS_CONNECTS),
     )

@@ -288,8 +288,8 @@
       kafka: >-
         Wait for the result of `send`, as with `join()`, and report its failure. Keep `spring.kafka.producer.acks=all`.
       worker: >-
-        Do the work on the listener's thread, and commit after it. Keep `spring.kafka.consumer.enable-auto-commit=false`.
-        If the listener acknowledges first, `spring.kafka.listener.ack-mode=manual` delays that commit until it returns.
+        Do the work on the listener's thread, and commit after it: remove its `Acknowledgment` and set
+        `spring.kafka.listener.ack-mode=record`, or call `acknowledge()` last. Keep `spring.kafka.consumer.enable-auto-commit=false`.
     duplicate-effect:
       kafka: Keep `spring.kafka.producer.properties.enable.idempotence=true`, and make the listener safe to repeat.
       worker: >-
@@ -297,7 +297,7 @@
 
 - name: Spring for Apache Kafka
   docs: https://docs.spring.io/spring-kafka/reference/kafka/annotation-error-handling.html#default-eh
-  kinds: &called [postgres, mysql, mariadb, redis, mongodb, http, grpc, tcp]
+  kinds: &called [postgres, mysql, mariadb, redis, mongodb, http, grpc, tcp, worker]
   messages: '\bBackoff .{0,200} exhausted for '
   around: true
   fixes:

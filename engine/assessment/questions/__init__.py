@@ -49,7 +49,7 @@ class Trait(Flag):
     FREEZES_NODE = auto()  # one of several nodes gives no answer
     DEPLOYS = auto()  # the service restarts gracefully, with work open
     STARTS_CALLER = auto()  # the caller starts while the dependency is away
-    INTERRUPTS_JOBS = auto()  # a service that also consumes from a broker dies with a job open
+    INTERRUPTS_JOBS = auto()  # the caller is killed with a job of its broker open
 
 
 # These faults break the caller on purpose, so only the rules that they provoke judge them.

@@ -1,48 +1,41 @@
 import math
 
 from engine import kinds
-from engine.assessment.questions import LEAST, MIN_PASSES, Asking, Question, Scenario, Subject, Trait
+from engine.assessment.questions import LEAST, Asking, Question, Scenario, Subject, Trait
 from engine.experiment.reader import shown
 from engine.experiment.until import Until
-from engine.target import WORKER
 
-MAX_DELAY = 1.0  # seconds each way
-MAX_SLOWED = 3  # dependencies
-LONGEST = 60.0  # seconds for the first calls, the kill and its rollback
+MIN_DELAY, MAX_DELAY = 0.5, 2.0  # seconds each way
+WAYS = 6  # of delayed packets, until the consumer has taken a job and may have committed it
+MARGIN = 30  # seconds for the first calls, and for the injection of the next fault
 
 
 class ConsumerKilled(Question):
-    """A service that uses a broker gets SIGKILL while its other calls are slow, so that a job is open."""
+    """A caller that also uses Kafka gets SIGKILL while the dependency is down, so that a job is open."""
 
-    circumstance = "when {dependency} was killed with a job open"
-    order = 65  # after another kill, the broker may give the new process no jobs yet
-    of_nodes = True
+    circumstance = "when the consumer was killed while {dependency} was down"
+    order = 87
+    own_step = "Kill of {caller} without {dependency}"
     traits = Trait.INTERRUPTS_JOBS
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
-        service = subject.service
-        called = {each.name: each.kind for each in subject.services if each.name in service.depends_on}
-        brokers = {name: kinds.of(kind) for name, kind in called.items() if kinds.of(kind).is_broker}
-        # `node-killed` finds a worker busy after each start, unless its broker still waits for the dead one.
-        is_covered = service.kind == WORKER and not any(kind.redelivery for kind in brokers.values())
-        if is_covered or not (brokers and subject.has_effects):
+        """A slow dependency would not do: it still performs the call of a dead process."""
+        caller = subject.caller
+        if not (caller and subject.has_effects) or kinds.of(subject.service.kind).is_broker:
             return []
-        others = tuple(name for name, kind in called.items() if name not in brokers and kind != WORKER)
-        choices = dict.fromkeys([others[:MAX_SLOWED], *((name,) for name in others)])
-        return [_kill(subject, slowed) for slowed in choices if slowed]
-
-
-def _kill(subject: Subject, slowed: tuple[str, ...]) -> Scenario:
-    """A call takes longer than the time between two jobs, so the consumer is never idle."""
-    rate, nodes = (
-        subject.timing.rate,
-        [node.name for node in subject.service.nodes if node.control][:1] or "one",
-    )
-    delay = shown(min(MAX_DELAY, max(0.1, round(0.75 / rate, 2))))
-    piling = max(LEAST, math.ceil(MIN_PASSES / rate))
-    *first, last = (
-        Asking("latency", {"nodes": nodes, "to": name, "delay": delay}, 0, LONGEST, during=i > 0)
-        for i, name in enumerate(slowed)
-    )
-    kill = Asking("kill", {"nodes": nodes}, 1, 1, during=True)
-    return [*first, last._replace(usual=piling, until=Until(piling)), kill]
+        # With other brokers, `node-killed` finds a worker busy after each start.
+        called = (each for each in subject.services if each.name in caller.depends_on)
+        if not (broker := next((each for each in called if kinds.of(each.kind).redelivery), None)):
+            return []
+        # The outage may stop new passes, so a slow broker keeps some jobs on their way.
+        delay = min(MAX_DELAY, max(MIN_DELAY, round(1 / subject.timing.rate, 1)))
+        filling, taking = max(LEAST, 2 * delay), math.ceil(WAYS * delay)
+        slow = {"nodes": "all", "to": broker.name, "delay": shown(delay)}
+        return [
+            [
+                Asking("latency", slow, filling, filling + taking + 2 * MARGIN, Until(filling)),
+                Asking("reset", subject.calls, taking, taking + MARGIN, Until(taking), during=True),
+                Asking("kill", {"nodes": nodes}, 1, 1, during=True),
+            ]
+            for nodes in ("all", "one")  # any node may have the job
+        ]

@@ -59,9 +59,10 @@ def _blame(observation: Observation, wrong: Wrong) -> tuple[Cause, str]:
     caller = observation.caller(wrong.journey) if is_store else observation.step.service
     workers = [name for name in observation.step.callers if paths.in_background(observation.plan, name)]
     is_worker = observation.on_nodes and paths.in_background(observation.plan, failed.name) and not is_store
-    is_worker |= observation.has(Trait.INTERRUPTS_JOBS)
     stop = stopped_by(wrong.effect, observation.result)
     if stop and observation.step.question(stop.id) == observation.question:
+        if observation.has(Trait.INTERRUPTS_JOBS):
+            return Cause.WAITING, observation.step.service
         # chaosboard starts a node that it has killed, so the application is not to blame if that node stays idle.
         if is_worker or not is_back(observation) or (workers and observation.healed_idle):
             return Cause.WAITING, (*workers, failed.name)[0]

@@ -57,11 +57,10 @@ class LostEffect(Rule):
                 loss.service, f"{loss.text} {observation.circumstance}, although acknowledged", loss.wrong
             )
             is_killed = observation.dependency == loss.service
-            is_worker = observation.has(Trait.INTERRUPTS_JOBS) or paths.in_background(
-                observation.plan, loss.service
-            )
-            yield replace(
-                found, fix=OF_KILLED_WORKER if is_killed and is_worker else "", directness=is_killed
-            )
+            is_worker = paths.in_background(observation.plan, loss.service)
+            # A consumer that drops failed jobs loses them before this kill too, so other questions tell more.
+            is_interrupted = observation.has(Trait.INTERRUPTS_JOBS)
+            fix = OF_KILLED_WORKER if is_interrupted or (is_killed and is_worker) else ""
+            yield replace(found, fix=fix, directness=is_killed - is_interrupted)
         else:
             yield from _losses.cleared(observation, losses)

@@ -11,7 +11,7 @@ from engine.experiment import Experiment
 from tests.support.applications import planned, shop
 from tests.support.assessed import BOTH, SERVICES, Taken, result, shop_plan, step
 
-KILL = step("api", "api", ["consumer-killed"] * 2)
+KILL = step("api", "db", ["consumer-killed"] * 3)
 CONTROLLER = ("com.example.Orders", "org.springframework.web.method.support.InvocableHandlerMethod")
 LISTENER = ("com.example.Shipping", "org.springframework.kafka.listener.KafkaMessageListenerContainer")
 POOL = ("org.postgresql.core.PGStream", "com.zaxxer.hikari.pool.ProxyPreparedStatement")
@@ -23,22 +23,17 @@ def stack(*classes: str) -> str:
     return "\n".join(f"\tat {name}.run({name.rpartition('.')[2]}.java:1)" for name in classes)
 
 
-@pytest.mark.parametrize(
-    ("kind", "asked"), [("kafka", ["api", "mailer"]), ("rabbitmq", ["api"]), ("redis", [])]
-)
-def test_the_users_of_a_broker_are_killed_while_their_other_calls_are_slow(
-    kind: str, asked: list[str]
-) -> None:
+@pytest.mark.parametrize(("kind", "asked"), [("kafka", ["api", "mailer"]), ("rabbitmq", []), ("redis", [])])
+def test_the_users_of_kafka_are_killed_while_a_dependency_is_down(kind: str, asked: list[str]) -> None:
     queue = {"kind": kind, "nodes": tuple(replace(node, kind=kind) for node in shop()["queue"].nodes)}
     plan = planned(queue=queue, mailer={"depends_on": ("queue", "db")})
     steps = [each for each in plan.steps if "consumer-killed" in each.asked]
-    assert sorted(each.service for each in steps) == asked
+    assert sorted(each.service for each in steps if each.dependency == "db") == asked
     for each in steps:
-        *delays, kill = each.only(["consumer-killed"]).document["faults"]
-        assert each.asked[0] == "consumer-killed"
-        assert "db" in (slowed := [delay["latency"]["to"] for delay in delays])
-        assert "queue" not in slowed
-        assert ("until" in delays[-1], kill["during"], "kill" in kill) == (True, True, True)
+        slow, down, kill = each.document["faults"]
+        assert (slow["latency"]["to"], down["reset"]["to"]) == ("queue", each.dependency)
+        assert each.dependency != "queue"
+        assert (down["during"], kill["during"], "kill" in kill) == (True, True, True)
     for each in plan.steps:
         read = Experiment.from_dict(Experiment.from_dict(each.document).to_dict())
         assert read.recovery.redelivery == (60 if kind == "kafka" else 0)
@@ -46,9 +41,9 @@ def test_the_users_of_a_broker_are_killed_while_their_other_calls_are_slow(
 
 @pytest.mark.parametrize(("lost", "kinds"), [(1, ["lost-effect"]), (0, [])])
 def test_only_a_job_that_the_kill_has_lost_is_a_defect(lost: int, kinds: list[str]) -> None:
-    taken = [Taken(2, lost={"mailed": lost}), Taken(1, BOTH, until=30)]
+    taken = [Taken(2, lost={"mailed": lost}), Taken(3, BOTH, calls=16), Taken(1, BOTH, until=30)]
     found = report(
-        replace(shop_plan(), steps=(KILL,)), [Try("api", run, result(KILL, taken)) for run in "12"]
+        replace(shop_plan(), steps=(KILL,)), [Try(KILL.key, run, result(KILL, taken)) for run in "12"]
     )
     assert [(each.kind, each.service) for each in found.findings] == [(kind, "api") for kind in kinds]
     assert all("only when it is done" in each.fix for each in found.findings)
