@@ -303,7 +303,7 @@
   fixes:
     lost-effect: >-
       The listener skips a record after ten failed tries. Declare the bean
-      `new DefaultErrorHandler(new FixedBackOff(1000, FixedBackOff.UNLIMITED_ATTEMPTS))`, and name the errors that no retry mends
+      `new DefaultErrorHandler(new FixedBackOff(1000, FixedBackOff.UNLIMITED_ATTEMPTS))`, and name the errors that no retry can fix
       in `addNotRetryableExceptions`.
 
 - name: Spring for Apache Kafka

@@ -12,6 +12,7 @@ from urllib.parse import quote
 
 import psutil
 
+from engine import kinds
 from engine.errors import EngineError
 from engine.host import _own_code, _snapshot
 from engine.host._own_code import JavaCommand
@@ -22,9 +23,7 @@ from engine.json_object import Json
 MANAGEMENT_PORT = "management.server.port"
 MAX_NAME = 60  # characters
 MAX_CALLS = 50
-_JDBC_PORTS = {"postgresql": 5432, "postgres": 5432, "mysql": 3306, "mariadb": 3306, "sqlserver": 1433}
-_PORTS = {**_JDBC_PORTS, "redis": 6379, "rediss": 6379, "mongodb": 27017, "amqp": 5672, "amqps": 5671}
-_PORTS |= {"http": 80, "https": 443}
+_PORTS = kinds.Table(lambda _, kind: {name: scheme.port for name, scheme in kind.schemes.items()})
 # For each dependency, its properties with the strongest first, and its usual port. `.host` has a `.port` beside it.
 _DEPENDENCIES = (
     (("datasource.hikari.jdbc-url", "datasource.url"), 0),
@@ -59,7 +58,7 @@ class Boot:
 
         `reached` has each port that the server listens on and that may be asked, with its number outside a container.
         """
-        own = tuple({"path": path} for path in self.health_paths)
+        own: tuple[Json, ...] = tuple({"path": path} for path in self.health_paths)
         if port == self.management_port:
             return own
         if port != self.port and self.port in reached:
@@ -179,8 +178,7 @@ def _addresses(text: str, usual: int) -> Iterator[tuple[str, int]]:
             words := re.split(r"[:+]", schemes)
         ):  # the hosts are in DNS, or test containers
             continue
-        if not (port := next((_PORTS[word] for word in words if word in _PORTS), usual)):
-            continue  # as of an embedded database
+        port = next((_PORTS[word] for word in words if word in _PORTS), usual)
         hosts = re.split(r"[/?;]", rest, maxsplit=1)[0].rpartition("@")[2]
         for host in hosts.split(","):
             if (found := _ADDRESS.fullmatch(host.strip())) and (number := _port(found[2] or str(port))):
