@@ -28,5 +28,5 @@ def restarted(observation: Observation, service: str) -> list[str]:
     The kubelet drops the events of a pod that has had many, so an exit by its signals counts too.
     """
     exits = observation.crashes(service) if any(probes(observation, service)) else []
-    signaled = [row for row in exits if row["status"] in SIGNALED and not row["out_of_memory"]]
+    signaled = [row for row in exits if row.get("status") in SIGNALED and not row.get("out_of_memory")]
     return sorted({row["node"] for row in (*kills(observation, service), *signaled)})

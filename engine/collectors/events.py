@@ -1,4 +1,5 @@
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from engine import drivers
@@ -7,6 +8,7 @@ from engine.collectors import Collector, NodeRecording, WatchedNode
 from engine.drivers.kubernetes import Kubernetes
 from engine.errors import Refused
 from engine.json_object import Json
+from engine.target import Target
 from engine.text import shorten
 
 MAX_EVENTS = 200  # of one node
@@ -19,6 +21,10 @@ class Events(Collector):
     """The Kubernetes events of a pod, such as a failed probe, and the liveness probe of its container."""
 
     interval = 1.0
+
+    @classmethod
+    def applies(cls, services: Sequence[Target], others: Sequence[Target]) -> bool:
+        return any(node.control == "kubernetes" for service in services for node in service.nodes)
 
     def poll(self, watched: WatchedNode) -> None:
         if not isinstance(driver := drivers.control(watched.node), Kubernetes):

@@ -63,7 +63,6 @@ POOL = {
     "reset": 0,
 }
 POOL |= dict.fromkeys(("earlier", "before", "after", "throughout"), 2)
-LIVENESS = {"service": "api", "node": "n1", "at": -1.0, "liveness": {"probe": "GET /live", "patience": 4}}
 OPTIONAL = ("cache", "recommendations")
 
 
@@ -96,6 +95,7 @@ class Taken:
     )  # of the API, where they differ from `POOL`
     restart: Mapping[str, object] = field(default_factory=dict)  # a row of the measurement `restarts`
     events: Sequence[tuple[str, str, str]] = ()  # node, reason and text, of the API's pods
+    patience: float = 0.0  # of their liveness probe
     died_after: float | None = None  # the wait of calls that ended with their process
 
 
@@ -185,7 +185,10 @@ def result(planned: Step, taken: Sequence[Taken]) -> Result:
         measurements={
             "restarts": [{"fault": fault.id, **each.restart} for fault, each in pairs if each.restart],
             "exits": [_exit(fault, **row) for fault, each in pairs for row in each.exits],
-            "events": [LIVENESS, *(_event(fault, *row) for fault, each in pairs for row in each.events)],
+            "events": [
+                _liveness(taken),
+                *(_event(fault, *row) for fault, each in pairs for row in each.events),
+            ],
             "connections": [{**POOL, "fault": fault.id, **each.connections} for fault, each in pairs],
         },
         phases=(Phase("recovery", faults[-1].healed_at or at, at),) if faults else (),
@@ -205,6 +208,11 @@ Pairs = Sequence[tuple[Fault, Taken]]
 def _exit(fault: Fault, at=0.2, back_at=None, **more):
     times = {"at": fault.injected_at + at, "back_at": back_at and fault.injected_at + back_at}
     return {"service": "api", "node": "n1", **times, **more}
+
+
+def _liveness(taken):
+    probe = {"probe": "GET /live", "patience": max((each.patience for each in taken), default=0)}
+    return {"service": "api", "node": "n1", "at": -1.0, "liveness": probe}
 
 
 def _event(fault: Fault, node, reason, text):

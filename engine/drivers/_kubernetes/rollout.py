@@ -4,7 +4,6 @@ An annotation in the pod template starts it. The rollback removes that annotatio
 earlier revision. The fault ends after the first few pods, which bounds both directions for a workload of any size.
 """
 
-import math
 from datetime import datetime
 
 from engine.clock import NS, now_ns
@@ -71,7 +70,7 @@ def _at_once(owner: Object) -> int:
     default = "25%" if "strategy" in owner["spec"] else 1
     limit = str((_strategy(owner).get("rollingUpdate") or {}).get("maxUnavailable", default))
     if limit.endswith("%"):
-        return math.floor(owner["spec"].get("replicas", 1) * int(limit[:-1]) / 100)
+        return int(owner["spec"].get("replicas", 1)) * int(limit[:-1]) // 100
     return int(limit)
 
 

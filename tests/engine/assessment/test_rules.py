@@ -82,7 +82,7 @@ CASES = {
     "liveness-restart": (
         "api -> db#down",
         Taken(events=[("n1", "Killing", "Container api failed liveness probe, will be restarted")]),
-        taking(Taken(3)),
+        taking(Taken(3, patience=31)),
     ),
     "lost-effect": ("worker", Taken(lost={"mailed": 2}), unread),
     "lost-writes": ("queue", Taken(lost={"mailed": 2}), unread),

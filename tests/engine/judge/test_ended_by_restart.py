@@ -27,7 +27,14 @@ def judged(folder, kind="partition", lasted=16.0, exit_at=20.5):
     for tenth in range(400):
         writer.add(tenth * NS // 10, 10**6, 0, 0, Status.CONNECTION if 50 <= tenth < 210 else Status.OK)
     writer.close()
-    fault = {"id": "f0", "fault": kind, "line": kind, "nodes": ["web-1"], "text": "", "effect": "hit 9 packets"}
+    fault = {
+        "id": "f0",
+        "fault": kind,
+        "line": kind,
+        "nodes": ["web-1"],
+        "text": "",
+        "effect": "hit 9 packets",
+    }
     over = {**fault, "lasted": {"web-1": lasted}} if lasted else fault
     timeline = [
         (0, "phase", {"phase": "baseline", "ns": 0}),
@@ -53,7 +60,9 @@ def test_the_end_of_a_partition_by_a_restart_is_no_recovery(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "case", [{"lasted": None}, {"exit_at": 30}, {"kind": "pause"}], ids=["outlasts", "later exit", "frozen process"]
+    "case",
+    [{"lasted": None}, {"exit_at": 30}, {"kind": "pause"}],
+    ids=["outlasts", "later exit", "frozen process"],
 )
 def test_other_restarts_may_be_the_recovery(tmp_path, case):
     result = judged(tmp_path, **case)
