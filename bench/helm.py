@@ -107,6 +107,7 @@ def main(names: list[str]) -> int:
         cluster.add_engine_image()
         shop.deploy(cluster, "weak")
         release = Release(cluster, shop.NAMESPACE)
+        release.provide()
         release.apply()
         for is_right, text in (line for name in PARTS if name in names for line in PARTS[name](release)):
             print(f"{'ok' if is_right else 'WRONG':<6}{text}", flush=True)

@@ -29,6 +29,8 @@ HELM = Program("Helm", ("helm",), "", "kubernetes-helm")
 IMAGE, TAG = "chaosboard.test/chaosboard", "local"
 NAME = "chaosboard"  # of the release and of its namespace
 USER = 10001
+PASSWORD = "a password of the tests"
+LOGIN = 'u = User.objects.get(); u.set_password("{}"); u.save(); print(Token.make(u, "{}")[1])'
 START_TIMEOUT = 400  # seconds
 
 
@@ -106,13 +108,9 @@ class Release:
         board = Board(
             base_url=f"http://{address}", headers={"Host": "localhost"}, timeout=DEADLINE, trust_env=False
         )
-        token = (
-            'from apps.accounts.services import ensure_admin as add; add("admin"); u = User.objects.get(); '
-        )
-        token += 'u.set_password("a password of the tests"); u.save(); print(Token.make(u, __import__("uuid").uuid4().hex)[1])'
-        board.token = self.kubectl(
-            "exec", f"{NAME}-0", "--", "python", "manage.py", "shell", "-v0", "-c", token
-        )
+        manage = ("exec", f"{NAME}-0", "--", "python", "manage.py")
+        self.kubectl(*manage, "ensure_admin")
+        board.token = self.kubectl(*manage, "shell", "-v0", "-c", LOGIN.format(PASSWORD, os.urandom(4).hex()))
         until(board.is_ready, START_TIMEOUT)
         logs = ("logs", "--selector=app.kubernetes.io/name=chaosboard-agent", "--tail=-1")
         until(lambda: self.cluster.kubectl(f"-n={NAME}", *logs, check=False).count(" ready.") == agents)
@@ -153,7 +151,7 @@ class Board(httpx.Client):
         return self.post(path, data={**fields, "csrfmiddlewaretoken": token}, follow_redirects=True)
 
     def sign_in(self) -> None:
-        self.submit("/login/", username="admin", password="a password of the tests").raise_for_status()
+        self.submit("/login/", username="admin", password=PASSWORD).raise_for_status()
 
     def inject(self, service: str, *faults: Json) -> None:
         """Starts a run whose faults last five minutes, and returns when all are active."""
