@@ -48,8 +48,8 @@ def linked(members: Sequence[Member], names: Names, *, by_name: bool) -> list[En
     for member in members:
         fronts = names.selecting(member.namespace, member.labels)
         member.ways = list(_ways(member, fronts))
-        for service in fronts:
-            behind.setdefault(id(service), []).append(member)
+        for front in fronts:
+            behind.setdefault(id(front), []).append(member)
     auxiliary = {e.address for member in members for e in member.endpoints if _is_auxiliary(e)}
     kinds: dict[tuple[str, int], str] = {}  # by group and port, as the URLs of callers tell
     calls: list[tuple[set[str], set[str]]] = []
@@ -127,7 +127,7 @@ def _described(endpoint: Endpoint, member: Member, called_as: str, *, by_name: b
     fronts = [(s, port) for s, port in ways if not s.is_headless and (by_name or s.hosts)]
     entry = ""
     if fronts:
-        service, port = min(fronts, key=lambda way: _rank(*way, endpoint.service))
+        service, port = min(fronts, key=lambda way: _rank(way[0], way[1], endpoint.service))
         entry = f"{name_of(service) if by_name else service.hosts[0]}:{port.number}"
     return replace(endpoint, kind=kind, connection=connection, entry=entry, known_at=tuple(known_at))
 

@@ -64,10 +64,8 @@ class Reader:
         for variable in container["env"].entries():
             source, value = variable["valueFrom"], expanded(variable["value"].text)
             for reference in _named(source, "KeyRef"):
-                key = (source["secretKeyRef"] if reference[0] == "Secret" else source["configMapKeyRef"])[
-                    "key"
-                ]
-                value = self._kept(self.find(reference, namespace).get(key.text, ""))
+                key = source["secretKeyRef" if reference[0] == "Secret" else "configMapKeyRef"]["key"].text
+                value = self._kept(self.find(reference, namespace).get(key, ""))
             if source["fieldRef"]["fieldPath"].text == "metadata.namespace":
                 value = namespace or "default"
             found.own[variable["name"].text] = value
