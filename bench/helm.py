@@ -53,7 +53,7 @@ def assessed(board: Board, service: int, form: Literal["weak", "fixed"]) -> Iter
         yield True, f"{form}: {len(closed)} findings closed"
     yield is_right, f"{form}: {ended['headline']}, after {time.monotonic() - began:.0f} s"
     for finding in report["findings"]:
-        yield True, f"  {finding['class']} {finding['kind']}: {finding['text']}"
+        yield True, f"  {finding['class']} {finding['kind']}: {finding['text']} {finding['location'] or ''}"
 
 
 def assess(release: Release) -> Iterator[Line]:
