@@ -21,6 +21,7 @@ def fault(**parts: Any) -> dict[str, Any]:
         "effect": "",
         "own_wait": 0.0,
         "service": "",
+        "ended_by_restart": False,
         **parts,
     }
 
