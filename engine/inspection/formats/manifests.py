@@ -3,7 +3,7 @@
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from engine.drivers._kubernetes import containers
@@ -34,11 +34,8 @@ class Named:
     kind: str
     name: str
     namespace: str
-    item: Field
-
-    @property
-    def spec(self) -> Field:
-        return self.item["spec"]
+    spec: Field
+    item: Field = field(default_factory=lambda: Field(None, ""))  # the whole object
 
     def beside(self, other: "Named") -> bool:
         return self.namespace == other.namespace or not (self.namespace and other.namespace)
@@ -129,7 +126,8 @@ def _objects(documents: Iterable[Document], reading: Reading) -> list[Named]:
                     document.file or "Text",
                     f"Line {line} repeats `{key}`, and the last one counts.",
                 )
-            objects[kind, namespace, name] = Named(kind, name, namespace, Field(item, f"{kind} {name}"))
+            whole = Field(item, f"{kind} {name}")
+            objects[kind, namespace, name] = Named(kind, name, namespace, whole["spec"], whole)
     _note_others(others, reading)
     return list(objects.values())
 
