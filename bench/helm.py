@@ -42,7 +42,7 @@ def assessed(board: Board, service: int, form: Literal["weak", "fixed"]) -> Iter
     began = time.monotonic()
     path = f"assessments/{board.api(f'services/{service}/assess', {'fail_on': 'defects'})['id']}"
     while board.api(path)["state"] == "running" and time.monotonic() < began + ASSESSMENT_TIMEOUT:
-        time.sleep(5)
+        time.sleep(5)  # the API is polled, as by a user's script
     ended, report = board.api(path), board.api(f"{path}/report/json")
     defects = {finding["kind"] for finding in report["findings"] if finding["class"] == "defect"}
     untested = DEFECTS["weak"] & {kind["kind"] for kind in report["kinds"] if kind["state"] == "not-tested"}

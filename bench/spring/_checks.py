@@ -43,7 +43,7 @@ def failing_inserts(service: Service) -> Seen:
     prefix = uuid.uuid4().hex
     service.psql("\\c orders\nalter table shipments rename to away")
     accepted = _orders(service, prefix)
-    time.sleep(OUTAGE)
+    time.sleep(OUTAGE)  # the outage itself
     service.psql("\\c orders\nalter table away rename to shipments")
     return _lost(service, prefix, accepted)
 

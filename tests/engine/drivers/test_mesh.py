@@ -10,8 +10,8 @@ from engine import ROOT
 from engine.state import CONTAINER
 from engine.target import Node, Target
 from tests.support.callers import callee, caller
-from tests.support.docker_engine import docker_engine  # noqa: F401
-from tests.support.injections import injected, state  # noqa: F401
+from tests.support.docker_engine import docker_engine  # noqa: F401 - fixtures
+from tests.support.injections import injected, state  # noqa: F401 - fixtures
 from tests.support.networks import entering
 
 pytestmark = pytest.mark.systems

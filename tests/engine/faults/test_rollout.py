@@ -15,7 +15,7 @@ from engine.faults.deploy import Deploy
 from engine.target import Target
 from tests.support.deadline import until
 from tests.support.injections import injected, prepared
-from tests.support.kubernetes_fixtures import cluster, marked, params, server, state  # noqa: F401
+from tests.support.kubernetes_fixtures import cluster, marked, params, server, state  # noqa: F401 - fixtures
 
 JOURNEYS = [{"name": "visit", "steps": [{"get": "/"}]}]
 

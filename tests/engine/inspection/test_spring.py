@@ -220,7 +220,7 @@ def test_a_container_is_checked_at_its_published_management_port(start: Start) -
     assert (service.nodes[0].port, service.connection.port, found.other_ports) == (18080, 18081, (8081,))
 
 
-def test_only_pages_that_answer_as_actuator_are_offered(serve: Serve) -> None:  # noqa: F811
+def test_only_pages_that_answer_as_actuator_are_offered(serve: Serve) -> None:  # noqa: F811 - the fixture
     address = serve({"/": "Welcome", "/a": "<h1>Sign in</h1>", "/a/readiness": UP, "/a/liveness": UP})
     pages = tuple({"path": path} for path in ("/a", "/b", "/a/readiness", "/a/liveness"))
     (found,) = described([Endpoint("shop", address, "shop", health_pages=pages)], "test")
