@@ -4,6 +4,7 @@ import math
 from collections.abc import Container, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import cached_property
 
 from engine import kinds, units
 from engine.assessment.plan_parts import Journey
@@ -56,11 +57,12 @@ class Scope:
         around = (*self.services, *application.dependents_of(entry))
         used = {s.name for s in around if s.journeys} | named
         self._users = [s for s in self.known.values() if s.name in used or s.name == entry.name]
+        self._redelivery = max(kinds.of(service.kind).redelivery for service in self.services)
         self.rate = math.inf  # of the slowest journey
         self.journeys = self._journeys()
         self.rate = min((journey.rate for journey in self.journeys), default=math.inf)
 
-    @property
+    @cached_property
     def played(self) -> Sequence[Definition]:
         """The journeys that each run performs."""
         return self.experiment(self.document("Journeys", self.entry, [])).journeys
@@ -107,8 +109,7 @@ class Scope:
         }
         timeout = max(RECOVERY_TIMEOUT, math.ceil(5 / self.rate))
         stable = max(STABLE, round(WITH_JITTER * check_interval(self.rate), 2))
-        redelivery = max(kinds.of(service.kind).redelivery for service in self.services)
-        late = {"redelivery": shown(redelivery)} if redelivery else {}
+        late = {"redelivery": shown(self._redelivery)} if self._redelivery else {}
         return {
             "name": name[:MAX_NAME],
             "target": target.name,

@@ -79,6 +79,7 @@ class Process(FoundProcess):
                 return manager.why_not_keep_down()
         return ""
 
+    @_snapshot.once
     def _launch(self, node: Node, pid: int) -> respawn.Launch | None:
         """How the process is started again; None where that is left to its systemd or to the parent of a worker.
 
