@@ -20,6 +20,8 @@ MAX_FOLDERS = 1000  # of one entry of the class path
 MAX_READ = 2**16  # bytes of a manifest, a source file or an argument file
 _CLASS_PATH = ("-cp", "-classpath", "--class-path")
 _TAKES_VALUE = re.compile(r"-cp|-classpath|-p|--(?!enable-preview|show|disable|module$)[\w-]+")
+# Django's modules need no name after them: gunicorn looks for `application`.
+_ENTRY_POINT = re.compile(r"\[?[\w.]+(:[A-Za-z_]\w*(\(.*\))?|\.[aw]sgi)\]?")
 _APPLICATION_CLASSES = ("BOOT-INF/classes/", "WEB-INF/classes/")
 
 
@@ -86,8 +88,7 @@ def _python(process: _Process) -> Iterator[str]:
     ]
     for before, word in pairwise(" ".join(words).replace("--app=", "--app ").split()):
         if before in ("-A", "--app") or (
-            re.fullmatch(r"\[?[\w.]+:[A-Za-z_]\w*(\(.*\))?\]?", word)
-            and before not in ("-c", "--config", "--loop", "--http", "--ws")
+            _ENTRY_POINT.fullmatch(word) and before not in ("-c", "--config", "--loop", "--http", "--ws")
         ):
             named.append(word.lstrip("["))
     yield from (re.split(r"[.:]", name)[0] for name in named)
