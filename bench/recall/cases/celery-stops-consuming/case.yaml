@@ -13,3 +13,4 @@ fixed_libraries: [flask==3.1.0, gunicorn==23.0.0, redis==5.2.1, celery==5.5.3, k
 known:
   lost-effect mailer: Celery pops a job from Redis before it records it, and acknowledges it before it runs. A lost response or
     a kill loses the job.
+  crash mailer: If Redis resets a reply while the worker connects again, Celery logs "Unrecoverable error" and exits with status 1.
