@@ -21,6 +21,7 @@ from engine.proxy import meter as meters
 from engine.proxy.meter import Meter, Outcome
 from engine.run import live_calls
 from engine.run.live_calls import LiveCalls
+from engine.samples import DTYPE, Status
 from engine.verdict import Judgement
 
 ZERO, START, END, OVER = 100 * NS, 103 * NS, 113 * NS, 116 * NS
@@ -55,7 +56,7 @@ class Caller:
 @pytest.fixture
 def record(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     def record(
-        caller: Caller, beside: bool = False, **expect: Any
+        caller: Caller, beside: bool = False, checks: Sequence[Any] = (), **expect: Any
     ) -> tuple[CallsUnderFault, list[Judgement], LiveCalls]:
         """With `beside`, a second journey makes no calls, and is always under way during the fault."""
         due = range(ZERO, OVER, NS // 5)
@@ -89,6 +90,7 @@ def record(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
             ns=lambda at: ZERO + int(at * NS),
             first_injection=START,
             all_passes=np.array(rows, [("scheduled", "i8"), ("latency", "i8"), ("probe", "i8")]),
+            samples=np.array(list(checks), DTYPE),
             journeys=[SimpleNamespace(name=name) for name in ("order", "browse")[: 1 + beside]],
             passes_begun=lambda start, end: {"order": sum(start <= at < end for at in due)},
         )
@@ -160,6 +162,33 @@ def test_an_attempt_with_the_rest_of_a_timeout_is_not_the_connect_timeout(
     ended = b64encode(np.array(rows, CALL).tobytes()).decode()
     (tmp_path / FILE_NAME).write_text(json.dumps({**line, "ended": ended, "waiting": ""}) + "\n")
     assert record(Caller(hangs=False))[0].connect_timeout == 5
+
+
+@pytest.mark.parametrize(
+    ("closed", "open", "figure"),
+    [
+        (Outcome.GAVE_UP, Outcome.WAITING, "read_timeout"),
+        (Outcome.GAVE_UP_CONNECTING, Outcome.CONNECTING, "connect_timeout"),
+    ],
+)
+@pytest.mark.parametrize(
+    ("status", "other_wait", "timeout"),
+    [(Status.TIMEOUT, None, None), (Status.TIMEOUT, 8, 8), (Status.TIMEOUT, 3, 3), (Status.BAD, 8, 3)],
+)
+def test_the_timeout_of_a_health_check_is_not_that_of_a_proxy_which_cancels_its_call(
+    tmp_path, record, closed, open, figure, status, other_wait, timeout
+):
+    checks = [(START + second * NS, 3 * NS, 0, 0, status, 0) for second in range(5)]
+    ended = [(at + 5 * MS, at + 5 * MS + wait, closed) for at, wait, *_ in checks]
+    ended[0] = (START, START + 3900 * MS, closed)  # the meter has seen its end late
+    other = START + 500 * MS
+    ended += [(other, other + other_wait * NS, closed)] if other_wait else []
+    waiting = [] if other_wait else [(other, END, open)]
+    done, waits = (b64encode(np.array(own, CALL).tobytes()).decode() for own in (ended, waiting))
+    line = {"node": "a", "to": "db", "meter": "other", "at": END, "now": END, "opened": 0, "missed": 0}
+    (tmp_path / FILE_NAME).write_text(json.dumps({**line, "ended": done, "waiting": waits}) + "\n")
+    figures, _, _ = record(Caller(hangs=False), checks=checks)
+    assert (getattr(figures, figure), figures.gave_up_after) == (timeout, timeout)
 
 
 def test_a_backlog_does_not_change_the_calls_of_a_pass(record: Any) -> None:
