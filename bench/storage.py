@@ -8,7 +8,6 @@ import os
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -57,7 +56,7 @@ def monitoring(board: Board, database: Database) -> str:
     for service in range(SERVICES):
         nodes = [{"address": f"{address(service * NODES + node)}:{PORT}"} for node in range(NODES)]
         board.api("POST", "services", {"name": f"web{service}", "kind": "http", "nodes": nodes})
-    minute = until(lambda: time.sleep(1) or database.execute(WHOLE_MINUTE, [SERVICES]).fetchall()[0][0], 300)
+    minute = until(lambda: database.execute(WHOLE_MINUTE, [SERVICES]).fetchall()[0][0], 300)
 
     def size(span: int, count: int) -> int:
         with database.transaction(force_rollback=True):
@@ -96,7 +95,7 @@ def runs(board: Board, database: Database, pid: int) -> str:
 
 def _perform(board: Board, experiment: int) -> None:
     run = board.api("POST", f"experiments/{experiment}/start", {})["id"]
-    until(lambda: board.api("GET", f"runs/{run}")["state"] == "done" or time.sleep(1))
+    until(lambda: board.api("GET", f"runs/{run}")["state"] == "done")
     result = board.api("GET", f"runs/{run}/result")
     assert result["ending"] == "finished", result["headline"]
 
