@@ -5,17 +5,14 @@ minute that monitoring keeps, and to the hours of 30 days. The size of a run is 
 """
 
 import os
-import subprocess
-import sys
 import tempfile
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import psycopg
 from psycopg.rows import TupleRow
 
 from bench._web_targets import PORT, address
+from bench.monitors import Targets
 from tests.support import postgres
 from tests.support.board import Board, clear
 from tests.support.deadline import until
@@ -40,16 +37,6 @@ FROM generate_series(1, %(count)s) AS n, monitors_bucket WHERE span = 60 AND sta
 RUN_TABLES = """
 SELECT sum(pg_total_relation_size(relid)) FROM pg_stat_user_tables WHERE relname NOT LIKE 'monitors%'
 """
-
-
-@contextmanager
-def web_servers(count: int) -> Iterator[int]:
-    """The pid of the process that serves them."""
-    command = [sys.executable, "-m", "bench._web_targets", str(count)]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as servers:
-        assert servers.stdout
-        assert servers.stdout.readline(), "The web servers did not start."
-        yield servers.pid
 
 
 def monitoring(board: Board, database: Database) -> str:
@@ -105,14 +92,14 @@ def main() -> None:
         tempfile.TemporaryDirectory(prefix="chaosboard-storage-") as folder,
         postgres.empty_database() as url,
         psycopg.connect(url, autocommit=True) as database,
-        web_servers(SERVICES * NODES) as pid,
+        Targets(SERVICES * NODES).process as servers,
     ):
         os.environ["DATABASE_URL"] = url
         state = Path(folder, "state")
         try:
             board = Board(state)
             print(monitoring(board, database), flush=True)
-            print(runs(board, database, pid), flush=True)
+            print(runs(board, database, servers.pid), flush=True)
         finally:
             clear(state)
 

@@ -10,7 +10,6 @@ from engine import text
 from engine.clock import NS
 from engine.experiment import Expect, Step
 from engine.judge import _dead_connections, call_log
-from engine.judge._cancelled_calls import without_cancelled
 from engine.judge.call_log import CallLog, Calls, begun, calls_of
 from engine.judge.call_result import CallsOfJourney, CallsUnderFault
 from engine.judge.expectations import not_tested
@@ -85,10 +84,11 @@ def _measure(run: Recording, log: CallLog, fault: Fault, to: str) -> tuple[Calls
     attempts = [began for meter in own for began in begun(meter.connecting_at(end), start, end)["began"]]
     clients = {client for meter in own for client in meter.clients}
     figures = replace(
-        _with_waits(figures, met, end, attempts, run.samples),
+        _with_waits(figures, met, end),
         client=clients.pop() if len(clients) == 1 else "",
         first_at=round((max(start, int(met["began"].min())) - run.ns(0)) / NS, 6) if len(met) else None,
         dead=_dead_connections.between(own, start, end),
+        connecting_for=_most((end - np.array(attempts)) / NS),
     )
     if not meters or any(meter.has_gap(start, end) for meter in meters):
         return figures, None
@@ -129,27 +129,20 @@ def _of_journeys(run: Recording, calls: Calls, start: int, end: int) -> Iterator
         yield CallsOfJourney(state.name, now, usual.get(i))
 
 
-def _with_waits(
-    figures: CallsUnderFault, calls: Calls, end: int, attempts: list[int], checks: Samples
-) -> CallsUnderFault:
-    """`attempts` has the starts of the attempts to connect that were open at `end`."""
+def _with_waits(figures: CallsUnderFault, calls: Calls, end: int) -> CallsUnderFault:
     waits, outcomes = (np.minimum(calls["ended"], end) - calls["began"]) / NS, calls["outcome"]
     timed = ~np.isin(outcomes, call_log.UNTIMED)
     waiting = timed & (calls["ended"] >= end)
     reads, connects, died = (
         calls[(outcomes == how) & ~waiting] for how in (*call_log.GIVEN_UP, Outcome.DIED)
     )
-    gave_up = len(reads) + len(connects)
-    reading = calls["began"][waiting & ~np.isin(calls["began"], attempts)]
-    reads = without_cancelled(reads, end - int(reading.min(initial=end)), checks)
-    connects = without_cancelled(connects, end - min(attempts, default=end), checks)
+    gave_up = np.concatenate((reads, connects))
     return replace(
         figures,
-        gave_up=gave_up,
-        gave_up_after=_timeout(np.concatenate((reads, connects))),
+        gave_up=len(gave_up),
+        gave_up_after=_timeout(gave_up),
         read_timeout=_timeout(reads),
         connect_timeout=_timeout(_whole_attempts(connects)),
-        connecting_for=_most((end - np.array(attempts)) / NS),
         died=len(died),
         died_after=_most((died["ended"] - died["began"]) / NS),
         waiting=int(waiting.sum()),
