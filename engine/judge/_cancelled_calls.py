@@ -3,7 +3,8 @@
 import numpy as np
 
 from engine.clock import NS
-from engine.judge.call_log import Calls
+from engine.judge.call_log import UNTIMED, Calls
+from engine.proxy.meter import Outcome
 from engine.samples import Samples, Status
 
 NEAR = NS // 4  # by which such a call begins and ends apart from its check
@@ -11,18 +12,27 @@ SEEN_LATE = NS  # more by which the end of an attempt to connect may be seen
 OUTLASTS = 1.5  # times the wait of such a call, from which on another call shows that it was no timeout
 
 
-def without_cancelled(given_up: Calls, still_waiting: int, checks: Samples) -> Calls:
-    """Returns the calls whose wait can be a timeout. `still_waiting` is the longest open wait of their kind, in ns.
+def cancelled_as_untimed(
+    calls: Calls, end: int, attempts: list[int], checks: Samples, *, has_journeys: bool
+) -> Calls:
+    """Returns a copy in which these calls are UNTIMED. `attempts` to connect began then, and were open at `end`.
 
-    If no call waited much longer, all stay: the service may have the same timeout as the check.
+    A service may have the same timeout as the check. The calls of journeys show that, since none waits much longer.
     """
+    calls = calls.copy()
     late = np.sort(checks[checks["status"] == Status.TIMEOUT], order="scheduled")
-    waits = given_up["ended"] - given_up["began"]
-    starts, ends = late["scheduled"], late["scheduled"] + late["latency"]
-    first, last = (np.searchsorted(starts, given_up["began"] + shift) for shift in (-NEAR, NEAR))
-    is_cancelled = waits * OUTLASTS < waits.max(initial=still_waiting)
-    for i in np.flatnonzero(is_cancelled):
-        after = given_up["ended"][i] - ends[first[i] : last[i]]
-        is_cancelled[i] = ((after >= -NEAR) & (after <= NEAR + SEEN_LATE)).any()
-    kept: Calls = given_up[~is_cancelled]
-    return kept
+    waits, timed = np.minimum(calls["ended"], end) - calls["began"], ~np.isin(calls["outcome"], UNTIMED)
+    connects = (calls["outcome"] == Outcome.GAVE_UP_CONNECTING) | np.isin(calls["began"], attempts)
+    for own, how, seen_late in (
+        (~connects, Outcome.GAVE_UP, 0),
+        (connects, Outcome.GAVE_UP_CONNECTING, SEEN_LATE),
+    ):
+        is_suspect = (calls["outcome"] == how) & (calls["ended"] < end)
+        if has_journeys:
+            is_suspect &= waits * OUTLASTS < waits[own & timed].max(initial=0)
+        for i in np.flatnonzero(is_suspect):
+            first, last = np.searchsorted(late["scheduled"], calls["began"][i] + np.array((-NEAR, NEAR)))
+            after = calls["ended"][i] - late["scheduled"][first:last] - late["latency"][first:last]
+            if ((after >= -NEAR) & (after <= NEAR + seen_late)).any():
+                calls["outcome"][i] = Outcome.UNTIMED
+    return calls

@@ -10,6 +10,7 @@ from engine import text
 from engine.clock import NS
 from engine.experiment import Expect, Step
 from engine.judge import _dead_connections, call_log
+from engine.judge._cancelled_calls import cancelled_as_untimed
 from engine.judge.call_log import CallLog, Calls, begun, calls_of
 from engine.judge.call_result import CallsOfJourney, CallsUnderFault
 from engine.judge.expectations import not_tested
@@ -82,6 +83,7 @@ def _measure(run: Recording, log: CallLog, fault: Fault, to: str) -> tuple[Calls
     assert step
     met = call_log.met(calls_of(own), start, end, step.fault)
     attempts = [began for meter in own for began in begun(meter.connecting_at(end), start, end)["began"]]
+    met = cancelled_as_untimed(met, end, attempts, run.samples, has_journeys=bool(run.journeys))
     clients = {client for meter in own for client in meter.clients}
     figures = replace(
         _with_waits(figures, met, end),

@@ -56,7 +56,7 @@ class Caller:
 @pytest.fixture
 def record(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     def record(
-        caller: Caller, beside: bool = False, checks: Sequence[Any] = (), **expect: Any
+        caller: Caller, beside: bool = False, checks: Sequence[Any] = (), journeys: int = 2, **expect: Any
     ) -> tuple[CallsUnderFault, list[Judgement], LiveCalls]:
         """With `beside`, a second journey makes no calls, and is always under way during the fault."""
         due = range(ZERO, OVER, NS // 5)
@@ -91,7 +91,9 @@ def record(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
             first_injection=START,
             all_passes=np.array(rows, [("scheduled", "i8"), ("latency", "i8"), ("probe", "i8")]),
             samples=np.array(list(checks), DTYPE),
-            journeys=[SimpleNamespace(name=name) for name in ("order", "browse")[: 1 + beside]],
+            journeys=[
+                SimpleNamespace(name=name) for name in ("order", "browse")[: min(1 + beside, journeys)]
+            ],
             passes_begun=lambda start, end: {"order": sum(start <= at < end for at in due)},
         )
         (figures,), judgements = outgoing_calls.judged(run)
@@ -180,7 +182,8 @@ def test_the_timeout_of_a_health_check_is_not_that_of_a_proxy_which_cancels_its_
 ):
     checks = [(START + second * NS, 3 * NS, 0, 0, status, 0) for second in range(5)]
     ended = [(at + 5 * MS, at + 5 * MS + wait, closed) for at, wait, *_ in checks]
-    ended[0] = (START, START + 3900 * MS, closed)  # the meter has seen its end late
+    if closed == Outcome.GAVE_UP_CONNECTING:  # the meter may see its end late
+        ended[0] = (START, START + 3900 * MS, closed)
     other = START + 500 * MS
     ended += [(other, other + other_wait * NS, closed)] if other_wait else []
     waiting = [] if other_wait else [(other, END, open)]
@@ -189,6 +192,22 @@ def test_the_timeout_of_a_health_check_is_not_that_of_a_proxy_which_cancels_its_
     (tmp_path / FILE_NAME).write_text(json.dumps({**line, "ended": done, "waiting": waits}) + "\n")
     figures, _, _ = record(Caller(hangs=False), checks=checks)
     assert (getattr(figures, figure), figures.gave_up_after) == (timeout, timeout)
+
+
+@pytest.mark.parametrize(("journeys", "timeout", "verdict"), [(1, 3, "held"), (0, None, "unknown")])
+def test_without_a_journey_calls_that_end_with_their_health_checks_show_no_timeout(
+    tmp_path, record, journeys, timeout, verdict
+):
+    checks = [(START + second * NS, 3 * NS, 0, 0, Status.TIMEOUT, 0) for second in range(5)]
+    ended = [(at, at + wait, Outcome.GAVE_UP) for at, wait, *_ in checks]
+    waiting = [(END - 2 * NS, END, Outcome.WAITING)]
+    done, waits = (b64encode(np.array(own, CALL).tobytes()).decode() for own in (ended, waiting))
+    line = {"node": "a", "to": "db", "meter": "other", "at": END, "now": END, "opened": 0, "missed": 0}
+    (tmp_path / FILE_NAME).write_text(json.dumps({**line, "ended": done, "waiting": waits}) + "\n")
+    figures, (judgement,), _ = record(
+        Caller(hangs=False), checks=checks, journeys=journeys, gives_up_within="5s"
+    )
+    assert (figures.read_timeout, judgement.verdict) == (timeout, verdict)
 
 
 def test_a_backlog_does_not_change_the_calls_of_a_pass(record: Any) -> None:
