@@ -433,6 +433,8 @@ def test_the_kernel_and_systemd_report_the_exit_of_a_unit(
 
     pid, exits = poll()["life"][0], []
     host.systemctl("kill", "--signal=USR1", unit)
+    if unit == "always":  # systemd reports the exit too, until it has started the unit again
+        until(lambda: host.shown(unit, "MainPID") not in ("0", pid))
     until(lambda: exits.extend(poll()["exits"]) or len(exits) >= sources)
     host.systemctl("reset-failed", unit)
     host.systemctl("restart", unit)
