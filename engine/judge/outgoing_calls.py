@@ -5,12 +5,13 @@ from dataclasses import replace
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from engine import text
 from engine.clock import NS
-from engine.experiment import Expect, Step
+from engine.experiment import Expect, Step, _patience
 from engine.judge import _dead_connections, call_log
-from engine.judge._cancelled_calls import cancelled_as_untimed
+from engine.judge._cancelled_calls import OUTLASTS, Requests, cancelled
 from engine.judge.call_log import CallLog, Calls, begun, calls_of
 from engine.judge.call_result import CallsOfJourney, CallsUnderFault
 from engine.judge.expectations import not_tested
@@ -83,10 +84,11 @@ def _measure(run: Recording, log: CallLog, fault: Fault, to: str) -> tuple[Calls
     assert step
     met = call_log.met(calls_of(own), start, end, step.fault)
     attempts = [began for meter in own for began in begun(meter.connecting_at(end), start, end)["began"]]
-    met = cancelled_as_untimed(met, end, attempts, run.samples, has_journeys=bool(run.journeys))
+    is_patient = _patience.awaits_timeouts(run.experiment, step) and _patience.may_wait(run.experiment)
+    sent = Requests(run.samples, passes, run.first_injection, is_patient)
     clients = {client for meter in own for client in meter.clients}
     figures = replace(
-        _with_waits(figures, met, end),
+        _with_waits(figures, met, end, cancelled(met, end, attempts, sent)),
         client=clients.pop() if len(clients) == 1 else "",
         first_at=round((max(start, int(met["began"].min())) - run.ns(0)) / NS, 6) if len(met) else None,
         dead=_dead_connections.between(own, start, end),
@@ -131,12 +133,14 @@ def _of_journeys(run: Recording, calls: Calls, start: int, end: int) -> Iterator
         yield CallsOfJourney(state.name, now, usual.get(i))
 
 
-def _with_waits(figures: CallsUnderFault, calls: Calls, end: int) -> CallsUnderFault:
+def _with_waits(
+    figures: CallsUnderFault, calls: Calls, end: int, is_cancelled: NDArray[np.bool_]
+) -> CallsUnderFault:
     waits, outcomes = (np.minimum(calls["ended"], end) - calls["began"]) / NS, calls["outcome"]
     timed = ~np.isin(outcomes, call_log.UNTIMED)
     waiting = timed & (calls["ended"] >= end)
     reads, connects, died = (
-        calls[(outcomes == how) & ~waiting] for how in (*call_log.GIVEN_UP, Outcome.DIED)
+        calls[(outcomes == how) & ~waiting & ~is_cancelled] for how in (*call_log.GIVEN_UP, Outcome.DIED)
     )
     gave_up = np.concatenate((reads, connects))
     return replace(
@@ -145,6 +149,7 @@ def _with_waits(figures: CallsUnderFault, calls: Calls, end: int) -> CallsUnderF
         gave_up_after=_timeout(gave_up),
         read_timeout=_timeout(reads),
         connect_timeout=_timeout(_whole_attempts(connects)),
+        cancelled=int(is_cancelled.sum()),
         died=len(died),
         died_after=_most((died["ended"] - died["began"]) / NS),
         waiting=int(waiting.sum()),
@@ -262,6 +267,8 @@ def _why_unseen(figures: CallsUnderFault, limit: float) -> str:
         return f"calls to {figures.to} share a connection"
     if figures.died and not figures.gave_up:
         return f"the caller exited after a wait of {text.seconds(figures.died_after)}"
+    if figures.cancelled and (figures.gave_up_after or 0) * OUTLASTS < (figures.longest_wait or 0):
+        return f"calls to {figures.to} ended when a health check or a journey hung up"
     if (
         not figures.gave_up
         and figures.waiting_for == figures.longest_wait

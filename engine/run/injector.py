@@ -11,7 +11,7 @@ from typing import Any
 from engine import inspection, undo
 from engine.clock import now_ns
 from engine.errors import EngineError, Refused
-from engine.experiment import Experiment, destinations
+from engine.experiment import Experiment, _patience, destinations
 from engine.experiment.plan import times
 from engine.faults import Selection
 from engine.judge.result import lateness
@@ -43,6 +43,7 @@ class Injector:
         self.target = target
         self.state = state
         self.run = run
+        self._experiment = experiment
         self.together = experiment.together
         self.seed = experiment.seed or run
         self.windows = [
@@ -234,9 +235,9 @@ class Injector:
 
     @property
     def awaits_timeouts(self) -> bool:
-        """Whether a fault is in place that lasts until callers give up."""
+        """Whether a fault is in place under which the run must see callers give up."""
         begun = (window.step for window in self.windows if window.state in ("injecting", "active"))
-        return any(step.until and step.until.timeouts for step in begun)
+        return any(_patience.awaits_timeouts(self._experiment, step) for step in begun)
 
     def _due(self, window: FaultWindow) -> int:
         return self._began + int((window.start + window.delay) * 1e9)

@@ -6,7 +6,7 @@ from dataclasses import asdict
 from pathlib import Path
 
 from engine.errors import EngineError
-from engine.experiment import Experiment
+from engine.experiment import Experiment, _patience
 from engine.journeys._obtained import ObtainedSecrets
 from engine.journeys.effects import READ_TIMEOUT
 from engine.run.effect_watch import LATE_READINGS
@@ -35,8 +35,7 @@ class JourneyProcess:
         self._reported: set[tuple[str, str]] = (
             set()
         )  # each fault's id with the states that the child knows of
-        names = {journey.name for journey in experiment.journeys}
-        self._may_wait = names.isdisjoint(condition.probe for condition in experiment.abort_when)
+        self._may_wait = _patience.may_wait(experiment)
 
     def start(self, state: Path, run: str) -> None:
         if self._journeys:

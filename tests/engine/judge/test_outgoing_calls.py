@@ -56,9 +56,12 @@ class Caller:
 @pytest.fixture
 def record(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     def record(
-        caller: Caller, beside: bool = False, checks: Sequence[Any] = (), journeys: int = 2, **expect: Any
+        caller: Caller, beside: bool = False, checks: Sequence[Any] = (), slow: int = 0, **expect: Any
     ) -> tuple[CallsUnderFault, list[Judgement], LiveCalls]:
-        """With `beside`, a second journey makes no calls, and is always under way during the fault."""
+        """With `beside`, a second journey makes no calls, and is always under way during the fault.
+
+        With `slow`, its pass takes that long, whatever the meter has seen.
+        """
         due = range(ZERO, OVER, NS // 5)
         passes = [
             [
@@ -81,6 +84,7 @@ def record(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
                 open[call].answered(at + FAR, data) if data else open[call].closed(at + FAR, by_caller=True)
         rows = [(start, one[-1][0] - start, 0) for start, one in zip(due, passes, strict=True)]
         rows += [(at + 100 * MS, 300 * MS if at >= START else MS, 1) for at in due if beside]
+        rows += [(START, slow, 1)] if slow else []
         step = {"for": "10s", "latency": {"to": "db"}}
         document = {"name": "it", "target": "api", "steady_state": [{"probe": "tcp"}], "faults": [step]}
         run: Any = SimpleNamespace(
@@ -89,11 +93,9 @@ def record(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
             faults=[Fault("f0", "latency", "", ("a",), "clean", "", injected_at=3.0, healing_at=13.0)],
             ns=lambda at: ZERO + int(at * NS),
             first_injection=START,
-            all_passes=np.array(rows, [("scheduled", "i8"), ("latency", "i8"), ("probe", "i8")]),
+            all_passes=np.array([(*row, 0, Status.OK, 0) for row in rows], DTYPE),
             samples=np.array(list(checks), DTYPE),
-            journeys=[
-                SimpleNamespace(name=name) for name in ("order", "browse")[: min(1 + beside, journeys)]
-            ],
+            journeys=[SimpleNamespace(name=name) for name in ("order", "browse")[: 1 + beside]],
             passes_begun=lambda start, end: {"order": sum(start <= at < end for at in due)},
         )
         (figures,), judgements = outgoing_calls.judged(run)
@@ -190,24 +192,44 @@ def test_the_timeout_of_a_health_check_is_not_that_of_a_proxy_which_cancels_its_
     done, waits = (b64encode(np.array(own, CALL).tobytes()).decode() for own in (ended, waiting))
     line = {"node": "a", "to": "db", "meter": "other", "at": END, "now": END, "opened": 0, "missed": 0}
     (tmp_path / FILE_NAME).write_text(json.dumps({**line, "ended": done, "waiting": waits}) + "\n")
-    figures, _, _ = record(Caller(hangs=False), checks=checks)
+    figures, _, _ = record(Caller(hangs=False), checks=checks, slow=(other_wait or 10) * NS)
     assert (getattr(figures, figure), figures.gave_up_after) == (timeout, timeout)
 
 
-@pytest.mark.parametrize(("journeys", "timeout", "verdict"), [(1, 3, "held"), (0, None, "unknown")])
-def test_without_a_journey_calls_that_end_with_their_health_checks_show_no_timeout(
-    tmp_path, record, journeys, timeout, verdict
+@pytest.mark.parametrize(
+    ("check_ms", "waits_ms", "slow", "limit", "timeout", "verdict"),
+    [
+        (3000, [3000] * 5, 3 * NS, "5s", 3, "held"),  # a journey has waited as long
+        (3000, [3000] * 5, 0, "5s", None, "unknown"),
+        (3000, [3000] * 5, 0, "2500ms", None, "violated"),
+        (3000, [3000] * 4 + [3500], 0, "5s", None, "unknown"),  # the machine has stalled once
+        (2500, [3000] * 5, 0, "5s", None, "unknown"),  # the next check closes the connection
+        (500, [2000] * 5, 0, "5s", None, "unknown"),  # a late request keeps it for 2 s
+        (500, [1500] * 5, 0, "5s", 1.5, "held"),
+        (3000, [4500] * 5, 0, "5s", 4.5, "held"),
+    ],
+)
+def test_calls_that_end_with_their_health_checks_show_no_timeout_unless_a_journey_waits_as_long(
+    tmp_path, record, check_ms, waits_ms, slow, limit, timeout, verdict
 ):
-    checks = [(START + second * NS, 3 * NS, 0, 0, Status.TIMEOUT, 0) for second in range(5)]
-    ended = [(at, at + wait, Outcome.GAVE_UP) for at, wait, *_ in checks]
-    waiting = [(END - 2 * NS, END, Outcome.WAITING)]
+    checks = [(START + second * NS, check_ms * MS, 0, 0, Status.TIMEOUT, 0) for second in range(10)]
+    ended = [(at, at + ms * MS, Outcome.GAVE_UP) for (at, *_), ms in zip(checks, waits_ms, strict=False)]
+    waiting = [(END - NS, END, Outcome.WAITING)]
     done, waits = (b64encode(np.array(own, CALL).tobytes()).decode() for own in (ended, waiting))
     line = {"node": "a", "to": "db", "meter": "other", "at": END, "now": END, "opened": 0, "missed": 0}
     (tmp_path / FILE_NAME).write_text(json.dumps({**line, "ended": done, "waiting": waits}) + "\n")
-    figures, (judgement,), _ = record(
-        Caller(hangs=False), checks=checks, journeys=journeys, gives_up_within="5s"
-    )
+    figures, (judgement,), _ = record(Caller(hangs=False), checks=checks, slow=slow, gives_up_within=limit)
     assert (figures.read_timeout, judgement.verdict) == (timeout, verdict)
+    assert (figures.gave_up, figures.cancelled) == ((5, 0) if timeout else (0, 5))
+
+
+def test_a_short_timeout_says_nothing_of_other_calls_that_a_health_check_has_cancelled(tmp_path, record):
+    checks = [(START + second * NS, 3 * NS, 0, 0, Status.TIMEOUT, 0) for second in range(5)]
+    ended = b64encode(np.array([(at, at + wait, Outcome.GAVE_UP) for at, wait, *_ in checks], CALL).tobytes())
+    line = {"node": "a", "to": "db", "meter": "other", "at": END, "now": END, "opened": 0, "missed": 0}
+    (tmp_path / FILE_NAME).write_text(json.dumps({**line, "ended": ended.decode(), "waiting": ""}) + "\n")
+    figures, (judgement,), _ = record(Caller(hangs=True, timeout=NS), checks=checks, gives_up_within="5s")
+    assert (figures.read_timeout, figures.cancelled, judgement.verdict) == (1, 5, "unknown")
 
 
 def test_a_backlog_does_not_change_the_calls_of_a_pass(record: Any) -> None:
