@@ -73,7 +73,7 @@ def why_no_wait_is_known(seen: Observation) -> str:
         )
     if (calls.waiting_for or 0.0) >= NO_TIMEOUT:
         return f"Calls to {seen.dependency} stayed open, but users waited at most {text.seconds(longest)}"
-    if calls.cancelled:
+    if calls.canceled:
         return f"Calls to {seen.dependency} ended when the health check hung up. Add a journey that needs {seen.dependency}"
     if calls.waiting_for:
         return f"The fault ended after a wait of {text.seconds(calls.waiting_for)}"

@@ -63,6 +63,6 @@ class CallsUnderFault(JsonObject):
     first_at: Annotated[float | None, "when the first call met the fault, in seconds of the run"] = None
     client: Annotated[str, "the product in the User-Agent of plain HTTP/1 calls; empty if they differ"] = ""
     dead: Annotated[DeadConnections | None, "null unless `half-open` hit a connection"] = None
-    cancelled: Annotated[
+    canceled: Annotated[
         int, "calls that ended when a health check or a journey hung up; they did not give up"
     ] = 0

@@ -11,7 +11,7 @@ from engine import text
 from engine.clock import NS
 from engine.experiment import Expect, Step, _patience
 from engine.judge import _dead_connections, call_log
-from engine.judge._cancelled_calls import OUTLASTS, Requests, cancelled
+from engine.judge._canceled_calls import OUTLASTS, Requests, canceled
 from engine.judge.call_log import CallLog, Calls, begun, calls_of
 from engine.judge.call_result import CallsOfJourney, CallsUnderFault
 from engine.judge.expectations import not_tested
@@ -88,7 +88,7 @@ def _measure(run: Recording, log: CallLog, fault: Fault, to: str) -> tuple[Calls
     sent = Requests(run.samples, passes, run.first_injection, is_patient)
     clients = {client for meter in own for client in meter.clients}
     figures = replace(
-        _with_waits(figures, met, end, cancelled(met, end, attempts, sent)),
+        _with_waits(figures, met, end, canceled(met, end, attempts, sent)),
         client=clients.pop() if len(clients) == 1 else "",
         first_at=round((max(start, int(met["began"].min())) - run.ns(0)) / NS, 6) if len(met) else None,
         dead=_dead_connections.between(own, start, end),
@@ -134,13 +134,13 @@ def _of_journeys(run: Recording, calls: Calls, start: int, end: int) -> Iterator
 
 
 def _with_waits(
-    figures: CallsUnderFault, calls: Calls, end: int, is_cancelled: NDArray[np.bool_]
+    figures: CallsUnderFault, calls: Calls, end: int, is_canceled: NDArray[np.bool_]
 ) -> CallsUnderFault:
     waits, outcomes = (np.minimum(calls["ended"], end) - calls["began"]) / NS, calls["outcome"]
     timed = ~np.isin(outcomes, call_log.UNTIMED)
     waiting = timed & (calls["ended"] >= end)
     reads, connects, died = (
-        calls[(outcomes == how) & ~waiting & ~is_cancelled] for how in (*call_log.GIVEN_UP, Outcome.DIED)
+        calls[(outcomes == how) & ~waiting & ~is_canceled] for how in (*call_log.GIVEN_UP, Outcome.DIED)
     )
     gave_up = np.concatenate((reads, connects))
     return replace(
@@ -149,7 +149,7 @@ def _with_waits(
         gave_up_after=_timeout(gave_up),
         read_timeout=_timeout(reads),
         connect_timeout=_timeout(_whole_attempts(connects)),
-        cancelled=int(is_cancelled.sum()),
+        canceled=int(is_canceled.sum()),
         died=len(died),
         died_after=_most((died["ended"] - died["began"]) / NS),
         waiting=int(waiting.sum()),
@@ -267,7 +267,7 @@ def _why_unseen(figures: CallsUnderFault, limit: float) -> str:
         return f"calls to {figures.to} share a connection"
     if figures.died and not figures.gave_up:
         return f"the caller exited after a wait of {text.seconds(figures.died_after)}"
-    if figures.cancelled and (figures.gave_up_after or 0) * OUTLASTS < (figures.longest_wait or 0):
+    if figures.canceled and (figures.gave_up_after or 0) * OUTLASTS < (figures.longest_wait or 0):
         return f"calls to {figures.to} ended when a health check or a journey hung up"
     if (
         not figures.gave_up

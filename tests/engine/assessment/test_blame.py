@@ -223,7 +223,7 @@ def test_runs_that_disagree_give_a_range():
             "gave up connecting",
         ),
         ({"died": 3, "died_after": 4.0}, "waited > 4.00 s", "a process of api ended"),
-        ({"cancelled": 3, "waiting_for": 2.0}, "waited > 2.00 s", "Add a journey that needs recommendations"),
+        ({"canceled": 3, "waiting_for": 2.0}, "waited > 2.00 s", "Add a journey that needs recommendations"),
     ],
 )
 def test_only_a_call_that_was_given_up_after_it_connected_shows_a_read_timeout(calls, figure, gap):

@@ -220,16 +220,16 @@ def test_calls_that_end_with_their_health_checks_show_no_timeout_unless_a_journe
     (tmp_path / FILE_NAME).write_text(json.dumps({**line, "ended": done, "waiting": waits}) + "\n")
     figures, (judgement,), _ = record(Caller(hangs=False), checks=checks, slow=slow, gives_up_within=limit)
     assert (figures.read_timeout, judgement.verdict) == (timeout, verdict)
-    assert (figures.gave_up, figures.cancelled) == ((5, 0) if timeout else (0, 5))
+    assert (figures.gave_up, figures.canceled) == ((5, 0) if timeout else (0, 5))
 
 
-def test_a_short_timeout_says_nothing_of_other_calls_that_a_health_check_has_cancelled(tmp_path, record):
+def test_a_short_timeout_says_nothing_of_other_calls_that_a_health_check_has_canceled(tmp_path, record):
     checks = [(START + second * NS, 3 * NS, 0, 0, Status.TIMEOUT, 0) for second in range(5)]
     ended = b64encode(np.array([(at, at + wait, Outcome.GAVE_UP) for at, wait, *_ in checks], CALL).tobytes())
     line = {"node": "a", "to": "db", "meter": "other", "at": END, "now": END, "opened": 0, "missed": 0}
     (tmp_path / FILE_NAME).write_text(json.dumps({**line, "ended": ended.decode(), "waiting": ""}) + "\n")
     figures, (judgement,), _ = record(Caller(hangs=True, timeout=NS), checks=checks, gives_up_within="5s")
-    assert (figures.read_timeout, figures.cancelled, judgement.verdict) == (1, 5, "unknown")
+    assert (figures.read_timeout, figures.canceled, judgement.verdict) == (1, 5, "unknown")
 
 
 def test_a_backlog_does_not_change_the_calls_of_a_pass(record: Any) -> None:

@@ -27,7 +27,7 @@ class Requests(NamedTuple):
     is_patient: bool  # passes stayed open beyond their timeout under this fault
 
 
-def cancelled(calls: Calls, end: int, attempts: list[int], sent: Requests) -> NDArray[np.bool_]:
+def canceled(calls: Calls, end: int, attempts: list[int], sent: Requests) -> NDArray[np.bool_]:
     """Returns which of the calls these are. `attempts` to connect began then, and were open at `end`.
 
     A service may have the same timeout as the check. Journeys show that: they wait as long, and no call much longer.
