@@ -53,6 +53,13 @@ class Caller:
         return events
 
 
+def log_calls(directory, ended, waiting):
+    """Writes one reading of another meter, at the end of the fault."""
+    done, waits = (b64encode(np.array(own, CALL).tobytes()).decode() for own in (ended, waiting))
+    line = {"node": "a", "to": "db", "meter": "other", "at": END, "now": END, "opened": 0, "missed": 0}
+    (directory / FILE_NAME).write_text(json.dumps({**line, "ended": done, "waiting": waits}) + "\n")
+
+
 @pytest.fixture
 def record(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     def record(
@@ -162,9 +169,7 @@ def test_an_attempt_with_the_rest_of_a_timeout_is_not_the_connect_timeout(
 ) -> None:
     end = START + 5 * NS
     rows = [(START, end, Outcome.GAVE_UP_CONNECTING), (end, end + NS // 100, Outcome.GAVE_UP_CONNECTING)]
-    line = {"node": "a", "to": "db", "meter": "other", "at": END, "now": END, "opened": 0, "missed": 0}
-    ended = b64encode(np.array(rows, CALL).tobytes()).decode()
-    (tmp_path / FILE_NAME).write_text(json.dumps({**line, "ended": ended, "waiting": ""}) + "\n")
+    log_calls(tmp_path, rows, [])
     assert record(Caller(hangs=False))[0].connect_timeout == 5
 
 
@@ -189,9 +194,7 @@ def test_the_timeout_of_a_health_check_is_not_that_of_a_proxy_which_cancels_its_
     other = START + 500 * MS
     ended += [(other, other + other_wait * NS, closed)] if other_wait else []
     waiting = [] if other_wait else [(other, END, open)]
-    done, waits = (b64encode(np.array(own, CALL).tobytes()).decode() for own in (ended, waiting))
-    line = {"node": "a", "to": "db", "meter": "other", "at": END, "now": END, "opened": 0, "missed": 0}
-    (tmp_path / FILE_NAME).write_text(json.dumps({**line, "ended": done, "waiting": waits}) + "\n")
+    log_calls(tmp_path, ended, waiting)
     figures, _, _ = record(Caller(hangs=False), checks=checks, slow=(other_wait or 10) * NS)
     assert (getattr(figures, figure), figures.gave_up_after) == (timeout, timeout)
 
@@ -215,9 +218,7 @@ def test_calls_that_end_with_their_health_checks_show_no_timeout_unless_a_journe
     checks = [(START + second * NS, check_ms * MS, 0, 0, Status.TIMEOUT, 0) for second in range(10)]
     ended = [(at, at + ms * MS, Outcome.GAVE_UP) for (at, *_), ms in zip(checks, waits_ms, strict=False)]
     waiting = [(END - NS, END, Outcome.WAITING)]
-    done, waits = (b64encode(np.array(own, CALL).tobytes()).decode() for own in (ended, waiting))
-    line = {"node": "a", "to": "db", "meter": "other", "at": END, "now": END, "opened": 0, "missed": 0}
-    (tmp_path / FILE_NAME).write_text(json.dumps({**line, "ended": done, "waiting": waits}) + "\n")
+    log_calls(tmp_path, ended, waiting)
     figures, (judgement,), _ = record(Caller(hangs=False), checks=checks, slow=slow, gives_up_within=limit)
     assert (figures.read_timeout, judgement.verdict) == (timeout, verdict)
     assert (figures.gave_up, figures.canceled) == ((5, 0) if timeout else (0, 5))
@@ -225,9 +226,7 @@ def test_calls_that_end_with_their_health_checks_show_no_timeout_unless_a_journe
 
 def test_a_short_timeout_says_nothing_of_other_calls_that_a_health_check_has_canceled(tmp_path, record):
     checks = [(START + second * NS, 3 * NS, 0, 0, Status.TIMEOUT, 0) for second in range(5)]
-    ended = b64encode(np.array([(at, at + wait, Outcome.GAVE_UP) for at, wait, *_ in checks], CALL).tobytes())
-    line = {"node": "a", "to": "db", "meter": "other", "at": END, "now": END, "opened": 0, "missed": 0}
-    (tmp_path / FILE_NAME).write_text(json.dumps({**line, "ended": ended.decode(), "waiting": ""}) + "\n")
+    log_calls(tmp_path, [(at, at + wait, Outcome.GAVE_UP) for at, wait, *_ in checks], [])
     figures, (judgement,), _ = record(Caller(hangs=True, timeout=NS), checks=checks, gives_up_within="5s")
     assert (figures.read_timeout, figures.canceled, judgement.verdict) == (1, 5, "unknown")
 
