@@ -88,12 +88,13 @@ def test_the_assessments_of_a_board_open_and_an_interrupted_one_goes_on(
 ) -> None:
     state, file, log = tmp_path / "state", tmp_path / "answers.json", tmp_path / "release.log"
     command = [sys.executable, "-P", assessing_board.__file__, "write", file, shop_file]
+    hanging = "partition" if release.name == "0.1.0" else "hang"
     with log.open("w") as output:
         board = subprocess.Popen(command, cwd=release, env=environment(release, state), stderr=output)
 
     def is_hanging() -> bool:
         assert board.poll() is None, log.read_text()
-        return any((record.fault, record.state) == ("partition", "active") for record in undo.records(state))
+        return any((record.fault, record.state) == (hanging, "active") for record in undo.records(state))
 
     until(lambda: board.poll() is not None or file.exists(), 240)
     until(is_hanging)
@@ -109,7 +110,7 @@ def test_the_assessments_of_a_board_open_and_an_interrupted_one_goes_on(
     assert verdicts(found["analyzed"]) == verdicts(written["/runs/1/result"])
 
     assert [(fault["name"], fault["state"]) for fault in found["interrupted"]["faults"]] == [
-        ("partition", "clean")
+        (hanging, "clean")
     ]
     assert undo.records(state) == []
     assert shows_product(shop_file)
