@@ -289,7 +289,7 @@ CELERY_BEAT_SCHEDULE = {
     "weekly": {"task": "weekly.tick", "schedule": 300.0, "options": {"expires": 300}},
     "calendars": {"task": "schedules.read_calendars", "schedule": 60.0, "options": {"expires": 60}},
 }
-for _task, _receiver in (("runs.annotate", GRAFANA_URL), ("board.telemetry", OTLP_ENDPOINT)):
+for _task, _receiver in (("runs.annotate", GRAFANA_URL or OTLP_ENDPOINT), ("board.telemetry", OTLP_ENDPOINT)):
     if _receiver:
         CELERY_BEAT_SCHEDULE[_task] = {"task": _task, "schedule": 30.0, "options": {"expires": 30}}
 

@@ -43,28 +43,37 @@ def send_due(now: datetime | None = None) -> int:
     due = Run.objects.filter(annotate_at__lte=now)
     rows = due.select_related("version__experiment", "target__environment").order_by("annotate_at")
     claimed = [run for run in rows[:MAX_RUNS] if due.filter(pk=run.pk).update(annotate_at=now + RETRY_AFTER)]
-    for run in claimed:
-        row, receiver = Run.objects.filter(pk=run.pk), TRACES
-        try:
-            if settings.OTLP_ENDPOINT and not run.annotated:
-                from apps.runs import traces  # its libraries take a while to import, and few boards need them
-
-                traces.send(run)
-            receiver = GRAFANA
-            for fault in Result.from_dict(run.result or {}).faults[run.annotated :] if _grafana() else ():
-                _send(run, fault)
-                row.update(annotated=F("annotated") + 1)
-        except WireError as error:
-            if not _fail(run, receiver, str(error), now):
-                continue
-        row.update(annotate_at=None)
+    retried = set()
+    # Grafana goes first: a failing trace endpoint may outlast the claim, and annotations must not be sent twice.
+    for receiver, send in ((GRAFANA, _send_annotations), (TRACES, _send_trace)):
+        for run in claimed:
+            try:
+                send(run)
+            except WireError as error:
+                if not _fail(run, receiver, str(error), now):
+                    retried.add(run.pk)
+    Run.objects.filter(pk__in={run.pk for run in claimed} - retried).update(annotate_at=None)
     return len(claimed)
 
 
-def _send(run: Run, fault: Fault) -> None:
-    """Raises WireError."""
+def _send_annotations(run: Run) -> None:
+    """Sends the faults that Grafana lacks. Raises WireError."""
+    if not _grafana():
+        return
+    url = f"{settings.GRAFANA_URL}/api/annotations"
     headers = {"Authorization": f"Bearer {settings.GRAFANA_TOKEN}"}
-    web.ask("POST", f"{settings.GRAFANA_URL}/api/annotations", headers=headers, json=annotation(run, fault))
+    for fault in Result.from_dict(run.result or {}).faults[run.annotated :]:
+        web.ask("POST", url, headers=headers, json=annotation(run, fault))
+        Run.objects.filter(pk=run.pk).update(annotated=F("annotated") + 1)
+
+
+def _send_trace(run: Run) -> None:
+    """Raises WireError."""
+    if settings.OTLP_ENDPOINT and not run.traced:
+        from apps.runs import traces  # its libraries take a while to import, and few boards need them
+
+        traces.send(run)
+        Run.objects.filter(pk=run.pk).update(traced=True)
 
 
 def annotation(run: Run, fault: Fault) -> dict[str, Any]:

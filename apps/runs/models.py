@@ -86,6 +86,7 @@ class Run(models.Model):
     )
     annotate_at = models.DateTimeField(null=True, help_text="when its faults are sent to Grafana")
     annotated = models.PositiveSmallIntegerField(default=0, db_default=0, help_text="faults that Grafana has")
+    traced = models.BooleanField(default=False, db_default=False, help_text="its trace was accepted")
 
     objects = Runs()
     is_public = False  # set on the instance that a shared link shows

@@ -13,6 +13,7 @@ class WebServer(ThreadingHTTPServer):
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), _Answer)
         self.status = 200
+        self.statuses = dict[str, int]()  # by path, in place of `status`
         self.headers = dict[str, str]()
         self.text = b""
         self.posted: list[tuple[str, str, Any]] = []  # path, authorization and document of each request
@@ -26,7 +27,7 @@ class _Answer(BaseHTTPRequestHandler):
     server: WebServer
 
     def do_GET(self) -> None:
-        self.send_response(self.server.status)
+        self.send_response(self.server.statuses.get(self.path, self.server.status))
         for name, value in self.server.headers.items():
             self.send_header(name, value)
         self.end_headers()

@@ -1,5 +1,8 @@
 """Runs and metrics as OpenTelemetry sends them, read with its own messages."""
 
+import os
+import subprocess
+import sys
 from typing import Any
 
 import pytest
@@ -9,6 +12,7 @@ from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTrace
 from apps.runs import annotations, transitions
 from apps.runs.models import Run
 from chaosboard import telemetry
+from engine import ROOT
 from tests.support import factories
 from tests.support.results import fault
 from tests.support.web_server import WebServer, server
@@ -16,6 +20,7 @@ from tests.support.web_server import WebServer, server
 __all__ = ["server"]
 pytestmark = pytest.mark.django_db
 
+ANNOTATIONS, TRACES = "/api/annotations", "/v1/traces"
 OUTAGE = {"start": 2.5, "end": 3.0, "duration": 0.5, "uncertainty": 0.1}
 RESULT = {
     "verdict": "violated",
@@ -67,6 +72,28 @@ def test_a_trace_that_is_not_accepted_is_sent_again_with_its_ids(
     assert annotations.send_due(due) == 1
     first, second = (ExportTraceServiceRequest.FromString(body) for _, _, body in collector.posted)
     assert first == second
+
+
+@pytest.mark.parametrize("failing", [ANNOTATIONS, TRACES])
+def test_a_failing_receiver_neither_delays_the_other_nor_repeats_its_data(
+    collector: WebServer, settings: Any, failing: str
+) -> None:
+    settings.GRAFANA_URL, settings.GRAFANA_TOKEN = collector.url, "glsa_abc"
+    transitions.finish(transitions.claim(factories.run().pk), RESULT)
+    collector.statuses = {failing: 400}
+    annotations.send_due()
+    assert sorted(path for path, _, _ in collector.posted) == [ANNOTATIONS, TRACES]
+    collector.statuses, collector.posted = {}, []
+    annotations.send_due(Run.objects.get().annotate_at)
+    assert [path for path, _, _ in collector.posted] == [failing]
+    assert Run.objects.get().annotate_at is None
+
+
+@pytest.mark.usefixtures("collector")
+def test_traces_are_scheduled_without_grafana() -> None:
+    command = [sys.executable, "-c", "from chaosboard import settings; print(*settings.CELERY_BEAT_SCHEDULE)"]
+    tasks = subprocess.check_output(command, cwd=ROOT, env=os.environ | {"GRAFANA_URL": ""}, text=True)
+    assert "runs.annotate" in tasks.split()
 
 
 def test_the_metrics_are_those_of_prometheus(collector: WebServer) -> None:
