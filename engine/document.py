@@ -1,5 +1,6 @@
 """Documents that people write, as YAML or JSON. Of YAML, the line of each part is kept, so that errors can say where."""
 
+import json
 import re
 from typing import IO, Any
 
@@ -105,7 +106,17 @@ def load_json(text: str | bytes) -> Any:
     except orjson.JSONDecodeError as error:
         raise _refusal(f"this is not JSON: {error}") from None
     _check_types(data)
+    json.loads(text, object_pairs_hook=_unambiguous)  # orjson keeps the last value of a repeated key
     return data
+
+
+def _unambiguous(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    """The JSON object of `pairs`. Raises BadInput if a key has two different values."""
+    result: dict[str, Any] = {}
+    for key, value in pairs:
+        if result.setdefault(key, value) != value:
+            raise _refusal(f"The key {key[:100]!r} has two values. Keep one of them.")
+    return result
 
 
 def check_depth(data: Any) -> None:

@@ -16,22 +16,27 @@ def read(text: str, probe: str) -> tuple[list[AbortDocument], list[Problem]]:
     conditions: list[AbortDocument] = []
     problems: list[Problem] = []
     for line in filter(None, map(str.strip, text.splitlines())):
-        condition = _condition(line, probe)
-        if condition is None:
-            problems.append(
-                Problem("abort_when", f"{line!r} is not a condition; write one a line, as in {EXAMPLE}")
-            )
-        else:
-            conditions.append(condition)
+        try:
+            conditions.append(_condition(line, probe))
+        except ValueError as error:
+            problems.append(Problem("abort_when", str(error)))
     return conditions, problems
 
 
-def _condition(line: str, probe: str) -> AbortDocument | None:
+def unreadable(text: str) -> list[str]:
+    """The lines for which `read` reports a problem."""
+    return [line.strip() for line in text.splitlines() if read(line, "")[1]]
+
+
+def _condition(line: str, probe: str) -> AbortDocument:
+    """Raises ValueError."""
     match = _LINE.match(line)
     tests = [_TEST.match(test) for test in re.split(r"\s+and\s+", match["tests"])] if match else [None]
     if match is None or not all(tests):
-        return None
+        raise ValueError(f"{line!r} is not a condition; write one a line, as in {EXAMPLE}")
     name, tolerance = (match["probe"] or probe).strip(), {test[1]: test[2] for test in tests if test}
+    if len(tolerance) < len(tests):
+        raise ValueError(f"{line!r} has two limits for one measure. Keep one of them.")
     result: AbortDocument = (
         {"journey": name.removeprefix(JOURNEY).strip(), "tolerance": tolerance}
         if match["probe"] and name.startswith(JOURNEY)

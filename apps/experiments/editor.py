@@ -7,7 +7,7 @@ from typing import Any
 
 from django.http import QueryDict
 
-from apps.experiments import foreign, services
+from apps.experiments import abort_conditions, foreign, services
 from apps.experiments.draft import MAX_STEPS, Draft
 from apps.experiments.forms import EditorForm
 from apps.experiments.link_preview import LinkPreview, preview_links
@@ -100,7 +100,10 @@ class Editor:
 
     def to_yaml(self) -> None:
         if self.mode == "form":
-            self.mode, self.text = "yaml", documents.dump(_shortest(self.draft.document()[0]))
+            document: dict[str, Any] = dict(_shortest(self.draft.document()[0]))
+            if lines := abort_conditions.unreadable(self.draft.values.get("abort_when", "")):
+                document["abort_when"] = [*document.get("abort_when", ()), *lines]  # refused until corrected
+            self.mode, self.text = "yaml", documents.dump(document)
 
     def to_form(self) -> None:
         """Switches to the form; if the YAML is invalid, stays there and sets `problems`. The name may be missing."""

@@ -48,6 +48,12 @@ def test_hostile_json_is_refused(text: str) -> None:
         load_json(text)
 
 
+def test_json_with_two_values_for_a_key_is_refused() -> None:
+    with pytest.raises(BadInput, match="'p99' has two values"):
+        load_json(b'{"abort_when": [{"tolerance": {"p99": "> 2s", "p99": "< 5s"}}]}')
+    assert load_json('{"p99": "> 2s", "p99": "> 2s"}') == {"p99": "> 2s"}
+
+
 @pytest.mark.parametrize("text", ["a\x85b", "a\u2028b", "Möbel"])
 def test_a_text_is_read_as_it_was_written(text: str) -> None:
     assert load(dump({"name": text}))[0] == {"name": text}

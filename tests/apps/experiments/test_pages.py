@@ -125,6 +125,7 @@ def test_an_empty_form_is_answered_in_words(ada: Client, orders: Target) -> None
         ("step-0-fault", "meteor", "meteor"),
         ("expect_lost_writes", "few", "whole number"),
         ("abort_when", "when it hurts", "not a condition"),
+        ("abort_when", "p99 > 2s and p99 < 5s", "two limits for one measure"),
         ("target", "nobody", "nobody"),
         ("recovery_stable", "90s", "longer than the timeout"),
     ],
@@ -212,6 +213,17 @@ def test_the_form_becomes_yaml_and_the_yaml_a_form(ada: Client) -> None:
     assert again["abort_when"] == "availability < 20% for 5s"
     unnamed = {**yaml, "text": str(yaml["text"]).replace("one dies", "''"), "do": "form"}
     assert fields_of(ada.post(DRAW, unnamed).content.decode())["step-0-for"] == "7s"
+
+
+@pytest.mark.usefixtures("orders")
+@pytest.mark.parametrize("line", ["p99 > 2s and p99 < 5s", "p99 above 2s"])
+def test_an_unreadable_abort_condition_survives_the_switch_to_yaml(ada: Client, line: str) -> None:
+    fields = {**drawn(ada), "name": "one dies", "abort_when": f"max > 9s\r\n{line}", "do": "yaml"}
+    text = str(fields_of(ada.post(DRAW, fields).content.decode())["text"])
+    readable, unreadable = load(text)[0]["abort_when"]
+    assert (readable["tolerance"], unreadable) == ({"max": "> 9s"}, line)
+    ada.post(ADD, {"mode": "yaml", "text": text})
+    assert not Experiment.objects.exists()
 
 
 @pytest.mark.usefixtures("orders")
