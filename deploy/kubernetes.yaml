@@ -29,7 +29,12 @@ spec:
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
-metadata: {name: chaosboard, namespace: chaosboard}
+metadata:
+  name: chaosboard
+  namespace: chaosboard
+  annotations:  # for large uploads and long requests; another controller needs its own
+    nginx.ingress.kubernetes.io/proxy-body-size: 2g
+    nginx.ingress.kubernetes.io/proxy-read-timeout: "3600"
 spec:
   tls: [{hosts: [chaosboard.example.com], secretName: chaosboard-tls}]
   rules:

@@ -98,6 +98,15 @@ def test_the_released_files_are_what_the_chart_makes_of_their_values() -> None:
     assert {key: text for key, text in typed.items() if text}.items() <= made.items()
 
 
+def test_the_ingress_allows_large_uploads_and_long_requests_beside_other_annotations() -> None:
+    own = {"cert-manager.io/cluster-issuer": "acme"}
+    objects = rendered({"ingress": {"host": "chaosboard.example.com", "annotations": own}})
+    assert one(objects, "Ingress")["metadata"]["annotations"] == own | {
+        "nginx.ingress.kubernetes.io/proxy-body-size": "2g",
+        "nginx.ingress.kubernetes.io/proxy-read-timeout": "3600",
+    }
+
+
 def test_the_rights_are_those_of_the_released_roles() -> None:
     roles = {
         role["metadata"]["name"].removeprefix("chaosboard-"): role["rules"]

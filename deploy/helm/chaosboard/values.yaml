@@ -58,7 +58,9 @@ ingress:
   host: ""  # for example chaosboard.example.com; without one, use kubectl port-forward
   className: ""
   tlsSecret: ""
-  annotations: {}
+  annotations:  # ingress-nginx would allow 1 MB and 60 s. For another controller, add its own annotations
+    nginx.ingress.kubernetes.io/proxy-body-size: 2g  # recordings and operation histories
+    nginx.ingress.kubernetes.io/proxy-read-timeout: "3600"  # proving a journey takes minutes
   proxies: 10.0.0.0/8  # where the pods of your ingress controller are
 
 # Any of docs/settings.md, as in {TIME_ZONE: Europe/Berlin}, and names of Secrets with more of them.
