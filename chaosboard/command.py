@@ -4,7 +4,7 @@ import os
 import sys
 from pathlib import Path
 
-from engine import VERSION, crash
+from engine import VERSION, _terminal, crash
 from engine.installation import INSTALLED
 
 OF_BOARD = {
@@ -35,6 +35,7 @@ def main() -> int:
         from engine.proxy.exec.wrapper import main as execute
 
         return execute(arguments)
+    _terminal.protect()
     if INSTALLED and (entries := os.environ.get("PYTHONPATH")):  # child processes start in another directory
         os.environ["PYTHONPATH"] = os.pathsep.join(map(os.path.abspath, entries.split(os.pathsep)))
     if name == "assess" and (for_service := _of_stored_service(arguments)):

@@ -2,16 +2,18 @@
 
 import os
 import sys
+from typing import Any
 
 from chaosboard import fast_halt
 from chaosboard.paths import STATE
-from engine import utf8_mode
+from engine import _terminal, utf8_mode
 from engine.installation import MANAGE
 from engine.state import keep_private
 
 
 def main(argv: list[str]) -> None:
     """`argv` begins with the program's name, as usage lines show it."""
+    _terminal.protect()
     os.environ.setdefault("DJANGO_SETTINGS_MODULE", "chaosboard.settings")
     keep_private(STATE)
     if argv[1:2] == ["halt"]:
@@ -19,11 +21,24 @@ def main(argv: list[str]) -> None:
     from django.core.management import execute_from_command_line
     from django.db import OperationalError
 
+    _keep_colors()
     try:
         execute_from_command_line(argv)
     except OperationalError as error:
         why = str(error).partition("\n")[0]
         sys.exit(f"Can't use the database: {why}. Check DATABASE_URL, and run `{MANAGE} migrate`.")
+
+
+def _keep_colors() -> None:
+    """Lets Django's colors pass the protected streams, but no control character of the colored text."""
+    from django.utils import termcolors
+
+    colorize = termcolors.colorize
+
+    def colorize_escaped(text: object = "", opts: Any = (), **colors: Any) -> str:
+        return _terminal.trusted(colorize(_terminal.escape(str(text or "")), opts, **colors))
+
+    termcolors.colorize = colorize_escaped
 
 
 if __name__ == "__main__":

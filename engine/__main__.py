@@ -2,7 +2,7 @@
 
 import sys
 
-from engine import _tracing, utf8_mode
+from engine import _terminal, _tracing, utf8_mode
 from engine.crash import BAD_INPUT, CRASHED, exit_inconclusive, usage_as_bad_input
 from engine.garbage import collect_seldom
 
@@ -13,6 +13,7 @@ if __name__ == "__main__" and sys.argv[1:2] == ["exec"]:  # it lives as long as 
 
 if __name__ == "__main__":
     utf8_mode.ensure()
+    _terminal.protect()
     exit_inconclusive()
     collect_seldom()  # before the imports, which then take a quarter less time
 

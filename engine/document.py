@@ -236,8 +236,9 @@ def _walk(node: yaml.Node, path: str, lines: Lines) -> None:
 def dump(data: Any) -> str:
     options: dict[str, Any] = {"sort_keys": False, "default_flow_style": None, "width": 100}
     text: str = yaml.safe_dump(data, allow_unicode=True, **options)
-    # PyYAML writes U+0085 as it is, and reads it as a line break.
-    return str(yaml.safe_dump(data, **options)) if "\x85" in text else text
+    # PyYAML writes U+0085 as it is, and reads it as a line break. A command can't print overrides of direction.
+    needs_escapes = re.search(r"[\x85\u202a-\u202e\u2066-\u2069]", text)
+    return str(yaml.safe_dump(data, **options)) if needs_escapes else text
 
 
 def line_of(lines: Lines, where: str) -> int | None:

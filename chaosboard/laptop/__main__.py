@@ -9,7 +9,7 @@ from chaosboard.paths import STATE
 from chaosboard.supervisor import preparation
 from chaosboard.supervisor.board import Board, say
 from chaosboard.supervisor.preparation import CannotStart
-from engine import utf8_mode
+from engine import _terminal, utf8_mode
 from engine.errors import EngineError
 from engine.host import container_flags
 from engine.inspection.sources.processes import PORTS
@@ -38,6 +38,7 @@ def main() -> int:
 
 if __name__ == "__main__":
     utf8_mode.ensure()
+    _terminal.protect()
     try:
         sys.exit(main())
     except (CannotStart, EngineError) as error:

@@ -8,7 +8,7 @@ from chaosboard import environment
 from chaosboard.paths import STATE
 from chaosboard.supervisor.board import Board
 from chaosboard.supervisor.preparation import CannotStart
-from engine import utf8_mode
+from engine import _terminal, utf8_mode
 
 
 def parser_of(prog: str) -> argparse.ArgumentParser:
@@ -47,4 +47,5 @@ def main() -> int:
 
 if __name__ == "__main__":
     utf8_mode.ensure()
+    _terminal.protect()
     sys.exit(main())

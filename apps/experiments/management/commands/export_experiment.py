@@ -6,6 +6,7 @@ from django.core.management.base import BaseCommand, CommandError, CommandParser
 from apps.experiments.foreign import to_chaos_toolkit
 from apps.experiments.models import Experiment
 from apps.experiments.services import export_experiment
+from engine import _terminal, document
 from engine.errors import EngineError
 
 
@@ -23,7 +24,10 @@ class Command(BaseCommand):
         if experiment is None:
             raise CommandError(f"there is no experiment called {name!r}", returncode=3)
         if not chaostoolkit:
-            self.stdout.write(export_experiment(experiment), ending="")
+            text = export_experiment(experiment)
+            if _terminal.escape(text) != text:  # YAML reads escapes only within double quotes
+                text = document.dump(document.load(text)[0])
+            self.stdout.write(text, ending="")
             return
         try:
             self.stdout.write(json.dumps(to_chaos_toolkit(experiment), indent=2, ensure_ascii=False))

@@ -40,7 +40,7 @@ class Command(BaseCommand):
         os.chdir(ROOT)  # a worker of Celery imports from the current directory first
         remote.begin(state)
         with _alone(state, name):
-            worker = f"worker -l INFO -Q {agents.queue(name)} -n agent@{name} -P threads"
+            worker = f"--no-color worker -l INFO -Q {agents.queue(name)} -n agent@{name} -P threads"
             limits = f"-c {remote.MAX_PARALLEL} --without-gossip --without-mingle --without-heartbeat"
             # Nothing that other workers share, so that a login for its own queue is enough: see docs/drivers.md
             current_app.conf.update(
