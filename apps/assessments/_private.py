@@ -6,7 +6,7 @@ from engine.assessment import rules
 from engine.json_object import Json
 
 WITHHELD = "Only the team of the service sees its logs and code."
-LISTS = ("findings", "unconfirmed", "fixed")  # the keys of a report that hold findings
+LISTS = ("findings", "unconfirmed", "fixed", "still_open")  # the keys of a report that hold findings
 
 
 def of_report(stored: Json, seen: Collection[str]) -> Json:

@@ -1,21 +1,29 @@
 """A report as SARIF 2.1.0, which puts findings at their lines in a pull request."""
 
+import hashlib
 import inspect
 import json
 import re
 import subprocess
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import Self
 from urllib.parse import quote
 
+from engine import VERSION
 from engine.assessment import rules
+from engine.assessment._markup import one_line
 from engine.assessment.result import Finding, Report
 from engine.json_object import Json
+from engine.text import shorten
 
 SCHEMA = "https://json.schemastore.org/sarif-2.1.0.json"
 GIT_TIMEOUT = 20  # seconds
+MAX_DESCRIPTION = 512  # characters; GitHub takes 1,024, and escaping may double them
+INCOMPLETE = "The assessment is incomplete, so findings may be missing."
+STILL_OPEN = "From the baseline: no run has ruled it out."
 
 
 @dataclass(frozen=True)
@@ -67,15 +75,41 @@ def _git(directory: Path, *arguments: str) -> str:
 
 
 def sarif(report: Report, checkout: Checkout | None = None) -> str:
-    """Has the cause of each finding, but no excerpts."""
-    kinds = {finding.kind: finding for finding in report.findings}
+    """Has the cause of each finding, but no excerpts.
+
+    GitHub closes each alert that a file lacks, and ignores the file of an unsuccessful execution. So open findings of
+    the baseline are repeated, and only an incomplete assessment without findings counts as unsuccessful.
+    """
+    is_successful = report.complete or bool(report.findings)
+    findings = (*report.findings, *report.still_open) if is_successful else ()
+    kinds = {finding.kind: finding for finding in findings}
+    driver = {"name": "chaosboard", "version": VERSION, "rules": list(map(_rule, kinds.values()))}
+    warnings = [{"level": "warning", "message": _message(text)} for text in _gaps(report)]
     run = {
-        "tool": {"driver": {"name": "chaosboard", "rules": list(map(_rule, kinds.values()))}},
+        "tool": {"driver": driver},
         "automationDetails": {"id": f"chaosboard/{report.entry}/"},
-        "invocations": [{"executionSuccessful": report.complete}],
-        "results": [_result(finding, report, checkout or Checkout()) for finding in report.findings],
+        "invocations": [{"executionSuccessful": is_successful, "toolExecutionNotifications": warnings}],
+        "results": [_result(finding, report, checkout or Checkout()) for finding in findings],
     }
     return json.dumps({"$schema": SCHEMA, "version": "2.1.0", "runs": [run]}, indent=2) + "\n"
+
+
+def _gaps(report: Report) -> Iterator[str]:
+    if not report.complete:
+        yield INCOMPLETE
+    for gap in report.not_tested:
+        subject = ", ".join(filter(None, dict.fromkeys([gap.service, gap.dependency, gap.question])))
+        yield f"Not tested ({subject}): {gap.reason} {gap.remedy}".rstrip()
+
+
+def _text(text: str) -> Json:
+    """Single braces would make a placeholder."""
+    return {"text": text.replace("{", "{{").replace("}", "}}")}
+
+
+def _message(text: str) -> Json:
+    """Brackets would make a link."""
+    return _text(re.sub(r"[\\\[\]]", r"\\\g<0>", one_line(text)))
 
 
 def _rule(finding: Finding) -> Json:
@@ -83,25 +117,32 @@ def _rule(finding: Finding) -> Json:
     description = (is_known and inspect.getdoc(rules.named(finding.kind))) or finding.title
     return {
         "id": finding.kind,
-        "shortDescription": {"text": finding.title},
-        "fullDescription": {"text": description.partition("\n\n")[0]},
-        "help": {"text": description},
+        "shortDescription": _text(shorten(finding.title, MAX_DESCRIPTION)),
+        "fullDescription": _text(shorten(description.partition("\n\n")[0], MAX_DESCRIPTION)),
+        "help": _text(description),
         "properties": {"tags": ["reliability"]},
     }
 
 
 def _result(finding: Finding, report: Report, checkout: Checkout) -> Json:
     file, line = checkout.place(finding)
-    message = " ".join(filter(None, [finding.text, finding.cause, f"{finding.fix_label}: {finding.fix}"]))
+    sentences = [
+        finding.text or f"{finding.title}.",
+        finding.cause,
+        f"{finding.fix_label}: {finding.fix}" if finding.fix else "",
+        STILL_OPEN if finding in report.still_open else "",
+    ]
+    digest = hashlib.sha256(finding.key.encode(errors="replace")).hexdigest()[:16]
     uri = f"file://{quote(file)}" if file.startswith("/") else quote(file)
     return {
         "ruleId": finding.kind,
         "level": "error" if report.fails_on(finding) else "note" if finding.is_risk else "warning",
-        "message": {"text": re.sub(r"[\\\[\]]", r"\\\g<0>", message)},  # brackets would make a link
+        "message": _message(" ".join(filter(None, sentences))),
         "locations": [
             {"physicalLocation": {"artifactLocation": {"uri": uri}, "region": {"startLine": line}}}
         ],
-        "partialFingerprints": {"findingKey/v1": finding.key},
+        # GitHub reads only the second. Its own hash of the line would merge the findings that share one.
+        "partialFingerprints": {"findingKey/v1": finding.key, "primaryLocationLineHash": f"{digest}:1"},
         **({} if finding.new is None else {"baselineState": "new" if finding.new else "unchanged"}),
         "properties": {
             name: finding.to_dict()[name] for name in ("class", "severity", "service", "dependency")

@@ -1,6 +1,7 @@
 """An earlier report as the baseline: only what it lacks is new."""
 
 import json
+import re
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -20,6 +21,7 @@ from engine.judge.journey_result import SLOWER, UNAFFECTED
 MAX_SIZE = 16 * 2**20  # bytes
 REMEDY = "Use a file that `assess --json` wrote."
 NEWLY_HARD = "Make {} answer without {} again, or write a new baseline if the change is intended."
+_LOCATION = re.compile(r".+:[1-9][0-9]{0,8}")
 
 
 class _Wrong(Exception):
@@ -93,6 +95,7 @@ def _finding(entry: dict[str, Any], place: str) -> Finding:
     if not service and not dependency:
         raise _Wrong(f"`{place}service` is missing")
     covers, duration = entry.get("covers"), entry.get("fault_duration")
+    location, fix, severity = str(entry.get("location")), entry.get("fix"), entry.get("severity")
     return Finding(
         kind,
         service,
@@ -107,6 +110,9 @@ def _finding(entry: dict[str, Any], place: str) -> Finding:
         effect=_text(entry, "effect", place),
         fault_duration=duration if isinstance(duration, int | float) else 0.0,
         class_=RISK if entry.get("class") == RISK else DEFECT,
+        location=location if location.isprintable() and _LOCATION.fullmatch(location) else None,
+        fix=fix if isinstance(fix, str) else "",
+        severity=severity if isinstance(severity, str) else kinds.LOW,
     )
 
 
@@ -147,7 +153,9 @@ def compared(report: Report, baseline: Report) -> Report:
     absent = [finding for finding in baseline.findings if finding.key not in present]
     fixed = [finding for finding in absent if any(cleared.closes(finding) for cleared in report.cleared)]
     gaps = (gap for finding in absent if finding not in fixed and (gap := _still_open(finding, report)))
-    report = replace(report, not_tested=(*report.not_tested, *gaps))
+    settled = {name for f in findings.values() for name in (f.key, *f.covers)} | {f.key for f in fixed}
+    still_open = {f.key: replace(f, new=False) for f in baseline.findings if f.key not in settled}
+    report = replace(report, not_tested=(*report.not_tested, *gaps), still_open=tuple(still_open.values()))
     ranked = sorted(
         findings.values(), key=lambda finding: (finding.is_risk, not finding.new, -finding.harm, finding.key)
     )

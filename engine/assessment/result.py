@@ -216,6 +216,7 @@ class Report(JsonObject):
     fail_on: Annotated[str, "findings, or defects where risks pass"] = FINDINGS
     pace: Annotated[str, "to what the load was lowered, and why; empty where it ran as planned"] = ""
     kinds: Annotated[tuple[KindState, ...], "one for each rule; empty in reports of earlier releases"] = ()
+    still_open: Annotated[tuple[Finding, ...], "of the baseline, neither found again nor ruled out"] = ()
 
     @property
     def coverage(self) -> str:
