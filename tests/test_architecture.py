@@ -13,7 +13,8 @@ from engine import ROOT
 GROUND = "the ground floor"
 FLOORS = (  # the rooms of engine/, lowest first; a room imports lower floors only, and a floor's rooms not one another
     {GROUND},
-    {"history", "kinds", "wire", "_frames"},
+    {"_secrets"},
+    {"history", "kinds", "wire", "_frames", "_terminal"},
     {"target", "specs", "workloads", "extras"},
     {"host", "checkers"},
     {"clients", "proxy"},
@@ -21,7 +22,7 @@ FLOORS = (  # the rooms of engine/, lowest first; a room imports lower floors on
     {"drivers"},
     {"faults", "probes", "journeys", "collectors"},
     {"inspection", "experiment", "undo"},
-    {"judge", "exchange"},
+    {"judge", "exchange", "_upgrade"},
     {"assessment"},
     {"run"},
     {"__main__"},

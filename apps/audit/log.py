@@ -15,10 +15,11 @@ from django.db import transaction
 
 from apps.audit.models import Entry
 from apps.audit.origin import Origin, origin
+from engine import _secrets
 
 Changes = dict[str, list[Any]]  # for each changed value: before, after
-HIDDEN = "••••"
-SECRET_NAMES = re.compile(r"auth|cookie|token|secret|password|passwd|api.?key", re.IGNORECASE)
+HIDDEN = _secrets.HIDDEN
+SECRET_NAMES = _secrets.HEADER_WORDS
 LOGIN_IN_ADDRESS = re.compile(r"(?<=://)[^/@\s]+(?=@)")
 MAX_SYSLOG = 8000  # bytes of a message; many receivers cut longer ones
 
@@ -76,7 +77,11 @@ def _shown(value: Any, where: str) -> Any:
         return [_shown(part, where) for part in value]
     if not isinstance(value, str) or not value:
         return value
-    if value.startswith("sealed:") or SECRET_NAMES.search(where.rpartition(".")[2]):
+    name = where.rpartition(".")[2]
+    is_named = (
+        _secrets.is_secret_field if value.startswith(("/", "~/")) else _secrets.is_secret_header
+    )  # a key's file
+    if value.startswith("sealed:") or is_named(name):
         return HIDDEN
     return LOGIN_IN_ADDRESS.sub(HIDDEN, value)
 

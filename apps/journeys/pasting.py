@@ -12,7 +12,6 @@ from engine.exchange.journeys import Call, Paste, finding, proposal
 from engine.exchange.journeys.draft import OF_THE_CLIENT
 from engine.exchange.journeys.proposal import Proposal
 from engine.target import Target as EngineTarget
-from engine.wire.words import without_secrets
 
 MAX_OFFERED = 2000  # requests
 
@@ -47,7 +46,7 @@ def lean(call: Call) -> Call:
 
 def shown(call: Call) -> str:
     """The path for a list of requests."""
-    path = without_secrets(call.path) if call.origin else call.path.partition("?")[0]
+    path = call.masked(call.path if call.origin else call.path.partition("?")[0])
     return path.replace("{{", "{").replace("}}", "}")
 
 

@@ -14,7 +14,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 from apps.notifications.message import board
 from engine import credentials
-from engine._masking import masked_everywhere
+from engine._secrets import masked_everywhere
 from engine.errors import BadInput, Problem
 from engine.wire import reach
 

@@ -40,6 +40,7 @@ from engine.inspection._calls import Dependency
 from engine.inspection._failover import Failover, failover_of
 from engine.json_object import Json
 from engine.target import WORKER, Target
+from engine.wire.words import without_secrets
 
 Allow = Callable[[Json], object]
 START_AND_END = 7.0  # seconds of a run before its baseline and after its recovery
@@ -92,7 +93,7 @@ def plan(
                 len(s.nodes),
                 s.depends_on,
                 s.optional,
-                s.connection.path,
+                without_secrets(s.connection.path),
                 *planner.failovers[s.name],
                 has_driver=any(node.control for node in s.nodes),
                 port_only=s.connection.port_only,

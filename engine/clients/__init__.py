@@ -11,9 +11,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import ClassVar, Self
 
+from engine import credentials
+from engine._secrets import sealed_path
 from engine.calls import Answer, Call, DataSpec, Place
+from engine.json_object import Json
+from engine.parameters import parameters
 from engine.registry import Registry
 from engine.target import Target
+from engine.target.connection import sealed
 from engine.wire import NotSent, WireError
 
 LIFETIME = 24 * 3600  # seconds after which a system deletes the data of a load process that died
@@ -126,3 +131,25 @@ class Client(ABC):
 
 
 REGISTRY: Registry[Client] = Registry(__name__, Client, "client", family="clients")  # type: ignore[type-abstract]  # the family's base
+
+
+def sealed_options(options: Json) -> Json:
+    """Seals the logins among a workload's client options, before it is known which client reads them.
+
+    An option that a plug-in's client takes as plain text stays as it is.
+    """
+    found: Json = {}
+    for name, value in options.items():
+        if name == "password" and isinstance(value, str):
+            found[name] = credentials.seal(value)
+        elif name == "headers" and isinstance(value, dict):
+            found[name] = value | {
+                key: text for key, text in sealed(value).items() if text != str(value[key])
+            }
+        elif name in ("read", "write", "remove") and isinstance(value, str):
+            found[name] = sealed_path(value)
+    if options | found == options:
+        return options
+    plug_ins = (client for kind, client in REGISTRY if kind not in REGISTRY.built_in())
+    plain = {each.name for client in plug_ins for each in parameters(client) if not each.secret}
+    return options | {name: value for name, value in found.items() if name not in plain}

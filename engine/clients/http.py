@@ -5,6 +5,7 @@ from typing import Any, ClassVar
 
 import orjson
 
+from engine._secrets import revealed_path, sealed_path
 from engine.calls import Answer, Call, DataSpec
 from engine.clients import Client, Dataset, Failed, Unknown
 from engine.clients._http_templates import fill_body, fill_path, find
@@ -57,6 +58,7 @@ class Http(Client):
             template = path + self.body if name == "write" else path
             if getattr(self, name) and "{key}" not in template:
                 raise ValueError(f"{name} must name the {{key}}, as in GET /kv/{{key}}")
+            object.__setattr__(self, name, sealed_path(getattr(self, name)))
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
         return _Dataset(target, use, self, kept="" if self.remove else KEPT)
@@ -116,6 +118,8 @@ class _Session(HttpSession):
 
     def __post_init__(self) -> None:
         self.headers = {**self.target.connection.request_headers(), **revealed(self.dataset.client.headers)}
+        client = self.dataset.client
+        self.requests = {line: revealed_path(line) for line in (client.read, client.write, client.remove)}
 
     def host(self, node: Pool) -> str:
         return self.target.connection.host or f"{node.host}:{node.port}"
@@ -152,7 +156,9 @@ class _Session(HttpSession):
         if value is not None:
             dataset.matched = True
         elif not dataset.is_absent(key, answer):
-            shown = excerpt(text, self.headers) or "an empty answer"
+            shown = (
+                (excerpt(text, self.headers) or "an empty answer") if self.target.quotable else "the answer"
+            )
             raise Failed(f"the value path matches nothing: {client.value} in {shown}")
         return Answer(self._parse(value), self._version(answer))
 
@@ -169,11 +175,12 @@ class _Session(HttpSession):
         return int(text) if text.isdecimal() else None
 
     def error(self, answer: Response) -> str:
-        return f"status {answer.status}: {error_of(answer.text.encode(), self.headers)}".removesuffix(": ")
+        words = error_of(answer.text.encode(), self.headers) if self.target.quotable else ""
+        return f"status {answer.status}: {words}".removesuffix(": ")
 
     async def ask(self, request: str, key: str, value: Any = "", body: str = "") -> Response:
         """`request` and `body` are templates."""
-        method, _, path = request.partition(" ")
+        method, _, path = self.requests[request].partition(" ")
         values = {"key": key, "value": value}
         kind = next((text for name, text in self.headers.items() if name.lower() == "content-type"), "")
         path, body = fill_path(path, values), fill_body(body, values, kind)

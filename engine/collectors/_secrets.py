@@ -8,7 +8,7 @@ from contextlib import suppress
 import psutil
 
 from engine import credentials
-from engine._masking import Masker, secrets_in
+from engine._secrets import Masker, secrets_in
 from engine.drivers._logs.node import main_pid
 from engine.errors import EngineError
 from engine.target import Node
@@ -25,7 +25,7 @@ def revealed(document: object) -> Iterator[str]:
         for stored in (document, *_REFERENCE_IN_TEXT.findall(document)):
             if stored.startswith(credentials.REFERENCES):
                 with suppress(EngineError, ValueError):
-                    secret = credentials.reveal(stored).strip("\0\r\n")
+                    secret = credentials.reveal(stored).strip("\0\1\2\r\n")
                     yield secret
                     yield re.sub(r"^(?:Bearer |Basic |Token |\w+[:=](?=.{6}))", "", secret)
 

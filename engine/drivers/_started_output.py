@@ -4,7 +4,7 @@ import contextlib
 from collections.abc import Sequence
 from pathlib import Path
 
-from engine._masking import Masker, secrets_in
+from engine._secrets import Masker, secrets_in
 
 MAX_KEPT = 65_536  # bytes at the end of the file
 

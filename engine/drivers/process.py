@@ -158,9 +158,10 @@ class Process(FoundProcess):
             try:
                 self.stop(self.capture(node), grace=5.0)
             except Unreachable:
-                keep_masked_end(output, self.command)
-            else:
-                output.unlink(missing_ok=True)
+                if node.quotable:
+                    keep_masked_end(output, self.command)
+                    return
+            output.unlink(missing_ok=True)
 
     def why_not_offered(self, capability: type) -> str:
         return cgroups.why_not_available() if capability is Limit else ""

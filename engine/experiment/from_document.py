@@ -5,6 +5,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
 
+from engine.clients import sealed_options
 from engine.errors import BadInput, Problem, suggest
 from engine.experiment import _turns
 from engine.experiment.journey_reader import JourneyReader
@@ -275,7 +276,7 @@ class ExperimentReader(Reader):
             self.bad(place, "A command is no workload. Write load: {command: [k6, run, test.js]}.")
             return None
         built = self.part(lambda: build(WORKLOADS.get(kind, place), data[kind], place), place)
-        return (kind, built) if built else None
+        return (kind, replace(built, client=sealed_options(built.client))) if built else None
 
     def load(self, raw: object) -> LoadCommand | None:
         return None if raw is None else self.part(lambda: build(LoadCommand, raw, "load"), "load")

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import IO
 
 from engine import credentials, state
-from engine._masking import Masker
+from engine._secrets import Masker
 from engine.errors import Refused
 from engine.host.code_variables import runs_code
 from engine.parameters import param

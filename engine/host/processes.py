@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 
 import psutil
 
-from engine._masking import Masker
+from engine._secrets import HEADER_WORDS, Masker
 from engine.errors import Refused, Unreachable
 from engine.host import _snapshot, ports
 from engine.state import PART
@@ -34,7 +34,7 @@ KILL_TIMEOUT = 5.0  # seconds for a killed process to be gone
 SIGNAL_TIMEOUT = 1.0  # seconds for a process to end by another signal, which it may ignore
 EXEC_TIMEOUT = 1.0  # seconds for a new process to have a command line
 LISTENERS_TTL = 0.2  # seconds for which the listening processes stay known
-_SECRET_ARGUMENT = re.compile(r"([\w-]*(?:pass|secret|token|auth|key)[\w-]*[= ])(?!-)\S+", re.IGNORECASE)
+_SECRET_ARGUMENT = re.compile(rf"([\w-]*(?:{HEADER_WORDS.pattern})[\w-]*[= ])(?!-)\S+", re.IGNORECASE)
 _LISTS_CHILDREN = Path("/proc/thread-self/children").exists()
 _lock = threading.Lock()
 _known: tuple[float, dict[int, set[int]]] = (-1.0, {})  # when they were looked up, and their pids by port

@@ -5,6 +5,7 @@ import re
 from enum import IntEnum
 
 from engine import kinds
+from engine._secrets import revealed_path
 from engine.target import split_address
 from engine.target.connection import Connection
 from engine.wire import WireError, haproxy
@@ -60,7 +61,7 @@ async def kind_shown(address: str, connection: Connection) -> str:
     signs = {name: kind.front_page for name, kind in kinds.every() if kind.front_page}
     if not signs:
         return ""
-    front = await _page(address, connection, connection.path or "/")
+    front = await _page(address, connection, revealed_path(connection.path) or "/")
     return next((name for name, sign in signs.items() if re.search(sign, front.head + front.body)), "")
 
 

@@ -94,7 +94,7 @@ class FirstFailures:
             "began": began,
             "ended": ended,
             "node": self._node_at(trail.origin) if trail.origin else "",
-            "text": trail.text(line, error, secrets),
+            "text": trail.text(line, error, secrets) if player.sites.quotable else trail.outline(line, error),
             "trace_id": trail.sent_trace_id,
         }
 

@@ -7,8 +7,8 @@ from urllib.parse import parse_qsl, unquote, urljoin, urlsplit
 
 from selectolax.lexbor import LexborNode
 
+from engine._secrets import is_password
 from engine.journeys import Request, _html
-from engine.journeys._secret_fields import is_password
 from engine.wire.http_body import Response
 
 _PASSWORD_FIELD = re.compile(rb"""(?i)=\s*["']?password\b""")

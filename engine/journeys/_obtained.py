@@ -10,7 +10,7 @@ import select
 import threading
 from collections import OrderedDict
 
-from engine._masking import plain_part
+from engine._secrets import plain_part
 
 KEPT = 1000  # the latest secrets of logins, and as many of steps
 

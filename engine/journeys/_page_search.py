@@ -54,8 +54,7 @@ class PageSearch:
             name: templates.in_url(first[name]).decode()
             for name in templates.names(request.url)
             if name in first and name not in {*lasting, *self._of_pass, "uuid"}
-            if not templates.SECRET_FIELD.search(name)
-            and all(p.get(name) == first[name] for p in self._passes)
+            if not templates.is_secret_field(name) and all(p.get(name) == first[name] for p in self._passes)
         }
         url = templates.filled(request.url, shared)
         if request.method != "GET" or {*templates.names(url)} - lasting - self._of_pass:

@@ -13,6 +13,7 @@ PATIENCE = 70.0  # seconds that a run waits for a limiter: the usual window is a
 MAX_PAUSE = 16.0  # seconds
 MAX_WAIT = 366 * 86400.0  # seconds; a larger number in a header is a point in time
 _LIMITED = re.compile(r"429|(403|503).*(rate.?limit|too many requests|throttl)", re.IGNORECASE)
+_NGINX_PAGE = "Service Temporarily Unavailable"
 _RESETS = ("ratelimit-reset", "x-ratelimit-reset", "x-rate-limit-reset")
 
 
@@ -31,7 +32,12 @@ def is_unavailable(error: str) -> bool:
 
 def may_be_limited(error: str) -> bool:
     """Also true of nginx's own page for 503, with which `limit_req` answers by default."""
-    return is_limited(error) or (is_unavailable(error) and "Service Temporarily Unavailable" in error)
+    return is_limited(error) or (is_unavailable(error) and _NGINX_PAGE in error)
+
+
+def telling_words(words: str) -> str:
+    """Returns only the fixed phrase by which an answer shows a rate limit, for a service that may not be quoted."""
+    return "rate limit" if _LIMITED.match(f"503 {words}") else _NGINX_PAGE if _NGINX_PAGE in words else ""
 
 
 def retry_after(answer: Response) -> float:

@@ -18,7 +18,7 @@ class Destination:
         plain = unquote(templates.PLACEHOLDER.sub("*", pattern))
         self._pattern = plain.replace("[", "[[]").replace("?", "[?]")
 
-    def why_not(self, answer: Response, url: str) -> str:
+    def why_not(self, answer: Response, url: str, *, quotable: bool = True) -> str:
         """`answer` is the last one to the request for `url`. Returns "" if it came by such a redirect."""
         first = answer.redirects[0] if answer.redirects else answer
         if first.status not in REDIRECTS or not first.location:
@@ -30,4 +30,5 @@ class Destination:
             query = f"?{parts.query}" if self._has_query else ""
             if fnmatchcase(unquote(f"{host}{parts.path or '/'}{query}"), self._pattern):
                 return ""
-        return f"redirected to {first.location.partition('?')[0][:100]!r}, not to {self._written}"
+        page = repr(first.location.partition("?")[0][:100]) if quotable else "another page"
+        return f"redirected to {page}, not to {self._written}"

@@ -82,7 +82,7 @@ def traces(journey: Journey, passes: Sequence[Values]) -> list[Trace]:
     for name, source in (pair for step in journey.steps[first:] for pair in step.keep.items()):
         kept = [values.get(name) for values in passes]
         ids = tuple(str(value) for value in kept if isinstance(value, str | int))
-        is_secret = source.startswith("cookie:") or templates.SECRET_FIELD.search(f"{name} {source}")
+        is_secret = source.startswith("cookie:") or any(map(templates.is_secret_field, (name, source)))
         if len(set(ids)) == len(passes) and not is_secret and all(re.fullmatch(r"[\w.:-]+", i) for i in ids):
             found.append(Trace(ids, name))
     return found

@@ -7,8 +7,7 @@ import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from engine._masking import MASK, Masker, masked_query
-from engine._secret_shapes import is_secret
+from engine._secrets import MASK, Masker, is_secret_header, masked_url
 from engine.journeys import keeping
 from engine.journeys.sites import Origin
 from engine.wire.http_body import Response
@@ -58,7 +57,7 @@ class Trail:
         """The request and its answer, masked and bounded. `line` stands for a request that was never sent."""
         mask = Masker({*secrets, *self.secrets, *header_secrets(self.request, self.answer)})
         sent = self.request.partition(b" HTTP/1.1\r\n")[0].decode(errors="replace")
-        lines, body = [masked_query(mask(sent or line))], ""
+        lines, body = [masked_url(mask(sent or line))], ""
         if self.answer:
             status = self.answer.head.partition(b"\n")[0].partition(b" ")[2]
             lines.append(mask(status.decode(errors="replace")))
@@ -67,11 +66,16 @@ class Trail:
             lines.append(mask(error))
         return "\n".join([*(_start(line, MAX_LINE) for line in lines), _start(body, MAX_BODY)]).rstrip()
 
+    def outline(self, line: str, error: str) -> str:
+        """As `text`, without the answer's body and reason phrase, and without values of earlier answers in the path."""
+        outcome = error or (f"status {self.answer.status}" if self.answer else "")
+        return f"{_start(line, MAX_LINE)}\n{_start(outcome, MAX_LINE)}"
+
 
 def header_secrets(request: bytes, answer: Response | None) -> set[str]:
     """What a server may repeat in a body: the logins and cookies of a request and its answer."""
     pairs = keeping.headers(request.partition(b"\r\n\r\n")[0])
-    found = {value.rpartition(" ")[2] for name, value in pairs if is_secret(name)}
+    found = {value.rpartition(" ")[2] for name, value in pairs if is_secret_header(name, value)}
     lines = [value for name, value in pairs if name.lower() == "cookie"]
     lines += [line.decode(errors="replace").partition(";")[0] for line in (answer.cookies if answer else ())]
     found |= {value for line in lines for value in keeping.cookie_values(line).values()}

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 
 import orjson
 
+from engine._secrets import HEADER_WORDS
 from engine.clock import NS, now_ns
 from engine.errors import EngineError
 from engine.journeys import (
@@ -97,7 +98,7 @@ class EffectReader:
                 if step.url.startswith("/") and not step.service
                 for name, value in step.headers.items()
                 if name.lower() not in own
-                and (templates.names(value) or templates.SECRET_HEADER.search(name))
+                and (templates.names(value) or templates.has_secret(value) or HEADER_WORDS.search(name))
                 and set(templates.names(value)) <= set(player.kept_by_setup)
             }
             request = replace(request, headers=login | request.headers)

@@ -8,7 +8,7 @@ from typing import TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
-from engine._secret_shapes import CARD_ISSUER
+from engine._secrets import CARD_ISSUER
 from engine.clock import now_ns
 
 FIRST_INTEGER = 3 * 10**15  # above the time in microseconds; JavaScript is exact up to three times as much

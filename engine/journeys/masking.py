@@ -3,16 +3,15 @@
 import re
 from collections.abc import Iterable
 
-from engine import _masking
-from engine.journeys.templates import SECRET_HEADER
+from engine import _secrets
 
-MASK = _masking.MASK
-MIN_SECRET = _masking.MIN_SECRET
+MASK = _secrets.MASK
+MIN_SECRET = _secrets.MIN_SECRET
 
 
 def masked(text: str, secrets: Iterable[str]) -> str:
     """The text without the `secrets` in any of their escaped forms, and without the values of secret fields."""
-    return _masking.Masker(secrets)(text)
+    return _secrets.Masker(secrets)(text)
 
 
 def masked_header(name: str, value: str, secrets: Iterable[str]) -> str:
@@ -21,7 +20,7 @@ def masked_header(name: str, value: str, secrets: Iterable[str]) -> str:
         return re.sub(r"=[^;]*", f"={MASK}", value)
     if name.lower() == "set-cookie":
         return re.sub(r"=[^;]*", f"={MASK}", value, count=1)
-    if SECRET_HEADER.search(name) and name.lower() not in ("www-authenticate", "idempotency-key"):
+    if _secrets.is_secret_header(name, value):
         scheme = re.match(r"(Basic|Bearer|Token) ", value, re.IGNORECASE)
         return f"{scheme[0] if scheme else ''}{MASK}"
     return masked(value, secrets)

@@ -10,6 +10,7 @@ from urllib.parse import unquote, urljoin
 import orjson
 from jmespath.parser import ParsedResult
 
+from engine._secrets import is_secret_field, is_secret_header
 from engine.clock import now_ns
 from engine.errors import Refused
 from engine.journeys import MARKS, Request, _html, _multipart, _page_errors, _rate_limits, keeping, templates
@@ -20,7 +21,7 @@ from engine.journeys.expiry import REDIRECTS, Expiry, may_end_at_login, names_lo
 from engine.journeys.masking import masked
 from engine.journeys.patience import Patience
 from engine.journeys.sites import LOOPBACK, Endpoint, Site, Sites, split_url
-from engine.journeys.templates import SECRET_FIELD, SECRET_HEADER, Template, Values
+from engine.journeys.templates import Template, Values
 from engine.samples import Status
 from engine.wire import NotConnected, Overload, WireError, expected
 from engine.wire.cookies import Cookies
@@ -97,7 +98,7 @@ class Context:
 
     def secrets(self, user: User, values: Values) -> set[str]:
         """All that may not be shown: what was revealed, what the login kept, and cookies."""
-        kept = [value for name, value in values.items() if SECRET_FIELD.search(name)]
+        kept = [value for name, value in values.items() if is_secret_field(name)]
         cookies = keeping.cookie_values(user.cookie).values()
         given = [*kept, *user.values.values(), *cookies, *map(unquote, cookies)]
         if trail := values.get(TRAIL):
@@ -153,7 +154,7 @@ class Sender:
         self._kept_secrets = {
             name
             for name, text in request.keep.items()
-            if text.startswith("cookie:") or any(map(SECRET_FIELD.search, (name, text)))
+            if text.startswith("cookie:") or any(map(is_secret_field, (name, text)))
         }
         self._keeps_cookie = any(text.startswith("cookie:") for text in request.keep.values())
 
@@ -199,7 +200,7 @@ class Sender:
         inherited = {name.lower(): (name, value) for name, value in usual.items()}
         for name, value in self._site.connection.request_headers().items():
             inherited[name.lower()] = name, value
-            if SECRET_HEADER.search(name):
+            if is_secret_header(name) or templates.has_secret(self._site.connection.headers.get(name, "")):
                 self._context.revealed.add(value.rpartition(" ")[2])
         if self._site.connection.password and not self._site.connection.token:
             self._context.revealed.add(self._site.connection.login()[1])
@@ -356,25 +357,26 @@ class Sender:
 
     def check(self, answer: Response, user: User, values: dict[str, Any]) -> None:
         """Adds what the request keeps to `values`. Raises Failure if the answer is not good."""
-        request = self.request
+        request, quotable = self.request, self._context.sites.quotable
         if answer.status not in self._good:
             instead = f", not {', '.join(request.status)}" if request.status else ""
             said = text_of(answer.body[:MAX_READ], answer.content_type)
             words = error_of(templates.verbatim(said), {}, self._context.secrets(user, values))
+            words = words if quotable else _rate_limits.telling_words(words)
             why = f"status {answer.status}{instead}{': ' if words else ''}{words}"
             raise Failure(
                 why, retry_after=_rate_limits.retry_after(answer) if _rate_limits.is_limited(why) else 0.0
             )
         if self.lacks_login(answer):
             raise Failure("redirected to the login page")
-        if self._destination and (why := self._destination.why_not(answer, request.url)):
+        if self._destination and (why := self._destination.why_not(answer, request.url, quotable=quotable)):
             raise Failure(masked(why, self._context.secrets(user, values)))
         if request.contains and templates.filled(request.contains, values) not in answer.text:
             raise Failure(f"the answer does not contain {request.contains!r}")
         condition = self._condition
         if "{mark" in request.check:
             condition = expected.condition(_with_marks(request.check, values))
-        if condition and (why := _why_not(request.check, condition, answer)):
+        if condition and (why := _why_not(request.check, condition, answer, quotable)):
             raise Failure(masked(why, self._context.secrets(user, values))[:MAX_WHY])
         for name, text, keeper in self._keepers:
             own = keeping.keeper(_with_marks(text, values)) if "{mark" in text else keeper
@@ -386,12 +388,14 @@ class Sender:
                 self._context.on_secret(value, user)
 
 
-def _why_not(check: str, condition: ParsedResult, answer: Response) -> str:
+def _why_not(check: str, condition: ParsedResult, answer: Response, quotable: bool) -> str:
     if _page_errors.NAME not in check:
-        return expected.why_not(check, condition, answer.body)
+        return expected.why_not(check, condition, answer.body, quotable=quotable)
     errors = _page_errors.errors(answer.text, is_html=_html.is_page(answer))
-    why = expected.why_not(check, condition, orjson.dumps({"page": {"errors": errors}}))
-    return f"the page shows an error: {errors[0]}" if why and errors else why
+    why = expected.why_not(check, condition, orjson.dumps({"page": {"errors": errors}}), quotable=quotable)
+    if why and errors:
+        return "the page shows an error" + (f": {errors[0]}" if quotable else "")
+    return why
 
 
 def _with_marks(expression: str, values: Values) -> str:

@@ -94,10 +94,14 @@ class Site:
 
 
 class Sites:
-    """Those of one journey. `services` are all that it may name; each pool has at most `connections`."""
+    """Those of one journey. `services` are all that it may name; each pool has at most `connections`.
+
+    `quotable` turns False once the journey uses a service with `logs: false`, whose values any later step may carry.
+    """
 
     def __init__(self, services: Iterable[Target], connections: int) -> None:
         self.services = {service.name: service for service in services}
+        self.quotable = True
         self._connections = connections
         self._of_services: dict[str, Site] = {}
         self._others: dict[tuple[Origin, str, bool], Site] = {}
@@ -111,6 +115,7 @@ class Sites:
         """Raises Refused where requests can't be sent to that service."""
         if name not in self._of_services:
             service = self.service(name).for_clients()
+            self.quotable &= service.quotable
             if service.connection.http2:
                 raise Refused(
                     f"Journeys speak HTTP/1.1, but {name} is set to HTTP/2 only.", "Turn that setting off."
@@ -128,6 +133,7 @@ class Sites:
             if len(self._others) >= MAX_HOSTS:
                 raise Refused(f"The journey was sent to more than {MAX_HOSTS} hosts.")
             known = there.connection if (there := self.service_at(origin)) else Connection()
+            self.quotable &= there is None or there.quotable
             connection = Connection(ca=ca or known.ca, verify=verify and known.verify)
             connection = replace(connection, tls=origin.scheme == "https", server_name=known.server_name)
             self._others[origin, ca, verify] = Site(

@@ -11,19 +11,13 @@ from urllib.parse import quote, unquote_plus
 
 import orjson
 
-from engine import credentials
-from engine.journeys import _secret_fields
+from engine import _secrets, credentials
 
 NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_-]*")
 PLACEHOLDER = re.compile(rf"\{{({NAME.pattern}|(?:env|file|sealed):[^{{}}\s]+)\}}")
-SECRET_HEADER = re.compile("auth|cookie|token|key|secret|pass|session", re.IGNORECASE)
-SECRET_FIELD = re.compile(
-    r"passw|passphrase|passcode|secret|token|jwt|credential|authorization|signature|session"
-    r"|(api|access|private).?key|(^|[_.-])(pass|pwd?|pin|otp|sig|auth)$",
-    re.IGNORECASE,
-)
+SECRET_HEADER = _secrets.HEADER_WORDS
+SECRET_FIELD = _secrets.FIELD_WORDS
 _NUMBER = "\0"  # begins a sealed text that is sent as a number in JSON
-_AS_WRITTEN = "\1"  # begins a sealed text that is escaped like the text around it
 _IN_CODE = "\2"  # begins one that has the escapes of the GraphQL or JSON string from which it was cut
 _QUERY_PAIR = re.compile(r"(?<=[?&])([^=&]+)=([^&]+)")
 _FIELD_IN_TEXT = re.compile(r"""([\w.-]{1,64})["']?\s*[=:>]""")
@@ -71,6 +65,10 @@ def filled(text: str, values: Values) -> str:
     return PLACEHOLDER.sub(lambda found: as_text(values.get(found[1], found[0])), text)
 
 
+def has_secret(text: str) -> bool:
+    return text.startswith(credentials.REFERENCES) or shown(text) != text
+
+
 def shown(text: str) -> str:
     """The text with `…` in place of its secrets."""
     return PLACEHOLDER.sub(lambda found: "…" if ":" in found[1] else found[0], text)
@@ -93,10 +91,10 @@ def sealed_within(text: str, known: Collection[str], *, as_written: bool = False
         return text
     filled = [found.span() for found in PLACEHOLDER.finditer(text) if found[1] in known or ":" in found[1]]
     parts, done = [], 0
-    for start, end in _secret_fields.spans(text, filled):
+    for start, end in _secrets.field_spans(text, filled):
         secret = text[start:end]
         is_plain = not (as_written and re.search(r"[^\w.-]", secret, re.ASCII))
-        prefix = "" if is_plain and not secret.startswith(credentials.REFERENCES) else _AS_WRITTEN
+        prefix = "" if is_plain and not secret.startswith(credentials.REFERENCES) else _secrets.AS_WRITTEN
         prefix = prefix or (_IN_CODE if re.search(r'["\\\x00-\x1f]', secret) else "")
         parts += [text[done:start], f"{{{credentials.seal(prefix + secret)}}}"]
         done = end
@@ -104,7 +102,7 @@ def sealed_within(text: str, known: Collection[str], *, as_written: bool = False
 
 
 def is_secret_field(name: str) -> bool:
-    return bool(SECRET_FIELD.search(name)) or _secret_fields.is_password(name)
+    return _secrets.is_secret_field(name)
 
 
 def sealed_fields(value: Any, known: Collection[str], *, secret: bool = False) -> Any:
@@ -115,13 +113,13 @@ def sealed_fields(value: Any, known: Collection[str], *, secret: bool = False) -
 def _sealed_fields(value: Any, known: Collection[str], *, secret: bool, throughout: bool) -> Any:
     """`throughout` is for all below a password, as in `password: {first: …, second: …}`."""
     if isinstance(value, Mapping):
-        implied = _secret_fields.implied(value)
+        implied = _secrets.implied_fields(value)
         return {
             str(name): _sealed_fields(
                 part,
                 known,
                 secret=throughout or name in implied or is_secret_field(str(name)),
-                throughout=throughout or name in implied or _secret_fields.is_password(str(name)),
+                throughout=throughout or name in implied or _secrets.is_password(str(name)),
             )
             for name, part in value.items()
         }
@@ -141,21 +139,21 @@ def sealed_header(name: str, text: str, known: Collection[str]) -> str:
             key + sign + (f"{{{credentials.seal(value)}}}" if value and "{" not in value else value)
             for key, sign, value in pairs
         )
-    is_secret = SECRET_HEADER.search(name) or is_secret_field(name)
+    is_secret = _secrets.is_secret_header(name, text)
     return sealed_within(sealed_text(text, known) if is_secret else text, known)
 
 
 def sealed_url(url: str) -> str:
     def pair(found: re.Match[str]) -> str:
         name, value = unquote_plus(found[1]), unquote_plus(found[2])
-        if (is_secret_field(name) or name == "key") and not PLACEHOLDER.search(found[2]):
+        if _secrets.is_secret_parameter(name, value) and not PLACEHOLDER.search(found[2]):
             return f"{found[1]}={{{credentials.seal(value)}}}"
         known = PLACEHOLDER.findall(found[2])
         if (sealed := sealed_within(value, known)) == value:
             return found[0]
         return f"{found[1]}={quoted(sealed, known)}"
 
-    return _QUERY_PAIR.sub(pair, url)
+    return _secrets.sealed_path(_QUERY_PAIR.sub(pair, url))
 
 
 def quoted(text: str, known: Collection[str]) -> str:
@@ -266,7 +264,9 @@ class Template:
                 self.add_bytes(literal(written))
             elif ":" in part:
                 kind = credentials.reveal(part)[:1]
-                self.add_bytes({_AS_WRITTEN: literal, _IN_CODE: escape}.get(kind, here)(self._reveal(part)))
+                self.add_bytes(
+                    {_secrets.AS_WRITTEN: literal, _IN_CODE: escape}.get(kind, here)(self._reveal(part))
+                )
             else:
                 self._add_slot(part, here)
             before += written
@@ -323,6 +323,6 @@ class Template:
 
     def _reveal(self, stored: str) -> str:
         """Without the line break that secrets from variables often end with."""
-        secret = credentials.reveal(stored).rstrip("\r\n").lstrip(_NUMBER + _AS_WRITTEN + _IN_CODE)
+        secret = credentials.reveal(stored).rstrip("\r\n").lstrip(_NUMBER + _secrets.AS_WRITTEN + _IN_CODE)
         self._revealed.add(secret)
         return secret

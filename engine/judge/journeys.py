@@ -37,6 +37,7 @@ from engine.judge.recovery import Recovery, Times, availability, measures
 from engine.judge.result import Fault
 from engine.samples import Status
 from engine.verdict import Judgement, Verdict
+from engine.wire.words import without_secrets
 
 SLOWER_BY = 2.0  # times the usual median, for the median during a fault
 MIN_SLOWER = 0.05  # seconds; a busy machine adds less than that to most passes
@@ -190,7 +191,7 @@ def health_only(run: Recording) -> list[str]:
         used.add("")
 
     def is_shallow(name: str) -> bool:
-        usual = f" {services[name].connection.path or '/'}"
+        usual = f" {without_secrets(services[name].connection.path or '/')}"
         return all(
             state.kind == "tcp"
             or (state.kind == "http" and (line.endswith(usual) or _HEALTH_PAGE.search(line)))

@@ -61,7 +61,7 @@ class _Session(Session):
             return GOOD
         why = (
             f"{ending(status)}: {running.lines()[-1].strip()[:MAX_LINE]}"
-            if any(running.lines())
+            if self._node.quotable and any(running.lines())
             else ending(status)
         )
         return untested(why) if status in CANNOT_RUN else Reading(False, why)

@@ -67,7 +67,7 @@ class _Session(Session):
             check = self.channel.unary_unary("/grpc.health.v1.Health/Check")
             answer: bytes = await check(self.request, metadata=self.metadata)
         except grpc.aio.AioRpcError as error:
-            return _failed(error, tls=self.node.connection.tls)
+            return _failed(error, tls=self.node.connection.tls, quotable=self.node.quotable)
         except WireError as error:
             return unanswered(error)
         state = answer[1] if answer[:1] == b"\x08" and len(answer) == 2 else 0
@@ -122,12 +122,13 @@ async def _shown(node: Node) -> tuple[bytes, str]:
     return ssl.DER_cert_to_PEM_cert(der).encode(), name
 
 
-def _failed(error: Any, *, tls: bool) -> Reading:
+def _failed(error: Any, *, tls: bool, quotable: bool) -> Reading:
     text = str(error.details() or error.code().name.lower())
+    shown = text if quotable else error.code().name.lower()
     if error.code().name == "UNAUTHENTICATED":
-        return Reading(False, WANTS_LOGIN.within(after=f" ({text})"))
+        return Reading(False, WANTS_LOGIN.within(after=f" ({shown})"))
     if error.code().name != "UNAVAILABLE":
-        return Reading(False, text)
+        return Reading(False, shown)
     if tls and "WRONG_VERSION_NUMBER" in text:
         return unanswered(NotConnected(NO_TLS))
     if "CERTIFICATE_VERIFY_FAILED" in text or "Hostname Verification" in text:
@@ -136,4 +137,4 @@ def _failed(error: Any, *, tls: bool) -> Reading:
         return unanswered(NotConnected("it does not speak gRPC"))
     if "refused" in text:
         return unanswered(NotConnected("connection refused"))
-    return unanswered(Lost(text))
+    return unanswered(Lost(shown))

@@ -1,10 +1,11 @@
 import re
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import unquote, urljoin, urlsplit
 
+from engine._secrets import revealed_path, sealed_path, secrets_of_path
 from engine.parameters import param
 from engine.probes import Probe, Reading, Session, nodes_param, unanswered
 from engine.target import Node
@@ -55,6 +56,7 @@ class Http(Probe):
             raise ValueError(
                 f"path: {self.path!r} is not a path; it begins with / and has no spaces, as in /health"
             )
+        object.__setattr__(self, "path", sealed_path(self.path))
 
     def line(self, connection: Connection) -> str:
         return f"{self.method} {without_secrets(self.path or connection.path or '/')}"
@@ -77,11 +79,15 @@ class Http(Probe):
         """The reading for an answer of the service. `sent` are the request's headers, which it must not repeat."""
         return self._reading(Response(status, body, by, took=took), sent or {})
 
-    def _reading(self, answer: Response, sent: Mapping[str, str]) -> Reading:
+    def _reading(
+        self, answer: Response, sent: Mapping[str, str], secrets: Iterable[str] = (), *, quotable: bool = True
+    ) -> Reading:
         if not self._accepts(answer.status):
             instead = f", not {', '.join(self.status)}" if self.status else ""
             problem = _problem(answer.status, answer.body).within(after=instead)
-            words = error_of(text_of(answer.body[:MAX_READ], answer.content_type).encode(), sent)
+            if not quotable:
+                return Reading(False, problem)
+            words = error_of(text_of(answer.body[:MAX_READ], answer.content_type).encode(), sent, secrets)
             return Reading(
                 False, Diagnosis(f"{problem}: {words}", problem.field, problem) if words else problem
             )
@@ -91,7 +97,7 @@ class Http(Probe):
         if self._condition:
             if not answer.whole:
                 return Reading(False, "the answer is too large for a JSON condition")
-            if why := expected.why_not(self.json, self._condition, answer.text.encode()):
+            if why := expected.why_not(self.json, self._condition, answer.text.encode(), quotable=quotable):
                 return Reading(False, why)
         return Reading(True, by=answer.by.rpartition(", ")[2], took=answer.took)  # nginx lists all it tried
 
@@ -124,10 +130,13 @@ class _Session(Session):
     def __init__(self, probe: Http, node: Node) -> None:
         connection = node.connection
         self._probe = probe
+        self._quotable = node.quotable
         self._connection = connection
         self._pools: dict[_Origin, Pool | Http2] = {}
         self._origin = _Origin("https" if connection.tls else "http", node.host.lower(), node.port)
-        self._path = ascii_path((probe.path or connection.path or "/").partition("#")[0])
+        path = probe.path or connection.path or "/"
+        self._path = ascii_path(revealed_path(path).partition("#")[0])
+        self._secrets = secrets_of_path(path)
         self._headers = connection.request_headers()
         self._head = probe.method == "HEAD"
         self._follows = connection.redirects and not probe.status
@@ -145,7 +154,7 @@ class _Session(Session):
                 answer = await self._follow(answer)
         except WireError as error:
             return unanswered(error)
-        return self._probe._reading(answer, self._headers)
+        return self._probe._reading(answer, self._headers, self._secrets, quotable=self._quotable)
 
     async def _follow(self, answer: Response) -> Response:
         """The answer at the end of all redirects, because that page may be an error."""
@@ -155,7 +164,9 @@ class _Session(Session):
             cookies.keep(
                 origin.host, path.partition("?")[0], answer.cookies, any_domain=origin == self._origin
             )
-            origin, path = _destination(f"{origin.scheme}://{origin.authority}{path}", answer.location)
+            origin, path = _destination(
+                f"{origin.scheme}://{origin.authority}{path}", answer.location, self._quotable
+            )
             visits[origin, path] += 1
             if visits[origin, path] > MAX_RETURNS:
                 raise Lost(f"more than {MAX_RETURNS} redirects")
@@ -209,7 +220,7 @@ def _redirects(answer: Response) -> bool:
     return bool(answer.location) and 300 <= answer.status < 400
 
 
-def _destination(url: str, location: str) -> tuple[_Origin, str]:
+def _destination(url: str, location: str, quotable: bool) -> tuple[_Origin, str]:
     """Origin and path to which the page at `url` redirects. Raises Lost if that is no web page."""
     try:
         parts = urlsplit(urljoin(url, location))
@@ -219,7 +230,8 @@ def _destination(url: str, location: str) -> tuple[_Origin, str]:
             return origin, ascii_path((parts.path or "/") + (f"?{parts.query}" if parts.query else ""))
     except (KeyError, ValueError):
         pass
-    raise Lost(f"it redirects to {without_secrets(location)[:100]!r}, which is no web page")
+    shown = repr(without_secrets(location)[:100]) if quotable else "another address"
+    raise Lost(f"it redirects to {shown}, which is no web page")
 
 
 def _problem(status: int, body: bytes) -> Diagnosis:

@@ -6,6 +6,7 @@ from urllib.parse import urlencode
 
 import orjson
 
+from engine._secrets import revealed_path, sealed_path
 from engine.clock import NS, now_ns
 from engine.errors import Refused
 from engine.parameters import build, param
@@ -58,6 +59,7 @@ class Prometheus(Probe):
         except ValueError as error:
             raise ValueError(f"query: {error}") from None
         object.__setattr__(self, "headers", sealed(self.headers))
+        object.__setattr__(self, "url", sealed_path(self.url))
         self.server()
 
     @property
@@ -81,7 +83,7 @@ class _Session(Session):
 
     def __init__(self, probe: Prometheus) -> None:
         self._no_data, self._condition, self._server = probe.no_data, condition(probe.query), probe.server()
-        self._path = f"{self._server.connection.path.rstrip('/')}/api/v1/query"
+        self._path = f"{revealed_path(self._server.connection.path).rstrip('/')}/api/v1/query"
         self._age_query = age_query(self._condition.query)
         self._sampled_at: int | None = None
         self._pool = http_pool(self._server, CONNECTIONS)

@@ -4,6 +4,7 @@ from dataclasses import replace
 from typing import NamedTuple
 from urllib.parse import urljoin
 
+from engine._secrets import revealed_path, sealed_path
 from engine.errors import Unreachable
 from engine.experiment import journeys
 from engine.host.processes import is_local
@@ -39,7 +40,7 @@ def find(service: Target, *, may_look_around: bool) -> FrontPage:
     if service.connection.tls and is_local(service.nodes[0].host) and _has_unknown_certificate(service):
         service = with_connection(service, verify=False)
         notes = (f"The certificate of {service.name} is not trusted, and is not checked.",)
-    given = service.connection.path or "/"
+    given = revealed_path(service.connection.path) or "/"
     path, answer = _follow(service, given)
     status = answer.status or 0
     if (given == "/" or status >= 300) and (pages := _serving.health_pages(service)):
@@ -85,8 +86,9 @@ def _has_unknown_certificate(service: Target) -> bool:
 
 
 def _plain(path: str) -> str:
-    """The path of a connection is not sealed."""
-    return path if without_secrets(path) == path else path.partition("?")[0]
+    """Drops a query that may have a secret which the connection would not seal."""
+    sealed = sealed_path(path)
+    return path if without_secrets(sealed) == templates.shown(sealed) else path.partition("?")[0]
 
 
 def _follow(service: Target, path: str) -> tuple[str, trial.Exchange]:

@@ -24,7 +24,6 @@ from engine.parameters import dump
 from engine.run._front_page import FrontPage, with_connection
 from engine.target import Target, split_address
 from engine.text import join
-from engine.wire.words import without_secrets
 
 VISITS = 3  # of the front page, where there is no recording
 
@@ -105,7 +104,7 @@ def read(
 
 def line_of(call: Call) -> str:
     """The request as a person sees it before it is sent."""
-    return f"{call.method} {without_secrets(call.url)}"
+    return f"{call.method} {call.masked(call.url)}"
 
 
 def play(

@@ -7,6 +7,7 @@ from pathlib import Path
 import orjson
 
 from engine import credentials
+from engine._secrets import revealed_path
 from engine.clock import now_ns
 from engine.errors import Refused
 from engine.target.connection import Connection
@@ -57,7 +58,7 @@ async def _statistics(connection: Connection) -> dict[str, int]:
         tls = replace(connection, tls=connection.statistics.startswith("https:")).context()
         async with asyncio.timeout(TIMEOUT):
             return await answers_by_server(
-                connection.statistics, credentials.reveal(connection.statistics_login), tls
+                revealed_path(connection.statistics), credentials.reveal(connection.statistics_login), tls
             )
     except (Refused, ValueError, TimeoutError) as error:
         raise Lost(str(error) or "no answer in time") from None

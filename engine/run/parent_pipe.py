@@ -12,7 +12,7 @@ from typing import Any, Literal
 
 import orjson
 
-from engine._masking import mask_in_this_process
+from engine._secrets import mask_in_this_process
 from engine.errors import BadInput, Problem
 
 _STDIN = 0

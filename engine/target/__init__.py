@@ -8,12 +8,13 @@ from dataclasses import dataclass, field, replace
 from typing import Any, TypedDict
 
 from engine import units
+from engine.credentials import seal
 from engine.errors import BadInput, Problem, suggest
 from engine.json_object import Json
 from engine.kinds import canonical
 from engine.parameters import build, dump, with_parameters
 from engine.target.connection import Connection, read_url
-from engine.target.entry import ENTRY, connection_at, split_entry
+from engine.target.entry import ENTRY, connection_at, sealed_entry, split_entry
 from engine.wire.names import ascii_host
 from engine.wire.reach import NOWHERE
 
@@ -87,7 +88,7 @@ class Node:
     `address` and forwards to `upstream`, so that the link can be delayed or cut. `control` is the name of a driver
     and `control_params` its parameters; without a driver the node can be probed, but no fault injected. `tags`
     group nodes, as by zone; `aliases` are further addresses by which other nodes know it; `kind` and `connection` are
-    those of the service.
+    those of the service. `quotable` is False under its `logs: false`: no text of the node may be kept.
     """
 
     name: str
@@ -99,6 +100,7 @@ class Node:
     aliases: tuple[str, ...] = ()
     kind: str = field(default="", compare=False)
     connection: Connection = field(default=Connection(), compare=False)
+    quotable: bool = field(default=True, compare=False)
 
     @property
     def portless(self) -> bool:
@@ -167,7 +169,7 @@ class Target:
     `max_down` is the share of its nodes that may have a fault at once, the cap of its environment; `depends_on`
     names the services that it calls, and `optional` those of them that it should survive without. `journeys` are
     documents, which `engine.experiment.journeys` reads. `entry` is where clients connect if not at the nodes: see
-    `engine.target.entry`. `logs` names further log files; False turns off the collection of logs and stacks.
+    `engine.target.entry`. `logs` names further log files; with False, no logs, stacks or answers are kept.
     """
 
     name: str
@@ -184,8 +186,12 @@ class Target:
     logs: bool | tuple[str, ...] = True
 
     def __post_init__(self) -> None:
-        nodes = tuple(replace(node, kind=self.kind, connection=self.connection) for node in self.nodes)
+        nodes = tuple(
+            replace(node, kind=self.kind, connection=self.connection, quotable=self.quotable)
+            for node in self.nodes
+        )
         object.__setattr__(self, "nodes", nodes)
+        object.__setattr__(self, "entry", sealed_entry(self.entry))
 
     def node(self, name: str) -> Node:
         for node in self.nodes:
@@ -204,7 +210,14 @@ class Target:
         if not self.entry:
             return None
         connection = connection_at(self.entry, self.connection)
-        return Node(ENTRY, split_entry(self.entry)[0], kind=self.kind, connection=connection)
+        return Node(
+            ENTRY, split_entry(self.entry)[0], kind=self.kind, connection=connection, quotable=self.quotable
+        )
+
+    @property
+    def quotable(self) -> bool:
+        """Whether chaosboard may keep text that the service logs or answers."""
+        return self.logs is not False
 
     @property
     def log_files(self) -> tuple[str, ...]:
@@ -441,10 +454,19 @@ def _node(data: object, default_driver: object, kind: str, where: str) -> Node:
         address=address,
         upstream=str(data.get("upstream") or ""),
         control=str(control),
-        control_params=dict(params or {}),
+        control_params=sealed_driver(control, params or {}),
         tags=tuple(tags),
         aliases=tuple(aliases),
     )
+
+
+def sealed_driver(driver: str, params: Mapping[str, object]) -> Json:
+    """Returns the parameters of a node's driver as they may be stored."""
+    logins = ("password", "passphrase") if driver == "ssh" else ()
+    return {
+        name: seal(value) if name in logins and isinstance(value, str) else value
+        for name, value in params.items()
+    }
 
 
 def _why_address_needed(node: Mapping[str, object], has_driver: bool, kind: str) -> str:

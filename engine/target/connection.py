@@ -8,7 +8,7 @@ from functools import cache
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
-from engine import credentials, kinds
+from engine import _secrets, credentials, kinds
 from engine.errors import Refused
 from engine.json_object import Json
 from engine.parameters import build, dump, param
@@ -20,7 +20,6 @@ MAX_HOSTS = 50  # of one URL
 _OPTIONS = kinds.Table(lambda name, kind: dict.fromkeys(kind.options, name))
 _HOSTS = re.compile(r"([^/?#]*//(?:[^/?#]*@)?)([^/?#]*)(.*)", re.DOTALL)  # with what is before and after them
 _MANAGER = re.compile(r"https?://(?:[\w.-]+|\[[\da-fA-F:]+\]|(?=:))(?::(\d{1,5}))?(?:/[\w/.-]*)?", re.ASCII)
-_SECRET_HEADER = re.compile("auth|cookie|token|key|secret|password", re.IGNORECASE)
 
 
 @dataclass(frozen=True)
@@ -88,6 +87,9 @@ class Connection:
         if url := re.fullmatch(r"(\w+://)(.*)@(.*)", self.statistics):
             object.__setattr__(self, "statistics", url[1] + url[3])
             object.__setattr__(self, "statistics_login", credentials.seal(unquote(url[2])))
+        for name in ("path", "statistics"):
+            if path := getattr(self, name):
+                object.__setattr__(self, name, _secrets.sealed_path(path))
 
     def __hash__(self) -> int:
         return hash(tuple(value for value in vars(self).values() if not isinstance(value, dict | list)))
@@ -124,9 +126,15 @@ class Connection:
 def sealed(headers: Mapping[str, Any]) -> dict[str, str]:
     """HTTP headers as they may be stored: the values of those that log in are sealed."""
     return {
-        name: credentials.seal(str(value)) if _SECRET_HEADER.search(name) else str(value)
+        name: credentials.seal(str(value)) if _logs_in(name, str(value)) else str(value)
         for name, value in headers.items()
     }
+
+
+def _logs_in(name: str, value: str) -> bool:
+    if name.lower() == "host":  # `secret:8080` is an address
+        return False
+    return _secrets.is_secret_header(name, value) or any(_secrets.field_spans(value, ()))
 
 
 def revealed(headers: Mapping[str, str]) -> dict[str, str]:

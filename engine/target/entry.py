@@ -5,6 +5,7 @@ It is `host:port`, or a URL where TLS, the HTTP path or the database differ from
 
 from dataclasses import replace
 
+from engine._secrets import sealed_path
 from engine.json_object import Json
 from engine.target import connection as connections
 from engine.target.connection import Connection
@@ -29,6 +30,12 @@ def split_entry(entry: str) -> tuple[str, Json]:
         given = {"tls": False, **given}  # as http:// beside https://; postgres:// says nothing of TLS
     replace(Connection(), **given)
     return address, given
+
+
+def sealed_entry(entry: str) -> str:
+    """Seals the secrets in its HTTP path, unless the address would then be too long to store."""
+    sealed = sealed_path(entry) if entry.startswith(("http://", "https://")) else entry
+    return sealed if len(sealed) <= MAX_LENGTH else entry
 
 
 def connection_at(entry: str, nodes: Connection) -> Connection:

@@ -2,6 +2,7 @@
 
 import re
 
+from engine._secrets import revealed_path
 from engine.target import Node
 from engine.target.clients import http_pool
 from engine.wire.opensearch import Api, with_api_key
@@ -13,5 +14,5 @@ def api_of(node: Node, connections: int) -> Api:
     headers = {"Accept": "application/json", **with_api_key(connection.request_headers())}
     if connection.host:
         headers["Host"] = connection.host
-    prefix = re.split(r"/_|\?", connection.path)[0].rstrip("/")
+    prefix = re.split(r"/_|\?", revealed_path(connection.path))[0].rstrip("/")
     return Api(http_pool(node, connections), headers, prefix)

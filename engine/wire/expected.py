@@ -38,7 +38,7 @@ def condition(text: str) -> ParsedResult | None:
         ) from None
 
 
-def why_not(text: str, expression: ParsedResult, body: bytes) -> str:
+def why_not(text: str, expression: ParsedResult, body: bytes, *, quotable: bool = True) -> str:
     """Why the answer `body` does not fulfil the condition; "" if it does."""
     try:
         answer = orjson.loads(body)
@@ -47,11 +47,13 @@ def why_not(text: str, expression: ParsedResult, body: bytes) -> str:
     try:
         result = expression.search(answer)
     except JMESPathError as error:
-        return f"{text} cannot be checked in the answer: {error}"
+        return f"{text} cannot be checked in the answer" + (f": {error}" if quotable else "")
     if result is True:
         return ""
     if result is False:
         return f"{text} does not hold in the answer"
+    if not quotable:
+        return f"{text} is neither true nor false in the answer"
     return (
         f"{text} is {orjson.dumps(result, default=str).decode()[:80]} in the answer, neither true nor false"
     )

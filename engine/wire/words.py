@@ -7,11 +7,11 @@ from typing import Any
 
 import orjson
 
-from engine import _masking
+from engine import _secrets
 
 MAX_LENGTH = 100  # characters
 MAX_READ = 16_384  # bytes of the answer
-MAX_SHOWN_VALUE = _masking.MAX_SHOWN_VALUE
+MAX_SHOWN_VALUE = _secrets.MAX_SHOWN_VALUE
 MIN_SECRET = 6  # characters of a header's value; a shorter one would match ordinary words
 MESSAGE_FIELDS = ("message", "detail", "reason", "error", "errors", "title")
 _FIRST_WORDS = re.compile(rf"\A(?:\s*+\S++){{,{MAX_LENGTH}}}")
@@ -19,16 +19,20 @@ _URL_LOGIN = re.compile(r"(?<=://)[^/\s@]+@")
 
 
 def without_secrets(path: str) -> str:
-    """The path for reports, with `…` in place of each query value that may be a secret."""
-    return _masking.masked_query(path)
+    """The path or URL for reports, with `…` in place of each part that may be a secret."""
+    return _secrets.masked_url(path)
 
 
 def excerpt(text: str, sent: Mapping[str, str], secrets: Iterable[str] = ()) -> str:
     """The start of the text on one line. `sent` are the request's headers, which a server may repeat."""
-    logins = (value.rpartition(" ")[2] for name, value in sent.items() if _masking.may_be_secret(name))
-    mask = _masking.Masker([*secrets, *(login for login in logins if len(login) >= MIN_SECRET)])
+    logins = (
+        value.rpartition(" ")[2]
+        for name, value in sent.items()
+        if _secrets.may_be_secret(name) or _secrets.is_secret_header(name, value)
+    )
+    mask = _secrets.Masker([*secrets, *(login for login in logins if len(login) >= MIN_SECRET)])
     words = _URL_LOGIN.sub("…@", mask(_FIRST_WORDS.findall(text[:MAX_READ])[0])).split()
-    line = " ".join(map(without_secrets, words))
+    line = " ".join(without_secrets(word) if "?" in word else word for word in words)
     line = "".join(filter(str.isprintable, line)).strip()
     return line if len(line) <= MAX_LENGTH else f"{line[: MAX_LENGTH - 1]}…"
 
@@ -41,7 +45,7 @@ def error_of(body: bytes, sent: Mapping[str, str], secrets: Iterable[str] = ()) 
     except orjson.JSONDecodeError:
         if text.lstrip().startswith("<"):
             title = re.search(r"<(?:title|h1)[^<>]*>([^<]+)", text, re.IGNORECASE)
-            text = html.unescape(title[1] if title else re.sub(r"<[^<>]*>", " ", _masking.Masker()(text)))
+            text = html.unescape(title[1] if title else re.sub(r"<[^<>]*>", " ", _secrets.Masker()(text)))
     return excerpt(text, sent, secrets)
 
 

@@ -8,7 +8,7 @@ from urllib.parse import quote, quote_plus
 
 import pytest
 
-from engine._masking import Masker, secrets_in
+from engine._secrets import Masker, secrets_in
 from engine.journeys.marks import Marks, as_integer
 
 VALUE = "Zq7" + "xK2mW9vB4"

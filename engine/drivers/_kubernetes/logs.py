@@ -1,12 +1,17 @@
 """The log of a pod's container, and that of the container before it."""
 
+import base64
 from contextlib import suppress
+from functools import cache
+from itertools import product
 
 from engine.drivers._kubernetes import containers, pods
 from engine.drivers._kubernetes.answers import Object, Place, in_words, status
 from engine.drivers._kubernetes.api import CONNECT_TIMEOUT, Api
 from engine.drivers._logs.stream import CATCH_UP, LogStream, lines_of
 from engine.errors import EngineError, Refused
+
+SOURCES = ("configMap", "secret")
 
 
 def follow(api: Api, pod: Object, container: str, stream: LogStream) -> None:
@@ -16,7 +21,7 @@ def follow(api: Api, pod: Object, container: str, stream: LogStream) -> None:
     place = Place("pods", namespace, name)
     spec: Object = next((one for one in pod["spec"]["containers"] if one["name"] == container), {})
     stream.root = spec.get("workingDir", "")
-    stream.environment = {entry["name"]: entry.get("value", "") for entry in spec.get("env") or []}
+    stream.environment = _environment(api, namespace, spec)
 
     def read(**query: object) -> None:
         query = {"container": container, "timestamps": "true", "tailLines": CATCH_UP, **query}
@@ -42,3 +47,30 @@ def follow(api: Api, pod: Object, container: str, stream: LogStream) -> None:
             read(previous="true")
     stream.life = life
     read(follow="true")
+
+
+def _environment(api: Api, namespace: str, container: Object) -> dict[str, str]:
+    """Returns the container's variables, with those of each Secret and ConfigMap that the credentials may get."""
+
+    @cache
+    def data(kind: str, name: str) -> dict[str, str]:
+        try:
+            values = (api.get(Place(f"{kind.lower()}s", namespace, name)) or {}).get("data") or {}
+        except Refused:  # without the role, only their names and forms mask them
+            return {}
+        if kind == "configMap":
+            return values
+        return {key: base64.b64decode(value).decode(errors="replace") for key, value in values.items()}
+
+    found: dict[str, str] = {}
+    for source, kind in product(container.get("envFrom") or [], SOURCES):
+        if reference := source.get(f"{kind}Ref"):
+            found |= {
+                source.get("prefix", "") + key: text for key, text in data(kind, reference["name"]).items()
+            }
+    for variable in container.get("env") or []:
+        found[variable["name"]] = variable.get("value", "")
+        for kind in SOURCES:
+            if reference := (variable.get("valueFrom") or {}).get(f"{kind}KeyRef"):
+                found[variable["name"]] = data(kind, reference["name"]).get(reference["key"], "")
+    return found

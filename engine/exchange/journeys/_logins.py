@@ -3,8 +3,9 @@
 import re
 from collections.abc import Sequence
 
+from engine import _secrets
 from engine.exchange.journeys.draft import Draft
-from engine.journeys import _secret_fields, templates
+from engine.journeys import templates
 
 _LOGIN_PATH = re.compile(r"/(log_?-?[io]n|sign_?-?in|authenticate|auth-with-\w+)(\.\w+)?$", re.IGNORECASE)
 _MAY_BE_LOGIN = re.compile(r"/(sessions?|(access.?)?tokens?|auth)$", re.IGNORECASE)
@@ -25,7 +26,7 @@ def is_login(draft: Draft) -> bool:
     if any(map(_GIVES_TOKEN.search, call.gives)) or asks_for_token(draft):
         return True
     is_named = bool(
-        _LOGIN_PATH.search(draft.resource) or _secret_fields.LOGIN.search(texts.get("method", ""))
+        _LOGIN_PATH.search(draft.resource) or _secrets.LOGIN_METHOD.search(texts.get("method", ""))
     )
     scheme = call.header("authorization").partition(" ")[0].lower()
     if _MAY_BE_LOGIN.search(draft.resource) and scheme != "bearer":

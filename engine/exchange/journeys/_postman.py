@@ -71,12 +71,18 @@ class _Reader:
         self.variables, self.paste, self.place = variables, Paste("postman"), ""
         self.scope = _Scope()
         self.computed: dict[str, str] = {}  # variables, each with the place of the script that sets it
+        self.secrets: set[str] = set()
 
     def folder(self, folder: Json, outer: _Scope) -> None:
         scope = outer.of(folder, folder.get("auth"))
         if scope.depth > MAX_FOLDERS:
             raise BadInput(
                 [Problem("", f"Folders are nested more than {MAX_FOLDERS} deep. Export one of them.")]
+            )
+        variables = folder.get("variable")
+        if isinstance(variables, list):
+            self.secrets.update(
+                value for _, value in _pairs([v for v in variables if v.get("type") == "secret"])
             )
         for item in folder["item"] or ():
             self.place = " ".join(str(item.get("name") or f"Request {len(self.paste.calls) + 1}").split())[
@@ -92,9 +98,12 @@ class _Reader:
     def finished(self) -> Paste:
         """An answer must have each value that is kept, so only those are kept that a later request sends."""
         needed: set[str] = set()
+        secrets = sorted(
+            (s for s in self.secrets if s and not VARIABLE.search(s)), key=lambda s: (-len(s), s)
+        )
         for i, call in reversed(list(enumerate(self.paste.calls))):
             self.paste.calls[i] = replace(
-                call, gives={n: path for n, path in call.gives.items() if n in needed}
+                call, gives={n: path for n, path in call.gives.items() if n in needed}, secrets=secrets
             )
             needed -= call.gives.keys()
             needed.update(VARIABLE.findall(" ".join([call.url, call.body or "", *call.headers.values()])))
@@ -205,18 +214,20 @@ class _Reader:
         given = dict(self._filled(_pairs(self.scope.auth.get(kind))))
         login = f"{given.get('username', '')}:{given.get('password', '')}"
         name, value = "Authorization", ""
-        if kind in ("bearer", "oauth2") and (token := given.get("token") or given.get("accessToken")):
+        token = given.get("value" if kind == "apikey" else "token") or given.get("accessToken", "")
+        self.secrets.add(token)
+        if kind == "oauth2" and token and given.get("addTokenTo") == "queryParams":
+            url = _with_parameter(url, "access_token", token)
+        elif kind in ("bearer", "oauth2") and token:
             value = f"{given.get('headerPrefix', 'Bearer').strip()} {token}"
         elif kind == "basic" and not VARIABLE.search(login):
             value = f"Basic {base64.b64encode(login.encode(errors='replace')).decode()}"
         elif kind == "basic":
             self.paste.note(self.place, f"Its login is left out: {VARIABLE.findall(login)[0]} has no value.")
         elif kind == "apikey" and given.get("in") == "query":
-            url += ("&" if "?" in url else "?") + urlencode(
-                {given["key"]: given.get("value", "")}, safe="{}$"
-            )
+            url = _with_parameter(url, given["key"], token)
         elif kind == "apikey" and given.get("key"):
-            name, value = given["key"], given.get("value", "")
+            name, value = given["key"], token
         elif kind not in ("noauth", "bearer", "apikey"):
             self.paste.note(self.place, f"Its {kind} login is left out. Add a request that gets a token.")
         return url, _with_header(headers, name, value) if value else headers
@@ -239,6 +250,10 @@ def _header_pairs(headers: str | list[Json] | None) -> Iterator[tuple[str, str]]
     if not isinstance(headers, str):
         return _pairs(headers)
     return ((line[1], line[2].strip()) for line in re.finditer(r"^([\w-]+):(.*)", headers, re.MULTILINE))
+
+
+def _with_parameter(url: str, name: str, value: str) -> str:
+    return url + ("&" if "?" in url else "?") + urlencode({name: value}, safe="{}$")
 
 
 def _with_header(headers: dict[str, str], name: str, value: str) -> dict[str, str]:

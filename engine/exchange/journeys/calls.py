@@ -6,6 +6,7 @@ from typing import Any
 
 import orjson
 
+from engine._secrets import masked_url
 from engine.errors import Problem
 from engine.json_object import Json
 
@@ -41,7 +42,7 @@ class Call:
     `gives` has the variables that the paste reads from the answer, each with its JMESPath expression.
     `examples` has values for variables that no earlier answer gives. `summary` says what the request is for.
     `roles` says of a field whether it was `typed`, `chosen` or a `password`.
-    `creates` has the texts in `url` that name a new thing.
+    `creates` has the texts in `url` that name a new thing. `secrets` are the values that the paste declares as logins.
     """
 
     place: str
@@ -57,6 +58,7 @@ class Call:
     roles: dict[str, str] = field(default_factory=dict)
     creates: list[str] = field(default_factory=list)
     is_base64: bool = False  # of the body
+    secrets: list[str] = field(default_factory=list)
 
     @classmethod
     def from_dict(cls, data: Json) -> "Call":
@@ -77,6 +79,10 @@ class Call:
         """With the query."""
         rest = self.url.removeprefix(self.origin)
         return rest if rest.startswith("/") else f"/{rest}"
+
+    def masked(self, url: str) -> str:
+        """Returns the call's URL, or a part of it, without secrets."""
+        return masked_url(url, self.secrets)
 
     def header(self, name: str) -> str:
         return next((value for key, value in self.headers.items() if key.lower() == name), "")

@@ -9,12 +9,13 @@ from urllib.parse import parse_qsl, quote, unquote, unquote_plus
 
 import orjson
 
-from engine import credentials, document
+from engine import _secrets, credentials, document
 from engine.errors import BadInput, Problem
 from engine.exchange.journeys import multipart
 from engine.exchange.journeys.calls import FORM, VARIABLE, Call
-from engine.journeys import METHODS, _multipart, _secret_fields, templates
+from engine.journeys import METHODS, _multipart, templates
 from engine.json_object import Json
+from engine.wire.words import MIN_SECRET
 
 OF_THE_CLIENT = re.compile(  # headers about a browser, its cache or one connection
     r"sec-.*|if-(none-match|modified-since)|accept-(encoding|language)|user-agent|referer|origin|priority|dnt|pragma"
@@ -97,7 +98,7 @@ class Draft:
     @property
     def line(self) -> str:
         """`POST /orders`, without its query."""
-        return f"{self.call.method} {templates.shown(self.path.partition('?')[0])[:80]}"
+        return f"{self.call.method} {self.call.masked(templates.shown(self.path.partition('?')[0]))[:80]}"
 
     @property
     def operation(self) -> str:
@@ -124,7 +125,7 @@ class Draft:
             value
             for value in self.values()
             if value.where in ("body", "query") and value.text
-            if _secret_fields.is_password(value.name) or self.call.roles.get(value.name) == "password"
+            if _secrets.is_password(value.name) or self.call.roles.get(value.name) == "password"
         ]
 
     @property
@@ -170,9 +171,7 @@ class Draft:
 
     def document(self, known: list[str]) -> Json:
         """As a journey has it, with its secrets sealed. `known` are the names of its placeholders."""
-        for value in self.passwords:
-            if not templates.is_secret_field(value.name) and not templates.PLACEHOLDER.search(value.text):
-                self.replace(value, credentials.seal(value.text))  # only its form says what it is
+        self.rewrite(self._sealed_login)
         headers = {name: templates.sealed_header(name, text, known) for name, text in self.headers.items()}
         body: Json = {}
         if self.kind == "base64":
@@ -192,6 +191,22 @@ class Draft:
             **({"keep": self.keep} if self.keep else {}),
             **(self.call.tls if self.to else {}),
         }
+
+    def _sealed_login(self, value: Value) -> str | None:
+        """Seals a value of which only its form or collection says that it is secret."""
+        text, is_header = value.text, value.where == "header"
+        is_named = _secrets.is_secret_header if is_header else _secrets.is_secret_field
+        if text.startswith(credentials.REFERENCES) or (value.where != "path" and is_named(value.name)):
+            return None
+        is_password = self.call.roles.get(value.name) == "password" and value.where in ("body", "query")
+        if is_password and text and not templates.PLACEHOLDER.search(text):
+            return credentials.seal(text) if value.where == "body" else f"{{{credentials.seal(text)}}}"
+        if is_header and text in self.call.secrets:
+            return credentials.seal(text)
+        for secret in self.call.secrets if value.is_text else ():
+            if len(secret) >= MIN_SECRET or (value.where == "query" and text == secret):
+                text = text.replace(secret, f"{{{credentials.seal(secret)}}}")
+        return None if text == value.text else text
 
 
 def _quoted(text: str) -> str:

@@ -68,7 +68,9 @@ def read(data: Json) -> Paste:
 
 def listed(calls: list[Call]) -> str:
     paths = list(
-        dict.fromkeys((call.path if call.origin else call.url).partition("?")[0][:60] for call in calls)
+        dict.fromkeys(
+            call.masked(call.path if call.origin else call.url).partition("?")[0][:60] for call in calls
+        )
     )
     more = f" and {len(paths) - MAX_NAMED:,} more" if len(paths) > MAX_NAMED else ""
     return ", ".join(paths[:MAX_NAMED]) + more

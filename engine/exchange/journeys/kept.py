@@ -13,7 +13,7 @@ from engine.exchange.journeys.draft import Draft, Value
 from engine.exchange.journeys.schemas import FILLER
 from engine.journeys import BUILT_IN, PLACEHOLDERS
 from engine.journeys.keeping import cookie_values
-from engine.journeys.templates import SECRET_FIELD
+from engine.journeys.templates import is_secret_field
 
 LONG = 8  # characters from which two equal values are no accident
 GUESSES = {  # where answers usually have such a value
@@ -160,7 +160,7 @@ class _Linker:
         if (
             source
             and not TOKEN_AS_NAME.fullmatch(value.name)
-            and (is_made or SECRET_FIELD.search(value.name) or CSRF.search(value.name))
+            and (is_made or is_secret_field(value.name) or CSRF.search(value.name))
         ):
             return self._keep(source, value.name, expression)
         return None
@@ -203,7 +203,7 @@ class _Linker:
             kind, _, rest = expression.partition(":")
             is_json = kind not in ("input", "meta", "header", "cookie", "url", "regex")
             name = field_name(expression) if is_json else value.name if kind in ("url", "regex") else rest
-            is_secret = SECRET_FIELD.search(f"{name} {value.name}") or CSRF.search(value.name)
+            is_secret = is_secret_field(name) or is_secret_field(value.name) or CSRF.search(value.name)
             is_token = len(text) >= LONG and " " not in text and (is_secret or value.where == "header")
             is_version = (
                 draft.writes

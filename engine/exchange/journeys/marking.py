@@ -135,6 +135,7 @@ def is_free(value: Value, draft: Draft) -> bool:
         or PLACEHOLDER.search(value.text)
         or is_structured(value.text)
         or is_secret_field(value.name)
+        or value.text in draft.call.secrets
         or _OF_THE_PROGRAM.fullmatch(value.name)
         or draft.call.roles.get(value.name) in ("chosen", "password")
     )
@@ -197,9 +198,8 @@ def listing(draft: Draft, marked: Marked, kind: str) -> str | None:
 
 def noun(draft: Draft) -> str:
     """`order` for `/api/orders/{id}`; "" where the path has no word."""
-    words = [
-        part for part in draft.resource.split("/") if re.fullmatch(r"[A-Za-z][A-Za-z_-]+(\.json)?", part)
-    ]
+    parts = draft.call.masked(draft.resource).split("/")
+    words = [part for part in parts if re.fullmatch(r"[A-Za-z][A-Za-z_-]+(\.json)?", part)]
     words = [word for word in words if word not in _VERBS] or words
     return singular(words[-1].lower().removesuffix(".json")[:40] if words else "")
 

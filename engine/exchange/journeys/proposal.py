@@ -1,9 +1,11 @@
 """A journey from chosen calls: the login as its setup, then the steps, and the lists of marks as its effects."""
 
+import base64
 import re
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from urllib.parse import unquote_to_bytes
 
 from engine.errors import Problem
 from engine.exchange.journeys import _corrections, _likeness, _logins, _unique, har, kept, marking, multipart
@@ -83,6 +85,7 @@ def propose(paste: Paste, service: Target, others: Sequence[Target] = ()) -> Pro
 
 def _drafts(paste: Paste, service: Target, others: Sequence[Target]) -> list[Draft]:
     calls = sorted(paste.calls, key=_turn) if paste.kind == "openapi" else paste.calls
+    calls = [_with_basic_login(call) for call in calls]
     places, drafts = _Places(calls, service, others), list[Draft]()
     for call in calls:
         draft = Draft(call, *places.of(call))
@@ -108,6 +111,18 @@ def _drafts(paste: Paste, service: Target, others: Sequence[Target]) -> list[Dra
     if dropped := sorted(filter(OF_THE_CLIENT.fullmatch, unsent)):
         paste.note("", f"Headers of the browser or its connection are left out: {', '.join(dropped)}.")
     return drafts
+
+
+def _with_basic_login(call: Call) -> Call:
+    """Moves a login from the URL to the header in which curl and Postman send it."""
+    login = call.origin.partition("://")[2].rpartition("@")[0]
+    if not login or "{{" in login or call.header("authorization"):
+        return call
+    user, _, password = login.partition(":")
+    basic = base64.b64encode(unquote_to_bytes(templates.verbatim(f"{user}:{password}"))).decode()
+    return replace(
+        call, url=_shown(call.origin) + call.path, headers=call.headers | {"Authorization": f"Basic {basic}"}
+    )
 
 
 def _lacks(drafts: Sequence[Draft], page: Draft, form: Draft) -> bool:

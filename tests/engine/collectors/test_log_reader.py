@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from engine import _frames
-from engine._masking import Masker
+from engine._secrets import Masker
 from engine.collectors._log_lines import level_of
 from engine.collectors._log_patterns import MAX_TEXT, MIN_VARIANTS, Patterns
 from engine.collectors._log_reader import LogReader, Message

@@ -2,6 +2,7 @@
 
 import gzip
 import re
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -21,8 +22,11 @@ from tests.engine.journeys.test_player import play, player_of
 TRACE = "1f" * 16
 
 
-async def stored(app: Application, folder: Path, *steps: Any) -> recorded.FailedPass:
-    player, trail = player_of([app.service()], *steps, setup=[LOGIN]), Trail(trace_id_of("m4rk"))
+async def stored(app: Application, folder: Path, *steps: Any, logs: bool = True) -> recorded.FailedPass:
+    player, trail = (
+        player_of([replace(app.service(), logs=logs)], *steps, setup=[LOGIN]),
+        Trail(trace_id_of("m4rk")),
+    )
     failures = FirstFailures(0, player, folder)
     failures.faults_changed([1])
     failures.add(2, 3, await player.play("m4rk", trail=trail), trail)
@@ -46,6 +50,18 @@ async def test_a_traceparent_of_the_journey_wins(app: Application, tmp_path: Pat
 
     assert app.asked[-1].headers.get_all("traceparent") == [own]
     assert failure["trace_id"] == TRACE
+
+
+@pytest.mark.parametrize(
+    ("status", "body", "kept"), [(500, b"lena", ""), (403, b"lena is throttled", ": rate limit")]
+)
+async def test_logs_false_keeps_only_the_status(
+    app: Application, tmp_path: Path, status: int, body: bytes, kept: str
+) -> None:
+    app.routes["GET /orders/1"] = lambda asked: Answer(status, body)
+    failure = await stored(app, tmp_path, ORDER, LOOK, logs=False)
+
+    assert failure["text"] == f"GET /orders/{{id}}\nstatus {status}{kept}"
 
 
 async def test_an_answer_is_unpacked_and_masked_before_it_is_cut(app: Application, tmp_path: Path) -> None:

@@ -4,14 +4,10 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from engine import _secret_shapes
+from engine._secrets import shapes
+from engine._secrets.names import is_password
 
-LOGIN = re.compile(r"log_?[io]n|sign_?in|authenticate|(^|[._])auth$", re.IGNORECASE)  # names a remote method
-_PASSWORD = re.compile(
-    r"passw|passphrase|passcode|kennwort|contrase[nñ]a|senha|mot.?de.?passe|wachtwoord"
-    r"|(^|[\W_]|(?-i:(?<=[a-z])(?=P))|user|login|new|old)(pass|pwd?|psw)\d?\]?$",
-    re.IGNORECASE,
-)
+LOGIN_METHOD = re.compile(r"log_?[io]n|sign_?in|authenticate|(^|[._])auth$", re.IGNORECASE)
 _ARGUMENT = re.compile(r"(\w{1,64})\s{0,9}:\s{0,9}\$(\w+)")  # of GraphQL, given by a variable
 _NO_VALUE = re.compile(r"\$\w+[),]*|(String|ID)[!),]*")  # a variable of GraphQL, or its type
 _QUOTED = re.compile(r"""(?<![\w.-])([\w.-]{1,64})\\?["']?\s{0,9}[:=]\s{0,9}"((?:[^"\\]|\\.)+)\"""")
@@ -21,16 +17,12 @@ _METHOD = re.compile(r"<methodName>([^<]*)<")
 _PARAMETER = re.compile(r"<(?:string|value)>([^<\s][^<]*)<")
 
 
-def is_password(name: str) -> bool:
-    return bool(_PASSWORD.search(name))
-
-
-def implied(fields: Mapping[Any, Any]) -> set[str]:
+def implied_fields(fields: Mapping[Any, Any]) -> set[str]:
     """The keys whose values are secret by what stands beside them."""
     found = set()
     if any(is_password(str(fields.get(key, ""))) for key in ("name", "key", "type", "field", "id")):
         found.add("value")
-    if LOGIN.search(str(fields.get("method", ""))):  # the arguments of a remote login have no names
+    if LOGIN_METHOD.search(str(fields.get("method", ""))):  # the arguments of a remote login have no names
         found |= {key for key in ("params", "args") if isinstance(fields.get(key), list)}
     arguments = _ARGUMENT.findall(query) if isinstance(query := fields.get("query"), str) else ()
     if any(is_password(name) and not is_password(variable) for name, variable in arguments):
@@ -38,15 +30,15 @@ def implied(fields: Mapping[Any, Any]) -> set[str]:
     return found
 
 
-def spans(text: str, filled: Sequence[tuple[int, int]]) -> Iterator[tuple[int, int]]:
+def field_spans(text: str, filled: Sequence[tuple[int, int]]) -> Iterator[tuple[int, int]]:
     """Where the text has secrets, in order and apart from one another. None touches a span that is `filled`."""
     blank = text
     for start, end in filled:
         blank = blank[:start] + "x" * (end - start) + blank[end:]
-    found = [*_secret_shapes.spans(blank)]
+    found = [*shapes.spans(blank)]
     for pattern in (_QUOTED, _ELEMENT, _MEMBER):
         found += [one.span(2) for one in pattern.finditer(blank) if is_password(one[1]) and one[2].strip()]
-    if (method := _METHOD.search(blank)) and LOGIN.search(method[1]):
+    if (method := _METHOD.search(blank)) and LOGIN_METHOD.search(method[1]):
         found += [one.span(1) for one in _PARAMETER.finditer(blank)]
     done = 0
     for start, end in sorted(found, key=lambda span: (span[0], -span[1])):

@@ -1,6 +1,6 @@
 """Removes secrets from text that chaosboard stores or shows: log lines, stacks, requests and answers.
 
-A secret is found by its value, where the caller knows it, or by its shape (`engine._secret_shapes`).
+A secret is found by its value, where the caller knows it, or by its shape.
 Mask a text before you shorten it: half of a secret is no longer recognized.
 """
 
@@ -11,9 +11,10 @@ from functools import lru_cache
 from html.entities import codepoint2name
 from urllib.parse import unquote
 
-from engine import _secret_shapes
+from engine._secrets import names, shapes, urls
 
 MASK = "…"
+HIDDEN = "••••"  # in the audit log
 MIN_SECRET = 3  # characters; a shorter one would match everywhere
 MIN_PART = 8  # characters of a secret's line or base64 form
 MAX_SHOWN_VALUE = 15  # characters of a query value; a longer one may be a token
@@ -29,7 +30,7 @@ _CODE = re.compile(r"\w\.[A-Za-z_]|^line ")  # in a file's name, a package or a 
 _NEVER_ESCAPED = re.compile(r"[A-Za-z0-9_.-]+")
 _ESCAPES = {" ": r"\+", "'": "&apos;|''", "\n": r"\\{1,4}n", "\r": r"\\{1,4}r", "\t": r"\\{1,4}t"}
 _SETTING = re.compile(r"\d{1,5}|(?:/[a-z0-9_.-]+)+/?")  # a number or a file in a variable such as TLS_KEY
-_MAY_BE_SECRET = re.compile("auth|code|cookie|cred|jwt|key|pass|pw|secret|session|sig|token", re.IGNORECASE)
+_URL_LOGIN = re.compile(r"(?<=://)[^/?#\s]+(?=@)")
 _of_process: set[str] = set()
 
 
@@ -40,7 +41,7 @@ class Masker:
         self._words, self._values = _prepared(frozenset(secrets) | _of_process)
 
     def __call__(self, text: str) -> str:
-        return _without(text, [*self._known(text), *_secret_shapes.spans(text)])
+        return _without(text, [*self._known(text), *shapes.spans(text)])
 
     def _known(self, text: str) -> Iterator[tuple[int, int]]:
         for secret, part in self._values:
@@ -60,9 +61,14 @@ def secrets_in(environment: Mapping[str, str]) -> list[str]:
     """The values of variables such as `DB_PASSWORD`, and the secrets within others, such as `DATABASE_URL`."""
     found = []
     for name, value in environment.items():
-        within = [value[start:end] for start, end in _secret_shapes.spans(value)]
+        within = [value[start:end] for start, end in shapes.spans(value)]
+        if value.startswith(("http://", "https://")):
+            within += [value[start:end] for start, end in urls.spans(value)]
+            if "hook" in name.lower():
+                within += [part for part in value.split("/")[3:] if names.is_key("", part)]
         found += [*within, *map(unquote, within)]
-        if name not in ("PWD", "OLDPWD") and _secret_shapes.is_secret(name) and not _SETTING.fullmatch(value):
+        is_secret = names.is_secret(name) or names.is_key(name, value)
+        if name not in ("PWD", "OLDPWD") and is_secret and not _SETTING.fullmatch(value):
             found.append(value)
     return [secret for secret in dict.fromkeys(found) if len(secret) >= MIN_SECRET]
 
@@ -72,21 +78,19 @@ def plain_part(secret: str) -> str:
     return str(max(_NEVER_ESCAPED.findall(secret), key=len, default=""))
 
 
-def may_be_secret(name: str) -> bool:
-    """For the headers and query parameters of a request, where masking too much does no harm."""
-    return bool(_MAY_BE_SECRET.search(name))
-
-
-def masked_query(path: str) -> str:
-    """The path with `…` in place of each query value that may be a secret."""
+def masked_url(url: str, secrets: Iterable[str] = ()) -> str:
+    """The path or URL with `…` in place of its login, its secrets, and each query value that may be one."""
 
     def shown(pair: str) -> str:
         name, equals, value = pair.partition("=")
         if not equals:
             return MASK if len(name) > MAX_SHOWN_VALUE else name
-        return f"{name}={MASK}" if may_be_secret(name) or len(value) > MAX_SHOWN_VALUE else pair
+        return f"{name}={MASK}" if names.may_be_secret(name) or len(value) > MAX_SHOWN_VALUE else pair
 
-    start, mark, query = path.partition("?")
+    url = _URL_LOGIN.sub(MASK, urls.SEALED_PART.sub(MASK, url))
+    patterns = (_however_escaped(secret) for secret in secrets if len(secret) >= MIN_SECRET)
+    known = (found.span() for pattern in patterns for found in pattern.finditer(url))
+    start, mark, query = _without(url, [*known, *urls.spans(url)]).partition("?")
     return start + mark + "&".join(map(shown, query.split("&")))
 
 
@@ -94,7 +98,7 @@ def masked_everywhere(text: str, secrets: Iterable[str]) -> str:
     """For text without frames: also masks secrets in another case, and within the names of hosts and files."""
     patterns = (_however_escaped(secret, re.IGNORECASE) for secret in secrets)
     known = (found.span() for pattern in patterns for found in pattern.finditer(text))
-    return _without(text, [*known, *_secret_shapes.spans(text)])
+    return _without(text, [*known, *shapes.spans(text)])
 
 
 def _without(text: str, spans: list[tuple[int, int]]) -> str:

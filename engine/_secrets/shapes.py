@@ -8,6 +8,8 @@ import re
 from collections.abc import Iterator
 from functools import cache, lru_cache
 
+from engine._secrets.names import ENDS_SECRET, HINT, PASSWORD, is_secret, snake_case
+
 CARD_ISSUER = re.compile(r"4|5[1-5]|2[2-7]|35|6011|65")  # how numbers of 16 digits begin
 MAX_NAME = 80  # characters at the end of a name that decide whether it is secret
 
@@ -47,26 +49,24 @@ _PATTERNS = [(hint, pattern) for hints, pattern in _FORMS.items() for hint in hi
 # A line of a PEM or OpenSSH key, which a log may give without the line that begins the key
 _KEY_LINE = re.compile(r"(?m)(?<!\S)(?=[A-Za-z0-9+/]{64,76}+\r?$)(?=\S*[a-z])(?=\S*[A-Z])(?=\S*\d)\S++")
 _CARD = re.compile(r"[2-6](?<![\w.-].)\d{3}([ -]?)(?:\d{4}\1\d{4}\1\d{4}|\d{6}\1\d{5})(?![\w-]|\.\d)")
+_IS_PASSWORD = re.compile(rf"(?:{PASSWORD})$")
 
-# Names, in snake case
-_HINT = re.compile(r"pass|pw|secret|token|jwt|cred|auth|sig|sess|key|cookie|pin|otp|sid|cv[vc]|card|salt|srf")
-_PASSWORD = r"passw(?:or)?d|pass_?phrase|passcode|secret|requirepass|(?<![a-z])(?:db|pg)?(?:pass|pwd?)"
-_SECRET = (
-    rf"{_PASSWORD}|token|jwt|credential|authorization|signature|cookie|session|sess(?:ion)?_?id|card_?number"
-    r"|(?:api|app|access|account|auth|client|private|secret|signing|encryption|master|license|subscription)_?key"
+# The paths of webhooks, before their secret. Clients such as urllib3 log a path without its host.
+_WEBHOOKS = (
+    r"(?:services|workflows|triggers)/(?=[TE][A-Z0-9]{2,20}/[A-Z0-9]{3,20}/\w)",  # Slack
+    r"api/(?:v\d{1,2}/)?webhooks/(?=\d{6,22}/[\w-]{12})",  # Discord
+    r"IncomingWebhook/",  # Microsoft Teams
+    r"bot(?=\d{5,16}(?::|%3A)[\w-]{12})",  # Telegram
+    r"hooks/(?:catch|standard)/(?=\d{1,12}/)",  # Zapier
+    r"with/key/",  # IFTTT
+    r"integration/(?=\w{32}/enqueue)",  # PagerDuty
+    # Mattermost, Rocket.Chat, Lark, Webex, n8n and others
+    r"(?:web)?hooks?/(?:incoming/)?(?=[0-9a-f-]{36}|(?=[A-Za-z]{,40}\d)[A-Za-z0-9]{17,}+(?!\.\w))",
 )
-_ENDS_SECRET = re.compile(
-    rf"(?:{_SECRET}|(?<![a-z])(?:auth|pin|otp|sig|sid|cv[vc]|salt|[cx]srf))(?:s|_?\d|_base|_hash|_confirmation)?$"
+_WEBHOOK = rf"/(?:{'|'.join(_WEBHOOKS)})((?:\d{{5,16}}(?::|%3A))?[\w-]++(?:/[\w-]++){{,4}})".replace(
+    "/", r"(?:\\{,3}/|%2F)"
 )
-_HAS_SECRET = re.compile(rf"(?:{_SECRET})s?(?![a-z])")
-_IS_PASSWORD = re.compile(rf"(?:{_PASSWORD})$")
-_ABOUT_SECRET = re.compile(
-    r"_(?:age|algorithm|at|backend|class|count|dir|domain|driver|enabled|endpoint|engine|error|exception|expir[a-z]+"
-    r"|file|host|in|issuer|length|method|ms|name|path|port|required|seconds|service|size|store|timeout|ttl|type|ur[il])$"
-    r"|^(?:xdg|dbus)_|(?<![a-z])sessions$|(?:max|total|prompt|completion)_tokens$|allow_credentials$"
-)
-_KEY_VARIABLE = re.compile(r"[A-Z0-9_]+(?<!PUBLIC)(?<!ROUTING)(?<!CACHE)(?<!QUEUE)(?<!IDEMPOTENCY)_KEY")
-_WORD_BORDER = re.compile(r"(?<=[a-z0-9])(?=[A-Z])|[.-]")
+_WEBHOOK_HINT = re.compile(r"hook|bot\d|(?:services|workflows|triggers|with|integration)[/\\%]")
 
 # A name and what stands between it and its value
 _QUOTE = r"(?:\\{,7}+[\"'`]|&quot;|&\#(?:x27|0?39|34);|%22)"
@@ -108,14 +108,25 @@ _ERROR = re.compile(
 _SENTENCE = re.compile(r"(?:[A-Za-z][a-z]{,11}|\d{3}):? (?![\w.-]{1,64}+=)")
 
 
-def spans(text: str) -> Iterator[tuple[int, int]]:
-    """Where each secret starts and ends. Spans may overlap."""
+def webhook_spans(text: str) -> Iterator[tuple[int, int]]:
+    if _WEBHOOK_HINT.search(text):
+        yield from (found.span(1) for found in _compiled(_WEBHOOK).finditer(text))
+
+
+def form_spans(text: str) -> Iterator[tuple[int, int]]:
+    """Finds the tokens and passwords that have a form of their own."""
     lower = text.lower()
     for pattern in {pattern for hint, pattern in _PATTERNS if hint in lower}:
         yield from (found.span(1) for found in _compiled(pattern).finditer(text))
+    yield from webhook_spans(text)
+
+
+def spans(text: str) -> Iterator[tuple[int, int]]:
+    """Where each secret starts and ends. Spans may overlap."""
+    yield from form_spans(text)
     yield from (found.span() for found in _KEY_LINE.finditer(text))
     yield from (found.span() for found in _CARD.finditer(text) if _is_card(re.sub(r"\D", "", found[0])))
-    if _HINT.search(lower):
+    if HINT.search(text.lower()):
         position = 0
         while named := _NAMED.search(text, position):
             position = named.end("name" if named["name"] else "flag")
@@ -124,22 +135,10 @@ def spans(text: str) -> Iterator[tuple[int, int]]:
                 position = span[1]
 
 
-@lru_cache(maxsize=4096)
-def is_secret(name: str) -> bool:
-    """Whether a field or variable holds a secret: `dbPassword` does, but not `token_type` or `session.get`."""
-    words = _snake_case(name)
-    has_secret = _ENDS_SECRET.search(words) or _HAS_SECRET.search(_snake_case(name.rpartition(".")[2]))
-    return bool(has_secret or _KEY_VARIABLE.fullmatch(name)) and not _ABOUT_SECRET.search(words)
-
-
 @cache
 def _compiled(pattern: str) -> re.Pattern[str]:
     """On first use, because most processes that import this module never need the pattern."""
     return re.compile(pattern)
-
-
-def _snake_case(name: str) -> str:
-    return _WORD_BORDER.sub("_", name).lower()
 
 
 def _value(text: str, named: re.Match[str]) -> tuple[int, int] | None:
@@ -168,7 +167,7 @@ def _value(text: str, named: re.Match[str]) -> tuple[int, int] | None:
 
 def _unquoted(text: str, start: int, name: str, sign: str, before: str) -> tuple[int, int] | None:
     """Without quotes, it may also be code (`token = fetch()`), an address or an error (`get token: no route`)."""
-    words, after_scheme = _snake_case(name), _after_scheme(text, start)
+    words, after_scheme = snake_case(name), _after_scheme(text, start)
     if after_scheme == start and ":" in sign and _ERROR.match(text, start):
         return None
     is_one_word = text[start:after_scheme].lower() in ("basic ", "bearer ")
@@ -180,7 +179,7 @@ def _unquoted(text: str, start: int, name: str, sign: str, before: str) -> tuple
     elif ":" in sign:
         is_address = sign == ":" and _PORT_OR_LINE.match(text, start)
         is_prose = not re.search("[_-]", name) and _SENTENCE.match(text, after_scheme)
-        if is_address or is_prose or not (_ENDS_SECRET.search(words) or name.isupper()):
+        if is_address or is_prose or not (ENDS_SECRET.search(words) or name.isupper()):
             return None
     elif (
         _ATTRIBUTE.match(text, start)

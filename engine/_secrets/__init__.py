@@ -1,0 +1,57 @@
+"""Decides what is secret, for all code that seals or masks. `engine.credentials` does the encryption."""
+
+from engine._secrets.fields import LOGIN_METHOD, field_spans, implied_fields
+from engine._secrets.masking import (
+    HIDDEN,
+    MASK,
+    MAX_SHOWN_VALUE,
+    MIN_SECRET,
+    Masker,
+    mask_in_this_process,
+    masked_everywhere,
+    masked_url,
+    plain_part,
+    secrets_in,
+)
+from engine._secrets.names import (
+    FIELD_WORDS,
+    HEADER_WORDS,
+    is_password,
+    is_secret_field,
+    is_secret_header,
+    is_secret_parameter,
+    may_be_secret,
+    snake_case,
+)
+from engine._secrets.shapes import CARD_ISSUER, webhook_spans
+from engine._secrets.urls import AS_WRITTEN, revealed_path, sealed_path, secrets_of_path
+
+__all__ = [
+    "AS_WRITTEN",
+    "CARD_ISSUER",
+    "FIELD_WORDS",
+    "HEADER_WORDS",
+    "HIDDEN",
+    "LOGIN_METHOD",
+    "MASK",
+    "MAX_SHOWN_VALUE",
+    "MIN_SECRET",
+    "Masker",
+    "field_spans",
+    "implied_fields",
+    "is_password",
+    "is_secret_field",
+    "is_secret_header",
+    "is_secret_parameter",
+    "mask_in_this_process",
+    "masked_everywhere",
+    "masked_url",
+    "may_be_secret",
+    "plain_part",
+    "revealed_path",
+    "sealed_path",
+    "secrets_in",
+    "secrets_of_path",
+    "snake_case",
+    "webhook_spans",
+]
