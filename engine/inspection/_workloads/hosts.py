@@ -4,18 +4,21 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
+from engine import _secrets
 from engine.inspection.traffic import _options
 from engine.target.connection import SCHEMES
 
 _NAMES_HOST = re.compile(
     r"HOST|ADDR|SERVER|BROKER|ENDPOINT|UPSTREAM|SENTINEL|SEEDS|NODES|(UR[LI]S?|SERVICE|SVC)$", re.IGNORECASE
 )
-# These say where others reach the application, or who may.
+# These whole words say where others reach the application, or who may. In CALLBACK_SERVICE_URL, one names a dependency.
 _NAMES_CALLER = re.compile(
-    r"ORIGIN|CORS|CSRF|ALLOW|TRUSTED|PUBLIC|REDIRECT|CALLBACK|NO_PROXY|ADVERTISE|LISTEN|BIND|^DD_SERVICE$",
-    re.IGNORECASE,
+    r"(?<![a-z])(?:origins?|cors|csrf|allow(?:ed|list)?|trusted|public|redirects?|callbacks?|no_proxy|advertised?"
+    r"|listen(?:ers?|ing)?|bind(?:ings?)?)(?:ur[il]s?|hosts?|addr(?:ess)?|origins?)?(?![a-z])"
+    r"(?!(?:_[a-z]+)?_(?:service|svc|db|database|cache|queue|broker|upstream)(?![a-z]))|^dd_service$"
 )
-_NAMES_SECRET = re.compile(r"(PASS|PASSWORD|PWD|SECRET|TOKEN|KEY|USER|USERNAME)$", re.IGNORECASE)
+# As its last word, these don't make a setting a login.
+_ALSO_SERVICE = re.compile(r"(?:auth|authorization|(?:proxy|cgi)_pass|otp|sessions?|signatures?|tokens)$")
 _HOST_WORD = re.compile(r"(HOST(NAME)?|SERVER|ADDR(ESS)?|ENDPOINT)(?!.*(HOST|ADDR))", re.IGNORECASE)
 _URL = re.compile(r"([a-z][a-z0-9]{0,20})(?:\+[a-z0-9]{1,20})?://((?:(?!,[a-z+]{1,20}://)[^\s\"'])*)")
 _ADDRESS = re.compile(r"([a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?|\[[0-9a-f:]+\])\.?(?::(\d{1,5}))?")
@@ -37,13 +40,27 @@ class Named(NamedTuple):
 def named(environment: Mapping[str, str], words: Iterable[str]) -> set[Named]:
     words = list(words)
     settings = {name.lstrip("-"): value for name, value in _options(words)} | dict(environment)
-    found = {host for word in words if not word.startswith("-") for host in _in_urls(word)}
+    own = {name: value for name, value in settings.items() if _is_of_callers(name, value)}
+    arguments = (word for word in words if not word.startswith("-") and word not in own.values())
+    found = {host for word in arguments for host in _in_urls(word)}
     for name, value in settings.items():
-        if _NAMES_CALLER.search(name):
-            found -= set(_in_urls(value)) if value in words else set()
-        else:
+        if name not in own:
             found.update(_in_setting(name, value.strip(), settings))
     return found
+
+
+def _is_of_callers(name: str, value: str) -> bool:
+    """The URL of a data store is a dependency under any name, such as DATABASE_PUBLIC_URL."""
+    is_store = any(host.kind not in ("", "http", "grpc", "tcp") for host in _in_urls(value))
+    return not is_store and bool(_NAMES_CALLER.search(_secrets.snake_case(name)))
+
+
+def _is_login(name: str) -> bool:
+    """The last word decides: TOKEN_SERVICE and SESSION_REDIS name hosts, and so does REDIS_HOST_SESSION."""
+    words = _secrets.snake_case(name)
+    last = words.rpartition("_")[2]
+    is_secret = _secrets.is_secret_parameter(last, "") and not _NAMES_HOST.search(last)
+    return last.endswith(("user", "username")) or (is_secret and not _ALSO_SERVICE.search(words))
 
 
 def _in_setting(name: str, value: str, settings: Mapping[str, str]) -> Iterator[Named]:
@@ -52,7 +69,7 @@ def _in_setting(name: str, value: str, settings: Mapping[str, str]) -> Iterator[
     elif dsn := _IN_DSN.search(value):
         port = _PORT_IN_DSN.search(value)
         yield from _in_list(re.sub(r",(?=\d+$)", ":", dsn[1] or dsn[2]), port[1] if port else "")
-    elif _NAMES_SECRET.search(name.upper().removesuffix("VALKEY")):
+    elif _is_login(name):
         return
     elif _NAMES_HOST.search(name):
         beside = _HOST_WORD.sub(lambda word: "PORT" if word[0].isupper() else "port", name)
