@@ -41,6 +41,11 @@ class Redis(Kind):
             "Send WAIT or WAITAOF after a write, and check how many replicas have it. "
             "min-replicas-to-write only limits the loss, to about min-replicas-max-lag seconds.",
             "WAIT 1 1000",
-        )
+        ),
+        "crash": Remedy(
+            "Sync each write to the append-only file. "
+            "Turn it on with CONFIG SET before you edit redis.conf, or the server restarts empty.",
+            "appendonly yes, appendfsync always",
+        ),
     }
     stores = {"redis": "engine.journeys.stores.redis:read"}

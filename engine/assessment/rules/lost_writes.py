@@ -6,6 +6,7 @@ from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
 from engine.assessment.rules import DATA, History, NotMeasured, Outcome, Rule, _effects, _losses
 from engine.assessment.rules._losses import Cause
+from engine.kinds import Finding
 from engine.kinds import of as facts_of
 from engine.target import WORKER
 
@@ -60,17 +61,16 @@ def _why_unproven(observation: Observation) -> NotMeasured | None:
 def _setting(observation: Observation, loss: _losses.Loss) -> str:
     """Returns the store's own remedy. It is of no use if all writes were lost after the kill: a caller hid their errors."""
     marks = (mark for wrong in loss.wrong for mark in wrong.marks)
-    if not observation.has(Trait.HITS_LEADER) or all(
-        mark.at >= observation.fault.injected_at for mark in marks
-    ):
+    if all(mark.at >= observation.fault.injected_at for mark in marks):
         return ""
-    facts, versions = (
-        facts_of(paths.service(observation.plan, loss.service).kind),
-        observation.result.versions,
-    )
+    store = paths.service(observation.plan, loss.service)
+    event: Finding = "failover" if observation.has(Trait.HITS_LEADER) else "crash"
+    if event == "crash" and store.nodes > 1:
+        return ""
+    facts, versions = facts_of(store.kind), observation.result.versions
     version = " ".join(versions.target.values() if versions else ())
     special = [advice for word, advice in facts.advice_with.items() if word in version]
-    remedy = next((advice["failover"] for advice in (*special, facts.advice) if "failover" in advice), None)
+    remedy = next((advice[event] for advice in (*special, facts.advice) if event in advice), None)
     if remedy is None:
         return ""
     setting = f" Use `{remedy.setting}`." if remedy.setting else ""

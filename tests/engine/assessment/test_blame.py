@@ -101,6 +101,11 @@ def test_a_single_store_is_blamed_only_for_what_it_forgot(store, times, key):
     assert keys(report(PLAN, [marked(run(store, Taken()), "lost", dict.fromkeys(times, "f0"))])) == [key]
 
 
+def test_a_single_redis_that_forgot_writes_is_told_to_persist_them():
+    (finding,) = report(PLAN, [marked(run("cache", Taken()), "lost", {2.9: "f0"})]).findings
+    assert "`appendonly yes, appendfsync always`" in finding.fix
+
+
 def test_jobs_that_wait_are_not_lost():
     late = marked(run("worker"), "lost", {4.0: "f0"}, still_arriving=True)
     for tries in (
