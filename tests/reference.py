@@ -70,14 +70,26 @@ def _client_libraries() -> list[str]:
         rows = ["| finding | dependency | fix |", "|---|---|---|"]
         entries = [library for library in _libraries.libraries() if library.name == name]
         for library in entries:
-            for finding in (
-                kind for kind in library.findings if kind in (*rules.REGISTRY.built_in(), "crash")
-            ):
-                fixes = {kind: fix for kind in library.kinds if (fix := library.fix(finding, kind))}
-                for fix in dict.fromkeys(fixes.values()):
-                    rows.append(f"| `{finding}` | {', '.join(k for k in fixes if fixes[k] == fix)} | {fix} |")
+            usual = _fixes(library)
+            rows += [f"| `{finding}` | {used} | {fix} |" for (finding, fix), used in usual.items()]
+            for variant in library.variants:
+                rows += [
+                    f"| `{finding}` | {used}, with {variant.name} | {fix} |"
+                    for (finding, fix), used in _fixes(library.with_variant(variant)).items()
+                    if (finding, fix) not in usual
+                ]
         parts += [f"## {name}", "\n".join(rows), f"See {join([f'<{each.docs}>' for each in entries])}."]
     return parts
+
+
+def _fixes(library: _libraries.Library) -> dict[tuple[str, str], str]:
+    """Maps each finding and its fix to the kinds of dependency that get it."""
+    return {
+        (finding, fix): ", ".join(each for each in library.kinds if library.fix(finding, each) == fix)
+        for finding in library.findings
+        for kind in library.kinds
+        if (fix := library.fix(finding, kind))
+    }
 
 
 def _code(words: Iterable[str]) -> str:

@@ -251,5 +251,14 @@ def _advised(
         WORKER if is_interrupted else dependency.kind,
         texts,
         connecting=observation.has(Trait.BLOCKS_CONNECTS),
+        programs=_programs(same_calls, service),
     )
-    return replace(finding, library=advice.library, fix=advice.fix) if advice else finding
+    if not advice:
+        return finding
+    missing = "" if advice.is_program else finding.missing
+    return replace(finding, library=advice.library, fix=advice.fix, missing=missing)
+
+
+def _programs(observations: Sequence[Observation], service: str) -> set[str]:
+    rows = (row for observation in observations for row in _rows(observation, "stacks", service))
+    return {program for row in rows for program in row.get("programs", ())}

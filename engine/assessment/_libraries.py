@@ -1,8 +1,8 @@
 """Finds the client library that evidence names, and its fix for a finding. The data is in _libraries.yaml."""
 
 import re
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import cache
 from itertools import takewhile
 from pathlib import Path
@@ -12,6 +12,7 @@ import yaml
 
 from engine import _frames
 
+DATA = Path(__file__).with_suffix(".yaml")
 CONNECTING = "connecting"  # the key of the fix for `no-timeout`, if the caller waited to connect
 ANY_PROTOCOL = "tcp"  # the kind of a service that names none
 _NOTHING = "(?!)"
@@ -32,6 +33,18 @@ class Advice(NamedTuple):
     library: str
     fix: str  # sentences, with code in backticks
     docs: str = ""
+    is_program: bool = False  # the fix belongs in a configuration file, so no line of code is missing
+
+
+@dataclass(frozen=True)
+class Variant:
+    """A driver beneath a library, or its async form. Its fixes replace those of the library."""
+
+    name: str
+    signs: str
+    fixes: Mapping[str, str]
+    kinds: Sequence[str] = ()
+    catch: str = ""
 
 
 @dataclass(frozen=True)
@@ -46,6 +59,19 @@ class Library:
     catch: str = ""
     framework: str = ""
     around: bool = False
+    program: str = ""
+    variants: Sequence[Variant] = ()
+
+    def with_variant(self, variant: Variant) -> "Library":
+        return replace(
+            self,
+            kinds=variant.kinds or self.kinds,
+            fixes={**self.fixes, **variant.fixes},
+            catch=variant.catch or self.catch,
+        )
+
+    def talks_to(self, dependency_kind: str) -> bool:
+        return dependency_kind in (*self.kinds, ANY_PROTOCOL)
 
     def fix(self, kind: str, dependency_kind: str) -> str:
         """Returns "" where the library adds nothing to the rule's own fix."""
@@ -59,23 +85,31 @@ class Library:
 
 
 @cache
-def libraries() -> tuple[Library, ...]:
-    entries = yaml.safe_load(Path(__file__).with_suffix(".yaml").read_text(encoding="utf-8"))
-    return tuple(Library(**entry) for entry in entries)
+def libraries(file: Path = DATA) -> tuple[Library, ...]:
+    return tuple(
+        Library(**entry | {"variants": [Variant(**each) for each in entry.get("variants", ())]})
+        for entry in yaml.safe_load(file.read_text(encoding="utf-8"))
+    )
 
 
 def advice(
-    kind: str, dependency_kind: str, texts: Sequence[str], *, connecting: bool = False
+    kind: str,
+    dependency_kind: str,
+    texts: Sequence[str],
+    *,
+    connecting: bool = False,
+    programs: Collection[str] = (),
 ) -> Advice | None:
     """Returns the fix of the first library that `texts` name. Returns None if it has none for `kind`.
 
     A library that has called the application adds its own fix, or gives the only one.
+    `programs` are the names of the caller's processes, if they are known.
     """
     found = None
-    if library := _named(dependency_kind, texts):
+    if library := recognize(dependency_kind, texts, programs):
         fix = library.fix(CONNECTING, dependency_kind) if connecting and kind == "no-timeout" else ""
         fix = fix or library.fix(kind, dependency_kind)
-        found = Advice(library.name, fix, library.docs) if fix else None
+        found = Advice(library.name, fix, library.docs, bool(library.program)) if fix else None
     for outer in libraries():
         fix = outer.fix(kind, dependency_kind) if outer.around and dependency_kind in outer.kinds else ""
         if fix and any(re.search(outer.messages, text) for text in texts):
@@ -86,23 +120,47 @@ def advice(
     return found
 
 
-def _named(dependency_kind: str, texts: Sequence[str]) -> Library | None:
-    inner = [
-        each
-        for each in libraries()
-        if not each.around and any(re.search(each.framework, text) for text in texts)
-    ]
+def recognize(dependency_kind: str, texts: Sequence[str], programs: Collection[str] = ()) -> Library | None:
+    """Returns the library that made the call, with the fixes of the variant that `texts` show."""
+    library = next((each for each in libraries() if set(programs) == {each.program}), None)
+    if not library:
+        # If another program runs, a proxy's log lines are about calls to the service, not from it.
+        possible = [each for each in libraries() if not each.around and not (programs and each.program)]
+        library = _named(possible, dependency_kind, texts)
+    if not library or not library.talks_to(dependency_kind):
+        return None
+    variant = _variant(library, dependency_kind, texts)
+    return library.with_variant(variant) if variant else library
+
+
+def _named(possible: Sequence[Library], dependency_kind: str, texts: Sequence[str]) -> Library | None:
+    inner = [each for each in possible if any(re.search(each.framework, text) for text in texts)]
     if dependency_kind == ANY_PROTOCOL:
         if any(text.startswith("User-Agent: ") for text in texts):
-            return _named("http", texts)
+            return _named(possible, "http", texts)
         texts = texts[:1]  # the others may be about another dependency, and no kind tells them apart
-    candidates = [each for each in inner if dependency_kind in (*each.kinds, ANY_PROTOCOL)]
+    candidates = [each for each in inner if each.talks_to(dependency_kind)]
     for text in texts:
         trace = _frames.read(text)
-        frames = _called_frames(trace) if trace else []
         for library in candidates:
-            if re.search(library.messages, text) or any(re.search(library.frames, each) for each in frames):
+            if _is_named(library, text, trace):
                 return None if library.direct and trace and _is_behind_sdk(library, trace) else library
+    return None
+
+
+def _is_named(library: Library, text: str, trace: _frames.Trace | None) -> bool:
+    frames = _called_frames(trace) if trace else []
+    return bool(re.search(library.messages, text)) or any(re.search(library.frames, each) for each in frames)
+
+
+def _variant(library: Library, dependency_kind: str, texts: Sequence[str]) -> Variant | None:
+    """The first text about the library decides. If it shows no variant, the others must agree on one."""
+    variants = [each for each in library.variants if library.with_variant(each).talks_to(dependency_kind)]
+    relevant = [text for text in texts if variants and _is_named(library, text, _frames.read(text))]
+    for group in (relevant[:1], relevant):
+        shown = [each for each in variants if any(re.search(each.signs, text) for text in group)]
+        if len(shown) == 1:
+            return shown[0]
     return None
 
 

@@ -1,4 +1,5 @@
-# Client libraries, and their fixes for each kind of finding. `python -m bench.fixes` tries them on real programs.
+# Client libraries and proxies, and their fixes for each kind of finding.
+# `python -m bench.snippets` loads all code in backticks, and `python -m bench.fixes` checks that fixes close findings.
 # The first entry that matches wins, so a library stands before those that it is built on.
 #
 #   kinds     of the dependencies that it talks to
@@ -9,6 +10,9 @@
 #   around    it calls the application. Where `messages` match, its fix is added to that of the called library.
 #   catch     what a failed call raises; it gives the fixes for `hard-dependency` and `crash`
 #   fixes     a sentence, or one for each kind of dependency. `connecting` is `no-timeout` while it connects.
+#   program   the name of its processes, if it is a server with a configuration file
+#   variants  its drivers or async forms. If the `signs` of just one match, its `fixes` and `catch` replace the library's.
+#             So a setting that some driver refuses belongs in a variant. An empty fix leaves the general one.
 
 - name: requests
   docs: https://requests.readthedocs.io/en/latest/user/advanced/#timeouts
@@ -36,7 +40,17 @@
     no-timeout: Pass `timeout=httpx.Timeout(3, connect=1)` to the client or the call. `timeout=None` turns all timeouts off.
     retry-storm: >-
       Replace your own retries with `transport=httpx.HTTPTransport(retries=2)`, which repeats only failed attempts to connect.
-    leak: 'Share one client, and close each streamed response: `with client.stream("GET", url) as response:`.'
+      An `AsyncClient` needs `transport=httpx.AsyncHTTPTransport(retries=2)` instead.
+    leak: >-
+      Share one client, and close each streamed response: `with client.stream("GET", url) as response:`.
+      An `AsyncClient` needs `async with`.
+  variants:
+    - name: AsyncClient
+      signs: \bhandle_async_request\b|\bhttpcore/_async/|\bAsyncClient\b
+      fixes:
+        retry-storm: >-
+          Replace your own retries with `transport=httpx.AsyncHTTPTransport(retries=2)`, which repeats only failed attempts to connect.
+        leak: 'Share one client, and close each streamed response: `async with client.stream("GET", url) as response:`.'
 
 - name: urllib
   docs: https://docs.python.org/3/library/urllib.request.html#urllib.request.urlopen
@@ -80,6 +94,19 @@
       Call `django.db.close_old_connections()` before each job of a thread or command. Django does so only around requests.
     stale-connection: 'Add `"CONN_HEALTH_CHECKS": True` to the database in `DATABASES`.'
     leak: Call `django.db.connections.close_all()` at the end of each thread that you start.
+  variants:
+    - name: a third-party backend
+      signs: \bmysql[./]connector[./]|pg8000[./]
+      fixes: {connecting: "", no-timeout: ""}
+
+- name: Django's mail
+  docs: https://docs.djangoproject.com/en/stable/topics/email/#smtp-backend
+  kinds: [tcp]
+  frames: (^|/)django/core/mail/backends/smtp\.py
+  catch: OSError
+  fixes:
+    no-timeout: >-
+      Set `EMAIL_TIMEOUT = 3`. If your settings have `MAILERS`, add `"timeout": 3` to the mailer's options instead.
 
 - name: SQLAlchemy
   docs: https://docs.sqlalchemy.org/en/20/core/pooling.html#dealing-with-disconnects
@@ -88,19 +115,90 @@
   messages: \bsqlalchemy\.exc\.|https://sqlalche\.me/e/
   catch: sqlalchemy.exc.SQLAlchemyError
   fixes:
-    no-timeout:
-      postgres: >-
-        Pass `pool_timeout=3, connect_args={"connect_timeout": 3}` to `create_engine`. No option of psycopg ends a query
-        on a frozen server, not even `statement_timeout`.
-        Have a `threading.Timer` shut down the socket of a late query, or connect through a local PgBouncer with `query_timeout = 3`.
-      mysql: &sqlalchemy-mysql >-
-        Pass `pool_timeout=3, connect_args={"connect_timeout": 3, "read_timeout": 3, "write_timeout": 3}` to `create_engine`.
-      mariadb: *sqlalchemy-mysql
     no-reconnect: >-
-      Open a session for each request or job: `with Session(engine) as session:`. A session that lost its connection
-      fails until it is rolled back.
-    stale-connection: Pass `pool_pre_ping=True` to `create_engine`.
-    leak: "Close each session, also after an error: `with Session(engine) as session:`."
+      Open a session for each request or job: `with Session(engine) as session:`, or in asyncio
+      `async with AsyncSession(engine) as session:`. A session that lost its connection fails until it is rolled back.
+    stale-connection: Create the engine with `pool_pre_ping=True`.
+    leak: >-
+      Close each session, also after an error: `with Session(engine) as session:`, or in asyncio
+      `async with AsyncSession(engine) as session:`.
+  variants:
+    - name: psycopg or psycopg2
+      kinds: [postgres]
+      signs: \bpsycopg2?[./]
+      fixes:
+        no-timeout: >-
+          Create the engine with `connect_args={"connect_timeout": 3}`, and with `pool_timeout=3` unless it has a `NullPool`.
+          No option of psycopg ends a query on a frozen server, not even `statement_timeout`.
+          Have a `threading.Timer` shut down the socket of a late query, or connect through a local PgBouncer with `query_timeout = 3`.
+    - name: asyncpg
+      kinds: [postgres]
+      signs: \basyncpg[./]
+      catch: (sqlalchemy.exc.SQLAlchemyError, asyncpg.PostgresError, OSError)
+      fixes:
+        no-timeout: >-
+          Create the engine with `connect_args={"timeout": 3, "command_timeout": 3}`, and with `pool_timeout=3` unless it has a `NullPool`.
+    - name: pg8000
+      kinds: [postgres]
+      signs: \bpg8000[./]
+      catch: (sqlalchemy.exc.SQLAlchemyError, OSError)
+      fixes:
+        no-timeout: >-
+          Create the engine with `connect_args={"timeout": 3}`, and with `pool_timeout=3` unless it has a `NullPool`.
+    - name: aiomysql
+      kinds: &mysql [mysql, mariadb]
+      signs: \baiomysql[./]
+      catch: (sqlalchemy.exc.SQLAlchemyError, TimeoutError)
+      fixes:
+        no-timeout: >-
+          Create the engine with `connect_args={"connect_timeout": 3}`, and with `pool_timeout=3` unless it has a `NullPool`.
+          aiomysql has no read timeout, so put each use into `async with asyncio.timeout(3):`.
+    - name: PyMySQL or mysqlclient
+      kinds: *mysql
+      signs: \bpymysql/(connections|cursors)\.py|\bMySQLdb[./]  # not PyMySQL's errors, which aiomysql raises too
+      fixes:
+        no-timeout: >-
+          Create the engine with `connect_args={"connect_timeout": 3, "read_timeout": 3, "write_timeout": 3}`,
+          and with `pool_timeout=3` unless it has a `NullPool`.
+
+- name: asyncpg
+  docs: https://magicstack.github.io/asyncpg/current/api/index.html#connection
+  kinds: [postgres]
+  frames: (^|/)asyncpg/
+  messages: \basyncpg\.exceptions\.
+  direct: true
+  catch: (asyncpg.PostgresError, asyncpg.InterfaceError, OSError)
+  fixes:
+    no-timeout: >-
+      Pass `timeout=3, command_timeout=3` to `connect` or `create_pool`.
+      Take connections from a pool with `async with pool.acquire(timeout=3) as connection:`.
+    no-reconnect: &asyncpg-pool >-
+      Use `create_pool`, which replaces lost connections, and put each use into `async with pool.acquire(timeout=3) as connection:`.
+    leak: *asyncpg-pool
+
+- name: aiomysql
+  docs: https://aiomysql.readthedocs.io/en/stable/connection.html
+  kinds: *mysql
+  frames: (^|/)aiomysql/
+  direct: true
+  catch: (aiomysql.Error, TimeoutError)
+  fixes:
+    no-timeout: >-
+      Pass `connect_timeout=3` to `connect` or `create_pool`. aiomysql has no read timeout, so put each use into
+      `async with asyncio.timeout(3):`.
+    no-reconnect: &aiomysql-pool >-
+      Use `create_pool`, which replaces lost connections, and put each use into `async with pool.acquire() as connection:`.
+    leak: *aiomysql-pool
+
+- name: pg8000
+  docs: https://pypi.org/project/pg8000/
+  kinds: [postgres]
+  frames: (^|/)pg8000/
+  messages: \bpg8000\.(exceptions|dbapi)\.
+  direct: true
+  catch: (pg8000.Error, OSError)
+  fixes:
+    no-timeout: Pass `timeout=3` to `connect` or `Connection`. It limits connecting and each read.
 
 - name: psycopg2
   docs: https://www.psycopg.org/docs/module.html#psycopg2.connect
@@ -127,10 +225,26 @@
     no-timeout: *libpq-read
     no-reconnect: >-
       A lost connection stays closed. Create `pool = psycopg_pool.ConnectionPool(url, open=True)`, and put each use
-      into `with pool.connection() as connection:`.
-    stale-connection: Pass `check=ConnectionPool.check_connection` to the pool.
-    leak: Replace `getconn` with `with pool.connection() as connection:`, which also returns the connection after an error.
-    start-order: Use `psycopg_pool.ConnectionPool(url, open=True)` without `wait()`. It connects in the background.
+      into `with pool.connection() as connection:`. In asyncio, use `AsyncConnectionPool` and `async with`.
+    stale-connection: >-
+      Pass `check=ConnectionPool.check_connection` to the pool, or in asyncio `check=AsyncConnectionPool.check_connection`.
+    leak: >-
+      Replace `getconn` with `with pool.connection() as connection:`, which also returns the connection after an error.
+      In asyncio, use `async with`.
+    start-order: >-
+      Use `psycopg_pool.ConnectionPool(url, open=True)` without `wait()`. It connects in the background.
+      In asyncio, use `AsyncConnectionPool`.
+  variants:
+    - name: asyncio
+      signs: \bpsycopg(_pool)?/\w+_async\.py
+      fixes:
+        no-reconnect: >-
+          A lost connection stays closed. Create `pool = psycopg_pool.AsyncConnectionPool(url, open=False)`, call
+          `await pool.open()`, and put each use into `async with pool.connection() as connection:`.
+        stale-connection: Pass `check=AsyncConnectionPool.check_connection` to the pool.
+        leak: Replace `getconn` with `async with pool.connection() as connection:`, which also returns the connection after an error.
+        start-order: >-
+          Create `pool = psycopg_pool.AsyncConnectionPool(url, open=False)`, and call `await pool.open()`. It connects in the background.
 
 - name: Celery's result backend
   docs: https://docs.celeryq.dev/en/stable/userguide/configuration.html#redis-backend-settings
@@ -189,10 +303,17 @@
     no-timeout: >-
       Pass `socket_timeout=1, socket_connect_timeout=1` to the client or its pool. Blocking commands need a longer
       `socket_timeout` than their own wait. Newer versions retry each timeout, which `retry=Retry(NoBackoff(), 1)` limits.
-    retry-storm: Pass `retry=Retry(ExponentialBackoff(base=0.05), 2)` to the client, and don't retry around it.
-    duplicate-effect: Pass `retry=Retry(NoBackoff(), 0)` to clients whose commands aren't safe to repeat, and don't retry around them.
+      In asyncio, use `redis.asyncio.retry.Retry`.
+    retry-storm: >-
+      Pass `retry=Retry(ExponentialBackoff(base=0.05), 2)` to the client, and don't retry around it.
+      In asyncio, use `redis.asyncio.retry.Retry`.
+    duplicate-effect: >-
+      Pass `retry=Retry(NoBackoff(), 0)` to clients whose commands aren't safe to repeat, and don't retry around them.
+      In asyncio, use `redis.asyncio.retry.Retry`.
     no-reconnect: The client reconnects on its next command. Catch `redis.RedisError` inside the loop that listens or polls, and go on.
-    stale-connection: Pass `health_check_interval=10, socket_timeout=1, retry=Retry(NoBackoff(), 1)` to the client.
+    stale-connection: >-
+      Pass `health_check_interval=10, socket_timeout=1, retry=Retry(NoBackoff(), 1)` to the client.
+      In asyncio, use `redis.asyncio.retry.Retry`.
 
 - name: fetch
   docs: https://nodejs.org/api/globals.html#static-method-abortsignaltimeoutdelay
@@ -203,6 +324,26 @@
     hard-dependency: Put `await fetch` into `try` and `catch`, check `response.ok`, and answer without the result.
     crash: Put `await fetch` and the reading of its body into `try` and `catch`. An unhandled rejection ends Node.js.
     leak: Read each body, also that of an error, or call `await response.body?.cancel()`.
+
+- name: knex
+  docs: https://knexjs.org/guide/#configuration-options
+  kinds: *sql
+  # Most of its errors have only the driver's frames, so one sign of knex anywhere counts for them all.
+  framework: 'node_modules/knex/|\bKnex(: |TimeoutError)|Acquire connection error: |Connection Error: Connection ended'
+  messages: 'node_modules/(knex|pg|pg-protocol|mysql2?)/|\bKnex(: |TimeoutError)|Acquire connection error: |Connection (ended|terminated) unexp'
+  fixes:
+    no-timeout: "Add `acquireConnectionTimeout: 3000` to the configuration, and end each query with `.timeout(3000)`."
+    crash: Put each query into `try` and `catch`. An unhandled rejection ends Node.js.
+    stale-connection: "Add `pool: { min: 0, idleTimeoutMillis: 10000 }` to the configuration, so that all idle connections expire."
+    leak: Pass a function to `knex.transaction`, which then returns the connection after an error too.
+  variants:
+    - name: pg
+      kinds: [postgres]
+      signs: node_modules/pg(-protocol)?/|\bClient_PG\b
+      fixes:
+        no-timeout: >-
+          Add `acquireConnectionTimeout: 3000` to the configuration, and `connectionTimeoutMillis: 1000, query_timeout: 3000`
+          to its `connection`. A URL then goes into `connectionString` there.
 
 - name: node-postgres
   docs: https://node-postgres.com/apis/pool
@@ -243,6 +384,32 @@
     crash: Return on `err != nil` before you use the response, and don't call `log.Fatal` or `panic` for a failed call.
     leak: Put `defer response.Body.Close()` before the check of the status, and share one `http.Transport`.
 
+- name: database/sql
+  docs: https://go.dev/doc/database/cancel-operations
+  kinds: *sql
+  frames: \bdatabase/sql\.
+  messages: '\bdriver: bad connection|\bsql: (connection is already|database is) closed|\bpq: |\[mysql\] \d{4}/'
+  fixes:
+    no-timeout: >-
+      Create `ctx, cancel := context.WithTimeout(ctx, 3*time.Second)`, and pass it to `QueryContext`, `ExecContext` or `BeginTx`.
+    crash: Return on `err != nil` before you use the rows, and don't call `log.Fatal` or `panic` for a failed query.
+    stale-connection: Call `db.SetConnMaxIdleTime(10 * time.Second)`.
+    leak: Put `defer rows.Close()` after each query, and `defer tx.Rollback()` after each `BeginTx`.
+    start-order: "`sql.Open` connects on first use. Retry a failed `db.Ping()` at the start, and don't exit."
+  variants:
+    - name: lib/pq
+      kinds: [postgres]
+      signs: '\bgithub\.com/lib/pq\b|\bpq: '
+      fixes:
+        no-timeout: >-
+          Add `connect_timeout=3` to the connection string. Create `ctx, cancel := context.WithTimeout(ctx, 3*time.Second)`,
+          and pass it to `QueryContext`. lib/pq still waits for a frozen server, so switch to `github.com/jackc/pgx/v5/stdlib`.
+    - name: go-sql-driver/mysql
+      kinds: *mysql
+      signs: \bgithub\.com/go-sql-driver/mysql\b|\[mysql\] \d{4}/
+      fixes:
+        no-timeout: Add `timeout=1s&readTimeout=3s&writeTimeout=3s` to the parameters of the DSN.
+
 - name: HikariCP in Spring Boot
   docs: https://docs.spring.io/spring-boot/reference/data/sql.html#data.sql.datasource.configuration
   kinds: *sql
@@ -259,8 +426,8 @@
         `spring.datasource.hikari.connection-timeout=3000` and `spring.datasource.hikari.validation-timeout=1000`.
       mariadb: *boot-mysql
     hard-dependency: >-
-      Set `spring.datasource.hikari.connection-timeout=1000`. Catch `DataAccessException` and `TransactionException`,
-      and answer without the result.
+      Set `spring.datasource.hikari.connection-timeout=1000` and `spring.datasource.hikari.validation-timeout=500`.
+      Catch `DataAccessException` and `TransactionException`, and answer without the result.
     no-reconnect: &boot-return >-
       Close each connection that you take from the `DataSource`.
       `spring.datasource.hikari.leak-detection-threshold=10000` logs the code that keeps one.
@@ -268,9 +435,19 @@
     stale-connection: >-
       Set `spring.datasource.hikari.keepalive-time=30000` and `spring.datasource.hikari.validation-timeout=1000`,
       and give the driver a `socketTimeout`.
-    start-order: >-
-      Set `spring.datasource.hikari.initialization-fail-timeout=-1`, so that the pool starts without the database.
-      Migrations still need it: let a supervisor restart the service, or raise `spring.flyway.connect-retries`.
+    start-order:
+      postgres: >-
+        Set `spring.datasource.hikari.initialization-fail-timeout=-1`, so that the pool starts without the database.
+        With JPA, also set `spring.jpa.database-platform=org.hibernate.dialect.PostgreSQLDialect`.
+        Migrations still need the database: let a supervisor restart the service, or raise `spring.flyway.connect-retries`.
+      mysql: >-
+        Set `spring.datasource.hikari.initialization-fail-timeout=-1`, so that the pool starts without the database.
+        With JPA, also set `spring.jpa.database-platform=org.hibernate.dialect.MySQLDialect`.
+        Migrations still need the database: let a supervisor restart the service, or raise `spring.flyway.connect-retries`.
+      mariadb: >-
+        Set `spring.datasource.hikari.initialization-fail-timeout=-1`, so that the pool starts without the database.
+        With JPA, also set `spring.jpa.database-platform=org.hibernate.dialect.MariaDBDialect`.
+        Migrations still need the database: let a supervisor restart the service, or raise `spring.flyway.connect-retries`.
 
 - name: Spring for Apache Kafka
   docs: https://docs.spring.io/spring-boot/reference/messaging/kafka.html#messaging.kafka.additional-properties
@@ -350,7 +527,9 @@
         Add `socketTimeout=3000&connectTimeout=1000` to the JDBC URL, in milliseconds. Limit the wait for the pool with
         `setConnectionTimeout(3000)` and `setValidationTimeout(1000)`.
       mariadb: *hikari-mysql
-    hard-dependency: Limit the wait for the pool with `setConnectionTimeout(1000)`, catch the exception, and answer without the result.
+    hard-dependency: >-
+      Limit the wait for the pool with `setConnectionTimeout(1000)` and `setValidationTimeout(500)`.
+      Catch the exception, and answer without the result.
     no-reconnect: &hikari-return >-
       Take a connection for each use: `try (var connection = pool.getConnection())`.
       `setLeakDetectionThreshold(10000)` logs the code that keeps one.
@@ -385,3 +564,53 @@
   catch: IOException
   fixes:
     no-timeout: Call `setConnectTimeout(1000)` and `setReadTimeout(3000)` on each connection.
+
+- name: nginx
+  docs: https://nginx.org/en/docs/http/ngx_http_proxy_module.html#proxy_read_timeout
+  kinds: [http, grpc, tcp]
+  program: nginx
+  messages: '\[\w+\] \d+#\d+: \*\d+ .{0,200} upstream, client: .{0,200} request: '
+  fixes:
+    no-timeout: >-
+      Set `proxy_connect_timeout 1s;` and `proxy_read_timeout 3s;` in the `location`. Both are 60 s by default.
+      With `fastcgi_pass`, `uwsgi_pass` or `grpc_pass`, use that prefix instead.
+    slow-recovery: Add `fail_timeout=2s` to each `server` of the `upstream`. nginx skips a failed server for that long.
+  variants:
+    - name: HTTP
+      signs: 'upstream: "https?://'
+      fixes:
+        no-timeout: Set `proxy_connect_timeout 1s;` and `proxy_read_timeout 3s;` in the `location`. Both are 60 s by default.
+    - name: FastCGI
+      signs: 'upstream: "fastcgi://'
+      fixes:
+        no-timeout: Set `fastcgi_connect_timeout 1s;` and `fastcgi_read_timeout 3s;` in the `location`. Both are 60 s by default.
+    - name: uwsgi
+      signs: 'upstream: "s?uwsgi://'
+      fixes:
+        no-timeout: Set `uwsgi_connect_timeout 1s;` and `uwsgi_read_timeout 3s;` in the `location`. Both are 60 s by default.
+    - name: gRPC
+      signs: 'upstream: "grpcs?://'
+      fixes:
+        no-timeout: Set `grpc_connect_timeout 1s;` and `grpc_read_timeout 3s;` in the `location`. Both are 60 s by default.
+
+- name: Caddy
+  docs: https://caddyserver.com/docs/caddyfile/directives/reverse_proxy#the-http-transport
+  kinds: [http]
+  program: caddy
+  messages: \breverseproxy\.statusError\b|\bhttp\.handlers\.reverse_proxy\b
+  fixes:
+    no-timeout:
+      http: Set `dial_timeout 1s` and `response_header_timeout 3s` in the `transport http` block of `reverse_proxy`.
+    slow-recovery: Lower the times of the health checks in `reverse_proxy`, to `fail_duration 2s` and `health_interval 2s`.
+
+- name: HAProxy
+  docs: https://docs.haproxy.org/2.6/configuration.html#4.2-timeout%20server
+  kinds: [http]
+  program: haproxy
+  messages: '\bServer \S+/\S+ is DOWN, reason: |\bbackend \S+ has no server available!|\bhaproxy\[\d+\]: '
+  fixes:
+    no-timeout:
+      http: >-
+        Set `timeout connect 1s` and `timeout server 3s` in the `backend`. WebSockets then need `timeout tunnel 1h`.
+    retry-storm: Set `retries 2` in the `backend`.
+    slow-recovery: Add `check inter 1s rise 2` to each `server` of the `backend`.

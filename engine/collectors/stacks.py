@@ -84,14 +84,14 @@ class _Watch:
         watched = self._watched
         for fault, hang in self._hangs.items():
             rows = hang.rows()[:MAX_ROWS]
+            programs = {watched.mask(name) for sample in hang.during for name in sample.programs}
+            common = {"fault": fault, "programs": sorted(programs)}
             for at, row in rows:
                 masked = {key: watched.mask(row[key])[:MAX_TEXT] for key in ("text", "root")}
-                watched.record(
-                    {"fault": fault, **row, **masked, "own": [*map(watched.mask, row["own"])]}, at=at
-                )
+                watched.record({**common, **row, **masked, "own": [*map(watched.mask, row["own"])]}, at=at)
             if hang.during and not any(row["new"] for _, row in rows):
                 missing = watched.mask(f"No stack of {watched.node.name}: {hang.why_nothing_is_new()}")
-                watched.record({"fault": fault, "missing": missing}, at=hang.during[-1].at)
+                watched.record({**common, "missing": missing}, at=hang.during[-1].at)
 
     def _start(self, wanted_by: dict[str, list[Sample]]) -> None:
         if wanted_by and not self._pending:

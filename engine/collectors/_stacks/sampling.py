@@ -3,6 +3,7 @@
 import os
 import re
 import subprocess
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -59,6 +60,7 @@ class Sample:
     at: int = field(default_factory=now_ns)
     stacks: dict[Frames, Stack] = field(default_factory=dict)
     missing: str = ""  # why a process could not be read, and the remedy
+    programs: list[str] = field(default_factory=list)
 
     @property
     def has_event_loop(self) -> bool:
@@ -79,6 +81,7 @@ class Sampler:
         except EngineError as error:
             return Sample(missing=str(error))
         sample.missing = dump["missing"]
+        sample.programs = dump.get("programs", [])  # an older agent sends none
         for process in dump["processes"]:
             for frames, threads in process["stacks"]:
                 stack = sample.stacks.setdefault(*_stack(tuple(frames), process["root"], process["own"]))
@@ -96,6 +99,7 @@ class Sampler:
             return {**dump, "missing": _NO_RIGHTS}
         except (psutil.Error, OSError):
             return {**dump, "missing": _NO_ANSWER}
+        dump["programs"] = _programs(pids)
         for pid in pids:
             try:
                 if pid not in self._refusals and (process := self._read(node, pid, pids[0])):
@@ -156,6 +160,17 @@ def _pids(node: Node) -> list[int]:
     if why := processes.why_protected(pids[0]):
         raise Refused(why)
     return pids[:MAX_PROCESSES]
+
+
+def _programs(pids: list[int]) -> list[str]:
+    """Returns the names of the processes without children. A parent is a master, a shell or a supervisor."""
+    names, parents = {}, set()
+    for pid in pids:
+        with suppress(psutil.Error):
+            process = psutil.Process(pid)
+            names[pid] = process.name()
+            parents.add(process.ppid())
+    return sorted({name for pid, name in names.items() if pid not in parents})
 
 
 def _threads(pid: int, node: Node) -> list[Thread]:

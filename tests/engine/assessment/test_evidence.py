@@ -65,6 +65,13 @@ def test_a_finding_without_a_location_gives_the_reason_of_the_collector():
     assert found.missing == "Install py-spy."
 
 
+def test_a_proxy_gets_its_own_setting_and_is_not_asked_for_a_stack():
+    stacks = [{"service": "api", "node": "n1", "missing": "No stack.", "programs": ["nginx"]}]
+    found = finding_of(HANG, stacks=stacks)
+    assert (found.library, found.missing) == ("nginx", "")
+    assert "proxy_read_timeout" in found.fix
+
+
 def test_a_service_that_stays_broken_is_located_by_the_error_that_outlasts_the_fault():
     logs = [row(traceback(3), count=500), row(traceback(9, "OSError: closed"), count=40, last_at=60.0)]
     assert finding_of(DOWN, logs=logs).cause.startswith(

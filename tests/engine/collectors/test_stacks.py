@@ -151,6 +151,7 @@ def test_a_jvm_that_must_get_no_signal_says_why(scene: Scene, jar: Path, option:
     attach_socket.unlink(missing_ok=True)
     (row,) = scene.hang(1)
     assert why in row["missing"]
+    assert row["programs"] == ["java"]
     assert not attach_socket.exists()
 
 
