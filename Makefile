@@ -112,6 +112,11 @@ bench: $(TOOLS) redis browser
 	@.ci/package '' helm 'the bench of the chart' kubernetes-helm
 	@.ci/package golang-go go 'the bench of recall'
 	@.ci/package maven mvn 'the bench of recall'
+	@.ci/package '' caddy 'the benches of fixes' caddy
+	@.ci/package pgbouncer pgbouncer 'the benches of fixes'
+	@.ci/package python3-venv /usr/share/doc/python3-venv 'the benches of fixes'
+	@.ci/package python3-dev /usr/share/doc/python3-dev 'the benches of fixes'
+	@.ci/package libmariadb-dev mariadb_config 'the benches of fixes'
 	@.ci/package puma puma 'the bench of recall'
 	@.ci/package ruby-sinatra /usr/share/doc/ruby-sinatra 'the bench of recall'
 	@.ci/package ruby-redis /usr/share/doc/ruby-redis 'the bench of recall'

@@ -1,7 +1,7 @@
 """Whether the fix that a finding gives for a library closes it: `python -m bench.fixes [LIBRARY …]`.
 
 Each weak program in fixes_programs/ is assessed. The code in its finding's fix is pasted into the program, which is
-then assessed against that baseline. It needs root, PostgreSQL, Redis, Node.js, Go, a JDK and Maven, and installs the
+then assessed against that baseline. It needs root, Node.js, a JDK and what `make bench` installs, and puts the
 libraries into var/bench-fixes. SIDE_BY_SIDE cases run at once. With KEEP=1, the folders of right cases stay too.
 """
 
@@ -25,15 +25,19 @@ import yaml
 from bench import timeouts
 from engine import ROOT
 from engine.host import ports
+from engine.lab import programs
 from tests.support.postgres import empty_database
 
 PROGRAMS = Path(__file__).with_name("fixes_programs")
 INSTALLED = ROOT / "var" / "bench-fixes"
 PIP = (
     "celery==5.5.3 django==5.2.20 flask==3.1.3 httpx==0.29.0 psycopg[binary,pool]==3.3.11 psycopg2-binary==2.9.13 "
-    "redis==5.2.1 requests==2.34.2 sqlalchemy==2.1.10"
+    "redis==5.2.1 requests==2.34.2 sqlalchemy[asyncio]==2.1.10 aiohttp==3.14.5 aiosmtpd==1.4.6 "
+    "aiomysql==0.3.2 asyncpg==0.32.0 django-redis==7.0.0 pg8000==1.31.8 pymysql==1.2.4 "
+    "mysqlclient==2.3.2 pika==1.5.2 pymongo==4.20.3"
 )
-NPM = "express@5.3.0 pg@8.23.1 redis@6.4.0"
+NPM = "express@5.3.0 knex@3.3.0 mysql2@3.27.0 pg@8.23.1 redis@6.4.0"
+GO = "github.com/go-sql-driver/mysql@v1.11.0 github.com/jackc/pgx/v5/stdlib@v5.13.0 github.com/lib/pq@v1.12.3"
 MAVEN = "com.zaxxer:HikariCP:5.1.0 org.postgresql:postgresql:42.7.4 org.slf4j:slf4j-api:1.7.36 org.slf4j:slf4j-simple:1.7.36"
 
 
@@ -56,10 +60,11 @@ def cases() -> list[Case]:
 
 
 def install() -> None:
-    stamp, versions = INSTALLED / "versions", f"{PIP} {NPM} {MAVEN}"
+    stamp, versions = INSTALLED / "versions", f"{PIP} {NPM} {GO} {MAVEN}"
     if stamp.exists() and stamp.read_text() == versions:
         return
     INSTALLED.mkdir(parents=True, exist_ok=True)
+    (INSTALLED / "go.mod").write_text("module shop\n")
     for command in (
         [sys.executable, "-m", "venv", "venv"],
         ["venv/bin/python", "-m", "pip", "install", "-q", "--no-compile", *PIP.split()],
@@ -68,23 +73,26 @@ def install() -> None:
             ["mvn", "-q", "dependency:copy", f"-Dartifact={jar}", "-DoutputDirectory=jars"]
             for jar in MAVEN.split()
         ),
+        ["go", "get", *GO.split()],
         ["go", "build", "-o", "ratings", str(timeouts.SOURCES / "shop.go")],
     ):
         subprocess.run(command, cwd=INSTALLED, check=True)
     stamp.write_text(versions)
 
 
-def build(program: Path) -> list[str]:
+def build(program: Path, jars: str = "jars") -> list[str]:
     """Returns the command that starts the program in its folder."""
-    folder, classes = program.parent, f"{INSTALLED}/jars/*:."
+    folder, classes = program.parent, f"{INSTALLED}/{jars}/*:."
     match program.suffix:
         case ".py":
             return [str(INSTALLED / "venv/bin/python"), program.name]
+        case ".sh":
+            return ["env", f"PATH={os.environ['PATH']}:/usr/sbin:{programs.CONDA}", "sh", program.name]
         case ".js":
             (folder / "node_modules").symlink_to(INSTALLED / "node_modules")
             return ["node", program.name]
         case ".go":
-            subprocess.run(["go", "build", "-o", "shop", program], cwd=folder, check=True)
+            subprocess.run(["go", "build", "-o", folder / "shop", program], cwd=INSTALLED, check=True)
             return ["./shop"]
     subprocess.run(
         ["javac", "-cp", classes, "-d", ".", program, PROGRAMS / "Server.java"], cwd=folder, check=True
@@ -100,6 +108,7 @@ def dependency(kind: str, port: int, folder: Path) -> Iterator[int]:
         return
     command, numbers = {
         "http": ([str(INSTALLED / "ratings")], (port, 0, 0, 0)),
+        "tcp": ([str(INSTALLED / "venv/bin/python"), str(PROGRAMS / "mail_server.py")], (port,)),
         "redis": (["redis-server", "--bind", "127.0.0.1", "--save", "", "--port"], (port,)),
     }[kind]
     with timeouts.serving(command, numbers, folder / "ratings.log", cwd=folder):

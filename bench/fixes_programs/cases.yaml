@@ -87,3 +87,30 @@
   questions: [down]
   kinds: [crash]
   change: {client.connect(): $1; client.connect()}
+
+- library: SQLAlchemy
+  program: with_sqlalchemy_asyncpg.py
+  dependency: postgres
+  questions: [hanging, down]
+  change: {engine(url): "engine(url, $1, $2)"}
+
+- library: Django's mail
+  program: with_django_mail.py
+  dependency: tcp
+  at: return [send_mail
+  change: {EMAIL_HOST: "$1, EMAIL_HOST"}
+
+- library: knex
+  program: with_knex.js
+  dependency: postgres
+  questions: [hanging, down]
+  change: {"client:": "$1, client:", select(1): select(1)$2}
+
+- library: database/sql
+  program: with_sql.go
+  dependency: postgres
+  change: {Background(): Background(); $1; defer cancel(), '"os"': '"os"; "time"'}
+
+- {library: nginx, program: with_nginx.sh, change: {proxy_pass: $1 $2 proxy_pass}}
+- {library: Caddy, program: with_caddy.sh, change: {rewrite /: "rewrite /\n$3 {\n$1\n$2\n}"}}
+- {library: HAProxy, program: with_haproxy.sh, change: {server one: "$1\n$2\nserver one"}}

@@ -1,16 +1,19 @@
 """A fix names the library that the evidence shows, and no other."""
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 import yaml
 
 from bench import fixes
+from bench.snippets import stores, unloaded
 from engine import kinds
 from engine.assessment import rules
 from engine.assessment._libraries import advice, libraries
 
 RECORDED = yaml.safe_load(Path(__file__).with_name("library_evidence.yaml").read_text())
+LOGGED = yaml.safe_load(Path(__file__).with_name("driver_evidence.yaml").read_text())
 OWN = "/srv/shop/views.py"
 SOCKET = "/usr/lib/python3.11/http/client.py"
 REQUESTS = ("requests/api.py", "urllib3/connection.py", SOCKET)
@@ -71,12 +74,13 @@ def test_a_library_without_a_fix_does_not_get_that_of_the_layer_below() -> None:
 
 def test_the_data_has_only_known_kinds_and_each_fix_has_code() -> None:
     findings = {*rules.REGISTRY.built_in(), "crash", "stale-connection", "leak", "start-order"}
-    for library in libraries():
+    variants = [each.with_variant(variant) for each in libraries() for variant in each.variants]
+    for library in (*libraries(), *variants):
         assert set(library.kinds) <= dict(kinds.built_in()).keys()
         assert set(library.findings) <= findings
         for finding in library.findings:
             fixes = {library.fix(finding, kind) for kind in library.kinds} - {""}
-            assert fixes
+            assert fixes or library in variants
             assert all("`" in fix and fix.count("`") % 2 == 0 and fix.endswith(".") for fix in fixes)
 
 
@@ -86,3 +90,89 @@ def test_real_evidence_names_its_library_and_only_for_its_kind_of_dependency(pro
     for dependency in ("http", "postgres", "redis"):
         found = advice(case.kinds[0], dependency, [RECORDED[program]])
         assert (found and found.library) == (case.library if dependency == case.dependency else None)
+
+
+@pytest.mark.parametrize(
+    ("logged", "finding", "dependency", "code"),
+    [
+        ("postgresql+asyncpg", "no-timeout", "postgres", '{"timeout": 3, "command_timeout": 3}'),
+        ("postgresql+asyncpg", "no-timeout", "tcp", "command_timeout"),
+        ("postgresql+asyncpg", "crash", "postgres", "OSError"),
+        ("postgresql+asyncpg", "leak", "postgres", "async with AsyncSession"),
+        ("postgresql+pg8000", "no-timeout", "postgres", '{"timeout": 3}'),
+        ("postgresql+psycopg2", "no-timeout", "postgres", '{"connect_timeout": 3}'),
+        ("mysql+aiomysql", "no-timeout", "mysql", '{"connect_timeout": 3}'),
+        ("mysql+pymysql", "no-timeout", "mariadb", '"read_timeout": 3'),
+        ("asyncpg", "no-timeout", "postgres", "command_timeout=3"),
+        ("aiomysql", "no-timeout", "mysql", "asyncio.timeout(3)"),
+        ("pg8000", "no-timeout", "postgres", "`timeout=3`"),
+        ("httpx", "retry-storm", "http", "with `transport=httpx.AsyncHTTPTransport"),
+        ("psycopg", "stale-connection", "postgres", "Pass `check=AsyncConnectionPool"),
+        ("Django's mail", "no-timeout", "tcp", "EMAIL_TIMEOUT"),
+        ("nginx", "no-timeout", "http", "proxy_read_timeout"),
+        ("nginx-fastcgi", "no-timeout", "tcp", "fastcgi_read_timeout"),
+        ("Caddy", "no-timeout", "http", "response_header_timeout"),
+        ("HAProxy", "no-timeout", "http", "timeout server"),
+    ],
+)
+def test_the_fix_fits_the_driver_in_the_log(logged: str, finding: str, dependency: str, code: str) -> None:
+    assert code in advice(finding, dependency, [LOGGED[logged]]).fix
+
+
+@pytest.mark.parametrize(
+    ("dependency", "texts"),
+    [
+        ("postgres", ["sqlalchemy.exc.TimeoutError"]),
+        ("postgres", ["sqlalchemy.exc.TimeoutError", LOGGED["asyncpg"]]),
+        (
+            "postgres",
+            ["sqlalchemy.exc.TimeoutError", LOGGED["postgresql+asyncpg"], LOGGED["postgresql+psycopg2"]],
+        ),
+        ("mysql", ["sqlalchemy.exc.OperationalError: (pymysql.err.OperationalError)"]),
+        ("mysql", [stack(OWN, "sqlalchemy/engine/base.py", "asyncmy/connection.pyx")]),
+        ("mysql", [stack(OWN, "django/db/backends/utils.py", "mysql/connector/django/base.py")]),
+        ("postgres", [stack(OWN, "tortoise/queryset.py", "asyncpg/connection.py")]),
+    ],
+)
+def test_the_fix_stays_general_if_the_driver_is_unknown_or_in_doubt(
+    dependency: str, texts: list[str]
+) -> None:
+    assert advice("no-timeout", dependency, texts) is None
+
+
+def test_errors_under_other_faults_show_the_driver_of_a_call_that_hangs() -> None:
+    texts = [stack(OWN, "sqlalchemy/engine/default.py"), LOGGED["postgresql+psycopg2"]]
+    assert "connect_timeout" in advice("no-timeout", "postgres", texts).fix
+
+
+def test_one_sign_of_knex_counts_for_the_errors_of_its_driver() -> None:
+    texts = [RECORDED["with_pg.js"], "Connection Error: Connection ended unexpectedly"]
+    found = advice("no-timeout", "postgres", texts)
+    assert (found.library, "query_timeout" in found.fix) == ("knex", True)
+
+
+def test_go_gets_the_parameters_of_its_driver_only() -> None:
+    logged = (
+        "[mysql] 2026/12/29 22:38:26 packets.go:60 read tcp 127.0.0.1:60822->127.0.0.1:41525: i/o timeout"
+    )
+    assert "readTimeout" in advice("no-timeout", "mysql", [logged]).fix
+    assert "readTimeout" not in advice("no-timeout", "mysql", ["driver: bad connection"]).fix
+
+
+def test_the_processes_of_a_service_count_more_than_what_it_forwards_or_logs() -> None:
+    assert advice("no-timeout", "http", ["User-Agent: node"], programs=["caddy"]).library == "Caddy"
+    assert not advice("no-timeout", "http", [LOGGED["nginx"]], programs=["nginx", "php-fpm"])
+    assert not advice("no-timeout", "postgres", [], programs=["nginx"])
+
+
+def test_the_fixes_of_hikari_name_the_settings_that_they_depend_on() -> None:
+    plain, boot = ["HikariPool-1"], ["HikariPool-1", "org.springframework.boot"]
+    assert "setValidationTimeout(500)" in advice("hard-dependency", "postgres", plain).fix
+    assert "validation-timeout=500" in advice("hard-dependency", "postgres", boot).fix
+    assert "database-platform=org.hibernate.dialect.MariaDB" in advice("start-order", "mariadb", boot).fix
+
+
+def test_the_bench_has_a_loader_or_a_reason_for_each_snippet_and_notices_a_new_one() -> None:
+    added = replace(libraries()[0], fixes={"leak": "Pass `invented=1`."}, catch="")
+    reasons = unloaded([*libraries(), *stores(), added])
+    assert [snippet.code for snippet, reason in reasons.items() if not reason] == ["invented=1"]
