@@ -142,6 +142,12 @@ targets:
     assert "targets" not in experiment.current.document
 
 
+def test_exported_yaml_spells_out_an_override_of_direction(orders: Target, capsys) -> None:
+    services.import_experiment(YAML + "seed: a\u202eb\n", by="ada")
+    call_command("export_experiment", "a node dies")
+    assert r'seed: "a\u202Eb"' in capsys.readouterr().out
+
+
 def test_files_go_in_and_out_by_command(orders: Target, tmp_path, capsys) -> None:
     file = tmp_path / "dies.yaml"
     file.write_text(YAML)
