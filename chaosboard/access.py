@@ -34,7 +34,7 @@ RUNS = {  # what operators do: start, approve and stop runs, roll back, halt, ac
 }  # fmt: skip
 # ends of pages that only owners have a use for
 FORMS = ("/add", "/delete", "/discovery", "/edit", "/import")
-ADMINISTRATION = {"services/environments/*"}
+ADMINISTRATION = {"services/collisions", "services/environments/*"}
 OF_THE_BOARD = {  # what belongs to no team: a role in a team does not change it
     "demo",
     "retention",

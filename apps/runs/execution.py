@@ -14,6 +14,7 @@ from django.db.models.functions import Now
 from django.utils import timezone
 
 from apps import rights, sites
+from apps.accounts.models import Team
 from apps.accounts.visibility import everything
 from apps.experiments import _fault_services
 from apps.journeys import surroundings
@@ -22,6 +23,7 @@ from apps.runs.halt import reconcile
 from apps.runs.injections import state_directory
 from apps.runs.models import Run
 from apps.runs.recorder import Recorder
+from apps.targets._ownership import RunGuard
 from engine import state as files
 from engine import undo
 from engine._dictionaries import returns_dictionaries
@@ -105,7 +107,16 @@ def _perform(run: Run, recorder: Recorder, perform: Perform) -> Result:
         interventions=recorder.interventions,
         watched=services.watched,
         services=services.others,
+        **_permits(run),
     )
+
+
+def _permits(run: Run) -> dict[str, object]:
+    """Without teams, no node can be another team's."""
+    if not Team._base_manager.exists():
+        return {}
+    guard = RunGuard(run.target, run.target_document["name"])
+    return {"permit_fault": guard.permit_fault, "permit_reading": guard.permit_reading}
 
 
 def _make_room(run: Run) -> None:

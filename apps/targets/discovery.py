@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from apps.rights import By
+from apps.targets import _ownership
 from apps.targets.models import Node, Target
 from apps.targets.services import save_target
 from engine.errors import BadInput, EngineError
@@ -50,11 +51,12 @@ def offers(discovered: Sequence[Discovered]) -> list[Offer]:
     seen = Target.objects.in_bulk({owners[key] for key in keys & owners.keys()})
     called = {key: seen[owners[key]].name for key in keys if owners.get(key) in seen}
     taken = set(Target._base_manager.values_list("name", flat=True))
+    foreign = {overlap.service.name for overlap in _ownership.overlaps([d.service for d in discovered])}
     names: dict[str, str] = {}
     registered: dict[str, Target] = {}
     for service in (item.service for item in discovered):
         key = next((owners[key] for key in _keys(service) if key in owners), None)
-        if key and key not in seen:
+        if key not in seen and (key or service.name in foreign):
             continue
         owner = seen.get(key)
         if owner:
@@ -69,12 +71,11 @@ def offers(discovered: Sequence[Discovered]) -> list[Offer]:
 
 
 def _owners() -> dict[str, int]:
-    """The key of each registered service, by all that its nodes are known by."""
+    """The key of each registered service, by all that its nodes are known by. The oldest service wins."""
     owners = {}
     columns = ("target", "address", "upstream", "aliases", "control", "control_params", "target__selector")
-    for target, listen, upstream, aliases, control, params, selector in Node._base_manager.values_list(
-        *columns
-    ):
+    rows = Node._base_manager.order_by("-target_id").values_list(*columns)
+    for target, listen, upstream, aliases, control, params, selector in rows:
         node = EngineNode("", listen, upstream, control, params)
         for key in (*_keys(EngineTarget("", (node,), selector=selector)), node.own_address, *aliases):
             owners[identity(key)] = target
@@ -84,7 +85,7 @@ def _owners() -> dict[str, int]:
 
 def _keys(service: EngineTarget) -> list[str]:
     """Those of its nodes. A selector finds workers under other drivers than discovery does, so it counts too."""
-    keys = [node.key for node in service.nodes]
+    keys = [identity(node.key) for node in service.nodes]
     if (pods := service.selector.get("kubernetes", {})).get(
         "workload"
     ):  # a manifest has no addresses of pods

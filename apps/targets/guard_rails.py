@@ -1,20 +1,18 @@
 """The guard rails of an environment: which faults it allows, for how long and when, and who may change that."""
 
-from dataclasses import replace
 from datetime import datetime
 from math import isclose
 from zoneinfo import ZoneInfo
 
-from django.db.models import Q
-
 from apps import hours
 from apps.rights import By
-from apps.targets.models import Environment, Node, Target
+from apps.targets import _ownership
+from apps.targets.models import Environment, Target
 from engine import units
 from engine.errors import Problem
 from engine.experiment import Experiment
+from engine.target import Node as EngineNode
 from engine.target import Target as EngineTarget
-from engine.target.entry import split_entry
 
 PERMISSION = "targets.change_environment"
 
@@ -70,34 +68,25 @@ def problems_of_service(
     ):
         why = f"{environment.name} has guard rails. Ask an administrator to change its blast radius."
         found.append(Problem("max_down", why))
-    same = _same_system(described, instance)
-    reached = Target.objects.filter(pk__in=[other.pk for other in same]).values_list("pk", flat=True)
-    if len(reached) < len(same):
-        if set(_same_system(replace(described, nodes=()), None)) - set(Target.objects.filter(pk__in=reached)):
-            why = "A service that you may not change has this address. Ask an administrator."
-            found.append(Problem("entry", why))
-        else:
-            why = "A service that you may not change has the address of a node. Ask an administrator."
-            found.append(Problem("nodes", why))
-    for other in Target.objects.select_related("environment").filter(pk__in=reached):
+    overlaps = _ownership.overlaps([described], instance.site if instance else "", guarded=True)
+    found += _problems_of_foreign(described, [one.node for one in overlaps if one.is_foreign], instance)
+    same = [one.other.pk for one in overlaps] + ([instance.pk] if instance else [])
+    for other in Target.objects.select_related("environment").filter(pk__in=same):
         if other.environment.guarded and other.environment != environment:
             why = f"{other.name} is in {other.environment}, which has guard rails. Ask an administrator to move it."
             found.append(Problem("environment", why))
     return found
 
 
-def _same_system(described: EngineTarget, instance: Target | None) -> list[Target]:
-    """The service itself as it is stored, and others with one of its addresses or the driver of a worker."""
-    addresses = [node.address for node in described.nodes_and_entry if node.address]
-    known = Target._base_manager.select_related("environment")
-    same = Q(nodes__address__in=addresses) | Q(pk=instance.pk if instance else None)
-    entries = Target._base_manager.exclude(entry="").values_list("pk", "entry")
-    same |= Q(pk__in=[pk for pk, entry in entries if split_entry(entry)[0] in addresses])
-    if workers := {node.key for node in described.nodes if node.portless}:
-        controlled = Node._base_manager.filter(control__in={node.control for node in described.nodes})
-        same |= Q(pk__in={row.target_id for row in controlled if _as_worker(row) in workers})
-    return list(known.filter(same).distinct())
-
-
-def _as_worker(row: Node) -> str:
-    return replace(row.to_engine(), address="").key
+def _problems_of_foreign(
+    described: EngineTarget, foreign: list[EngineNode | None], instance: Target | None
+) -> list[Problem]:
+    """None stands for the entry address. What is stored already may stay, so that a collision locks no owner out."""
+    if None in foreign and not (instance and instance.entry == described.entry):
+        return [Problem("entry", "A service that you may not change has this address. Ask an administrator.")]
+    known = [node.to_engine() for node in instance.nodes.all()] if instance else []
+    if new := [node for node in foreign if node and node not in known]:
+        what = "the address of a node, or its process or container" if new[0].address else "this worker"
+        why = f"A service that you may not change has {what}. Ask an administrator."
+        return [Problem("nodes", why)]
+    return []

@@ -236,6 +236,9 @@ class Node(models.Model):
     tags = models.JSONField(default=list, blank=True)
     aliases = models.JSONField(default=list, db_default=models.Value([], models.JSONField()), blank=True)
     position = models.PositiveIntegerField(default=0)
+    addressed_at = models.DateTimeField(
+        null=True, editable=False, help_text="when it got its address; null: when its service was added"
+    )
 
     up = models.BooleanField(null=True, editable=False)
     failing = models.BooleanField(

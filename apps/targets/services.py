@@ -60,7 +60,8 @@ def save_target(data: object, *, instance: Target | None = None, force: bool = F
         raise BadInput([Problem("selector", why)])
     cap = described.max_down if data.get("max_down") is not None else None
     problems = rights.problems(_privileges(described, instance), by)
-    if problems := problems + guard_rails.problems_of_service(described, cap, instance, by):
+    # The guard rails ask the drivers of the nodes, which takes those privileges.
+    if problems := problems or guard_rails.problems_of_service(described, cap, instance, by):
         raise BadInput(problems)
     known = {node.name: node.to_engine() for node in instance.nodes.all()} if instance else {}
     if instance and dump(described.connection) != instance.connection:

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from django.core.exceptions import ValidationError
 from django.db import transaction
+from django.utils import timezone
 
 from apps import sites
 from apps.targets.models import Environment, Node, Target
@@ -99,6 +100,8 @@ def _store_node(target: Target, row: Node | None, node: EngineNode, position: in
 
 
 def _fill(row: Node, node: EngineNode, position: int) -> None:
+    if (row.address, row.upstream) != (node.address, node.upstream):
+        row.addressed_at = timezone.now()
     row.address, row.upstream, row.position = node.address, node.upstream, position
     row.tags, row.aliases = list(node.tags), list(node.aliases)
     row.control, row.control_params = node.control, node.control_params

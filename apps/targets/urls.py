@@ -7,6 +7,7 @@ urlpatterns = [
     path("", views.index, name="list"),
     path("environments/", environment_views.index, name="environments"),
     path("environments/<int:pk>/", environment_views.edit, name="environment"),
+    path("collisions/", views.collisions, name="collisions"),
     path("add/", views.add, name="add"),
     path("discovery/", discovery_views.index, name="discovery"),
     path("discovery/add/", discovery_views.add, name="add_discovered"),

@@ -5,7 +5,7 @@ from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_http_methods, require_POST, require_safe
 
 from apps import paging
-from apps.targets import discovery, node_map, services
+from apps.targets import _ownership, discovery, node_map, services
 from apps.targets.forms import TargetForm
 from apps.targets.models import Target
 from engine.errors import BadInput, EngineError, Refused
@@ -42,6 +42,14 @@ def detail(request: HttpRequest, pk: int) -> HttpResponse:
 def links(request: HttpRequest, pk: int) -> HttpResponse:
     """The map's data and the table of links, without the page around them."""
     return render(request, "parts/links.html", node_map.context(get_object_or_404(_targets(), pk=pk)))
+
+
+@require_safe
+def collisions(request: HttpRequest) -> HttpResponse:
+    """Banners for administrators, without the page around them. `service` limits them to one service."""
+    key = request.GET.get("service")
+    found = [one for one in _ownership.collisions() if key in (None, str(one.first.pk), str(one.second.pk))]
+    return render(request, "targets/_collisions.html", {"collisions": found})
 
 
 @page

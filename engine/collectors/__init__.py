@@ -45,6 +45,12 @@ class WatchedNode:
     injections: Callable[[], Sequence[int]] = tuple  # when each fault so far began, in monotonic ns
     room: Callable[[], float] = field(default=lambda: math.inf)  # bytes that the collector may still record
     services: Sequence[Target] = ()  # all that the run knows, also those that it does not watch
+    _permit_reading: Callable[[Target, Node], None] | None = None
+
+    def check_access(self) -> None:
+        """Raises Refused if the run may not read the node's text, because it leads to another team's service."""
+        if self._permit_reading:
+            self._permit_reading(self.target, self.node)
 
     def mask(self, text: str) -> str:
         """The text without the run's credentials, the secrets in the node's environment, and what looks secret."""

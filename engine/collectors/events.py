@@ -43,6 +43,7 @@ class Events(Collector):
 def _record_new(watched: WatchedNode, driver: Kubernetes, last_poll: int) -> None:
     memory = watched.memory
     try:
+        watched.check_access()
         events = driver.events(watched.node)
     except Refused as error:
         memory["is_refused"] = True

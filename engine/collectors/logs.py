@@ -99,7 +99,7 @@ class _NodeLog:
 
     def __init__(self, watched: WatchedNode, claims: Claims) -> None:
         self._watched = watched
-        self._logs = NodeLogs(watched.target, watched.node, claims, watched.secrets.add)
+        self._logs = NodeLogs(watched.target, watched.node, claims, watched.secrets.add, watched.check_access)
         watched.cleanup.callback(self._logs.close)
         self._patterns = Patterns(watched.mask)
         self._readers: dict[str, LogReader] = {}

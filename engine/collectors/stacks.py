@@ -7,6 +7,7 @@ from functools import cached_property
 from engine.collectors import Collector, NodeRecording, WatchedNode
 from engine.collectors._stacks.hang import Hang
 from engine.collectors._stacks.sampling import APPLICATIONS, Sample, Sampler
+from engine.errors import Refused
 from engine.json_object import Json
 
 DURING = (5.0, 8.0, 16.0, 24.0)  # seconds after the injection; gunicorn kills a stuck worker after 30
@@ -100,8 +101,11 @@ class _Watch:
 
     def _sample(self, result: Future[Sample]) -> None:
         try:
+            self._watched.check_access()
             with _sampling:
                 result.set_result(self._sampler.take(self._watched.node))
+        except Refused as error:
+            result.set_result(Sample(missing=str(error)))
         except Exception as error:  # the collector's own thread reports it
             result.set_exception(error)
 

@@ -9,6 +9,7 @@ from engine import parameters
 from engine.errors import BadInput, EngineError, Problem
 from engine.host import _snapshot
 from engine.host._exit_status import Exit
+from engine.host._footprints import Footprint
 from engine.json_object import Json
 from engine.parameters import Privilege, build
 from engine.registry import Registry
@@ -163,6 +164,10 @@ class Driver:
     def victim(self, node: Node) -> str:
         """What a fault would hit, in words: `pid 4711, etcd --name n1`; "" where nothing is found."""
         return ""
+
+    def footprint(self, node: Node) -> Footprint:
+        """The process, unit, container or pod that the parameters mean now. Raises EngineError."""
+        return Footprint()
 
     def life(self, node: Node, before: str) -> Life | None:
         """The present life of the node, and how the one with the id `before` ended; None where lives aren't known.

@@ -12,9 +12,9 @@ from engine import state
 from engine.drivers import Driver, _starting
 from engine.drivers._heirs import Heirs, heirs
 from engine.drivers._processes import why_not_working
-from engine.errors import Refused, Unreachable
-from engine.host import _snapshot, processes, respawn, successors, under_exec
-from engine.host.managers import pm2
+from engine.errors import EngineError, Refused, Unreachable
+from engine.host import _footprints, _snapshot, processes, respawn, successors, under_exec
+from engine.host.managers import patroni, pm2
 from engine.host.processes import Identity, describe, holder, identity, status
 from engine.parameters import param
 from engine.target import Node
@@ -78,6 +78,15 @@ class FoundProcess(Driver):
             if starting := _starting.living(self._file()):
                 return starting["pid"]
             raise
+
+    def footprint(self, node: Node) -> _footprints.Footprint:
+        """With the other instances that a fault would hit under pm2, and with the Patroni of a server."""
+        pids = [self.find(node)]
+        with contextlib.suppress(EngineError):  # a manager that does not answer hides no process
+            pids += patroni.processes_of(pids)
+            if app := pm2.find(pids[0], self.port):
+                pids += [process["pid"] for process in app.family(pids[0])]
+        return _footprints.of_processes(pids)
 
     def why_not_running(self, node: Node) -> str:
         key = f"{state.root()} {self}"

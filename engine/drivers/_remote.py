@@ -8,6 +8,7 @@ from typing import Any, ClassVar, Required, TypedDict
 
 from engine.drivers._base import REGISTRY, Driver, drivers_of
 from engine.errors import EngineError, raise_from_answer
+from engine.host._footprints import Footprint
 from engine.json_object import Json
 from engine.parameters import Privilege, build, param
 from engine.target import Node, NodeDocument
@@ -60,6 +61,7 @@ class RemoteAnswer(TypedDict, total=False):
     watch: Json  # the life and the exits of a node
     calls: dict[str, list[str]]  # by the id of a container
     stacks: Json  # of the threads of a node
+    footprint: dict[str, list[str]]
     python: str
     host: str
 
@@ -71,6 +73,7 @@ ANSWER_TIMEOUTS = {  # seconds, by what is asked: injecting and rolling back wai
     "hello": 3.0,
     "refusal": 5.0,
     "victim": 5.0,
+    "footprint": 5.0,
     "runs": 5.0,
     "exits": 5.0,
     "calls": 3.0,
@@ -148,6 +151,9 @@ class RemoteDriver(Driver, ABC):
             return str(self.ask({"do": "victim", "node": self.remote_node(node)})["what"])
         except EngineError:
             return ""
+
+    def footprint(self, node: Node) -> Footprint:
+        return Footprint.from_dict(self.ask({"do": "footprint", "node": self.remote_node(node)})["footprint"])
 
     def why_not_running(self, node: Node) -> str:
         return str(self.ask({"do": "runs", "node": self.remote_node(node)})["why"])

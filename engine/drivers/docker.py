@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 from engine.drivers import Driver, Life, Selector
 from engine.drivers import _bare_databases as databases
 from engine.drivers._docker import engine as containers
-from engine.drivers._docker import guests, limits, lives, logs, networks, policy, swarm
+from engine.drivers._docker import footprints, guests, limits, lives, logs, networks, policy, swarm
 from engine.drivers._docker.engine import ACT_TIMEOUT, READ_TIMEOUT
 from engine.drivers._docker.nodes import Containers
 from engine.drivers._docker.reach import Reach, within_networks
@@ -18,6 +18,7 @@ from engine.drivers._logs.stream import LogStream
 from engine.drivers._processes import why_not_working
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import cgroups, container_flags, group_limits, hierarchies
+from engine.host._footprints import Footprint
 from engine.host.processes import SIGNALS, Identity, identity, tree
 from engine.parameters import param
 from engine.target import Node
@@ -93,6 +94,10 @@ class Docker(Driver):
                 return containers.describe(attrs)
         except EngineError:
             return ""
+
+    def footprint(self, node: Node) -> Footprint:
+        with self._found() as (api, attrs):
+            return footprints.of_container(api, attrs, self._url())
 
     def _url(self) -> str:
         return self.base_url or containers.usual_engine()

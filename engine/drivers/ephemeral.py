@@ -13,11 +13,12 @@ from typing import Any, ClassVar
 
 from engine import state
 from engine.drivers import Message, RemoteAnswer, RemoteDriver, answer_timeout
-from engine.drivers._kubernetes import containers
+from engine.drivers._kubernetes import containers, footprints
 from engine.drivers._kubernetes import line as lines
 from engine.drivers._kubernetes.answers import Object, Place
 from engine.drivers._kubernetes.api import Api, why_not_allowed
 from engine.errors import EngineError, Refused, Unreachable
+from engine.host._footprints import Footprint
 from engine.parameters import param
 from engine.target import Node
 from engine.target.capabilities import Captured, Effect, ReadBack
@@ -64,6 +65,10 @@ class Ephemeral(RemoteDriver):
 
     def victim(self, node: Node) -> str:
         return f"pod {self._place.name}, through an ephemeral container"
+
+    def footprint(self, node: Node) -> Footprint:
+        api = self._api()
+        return footprints.of_pod(api, api.call("GET", self._place), node.port)
 
     def prepare(self, node: Node) -> bool:
         return False

@@ -19,6 +19,7 @@ from engine.drivers._kubernetes import (
     containers,
     crash,
     events,
+    footprints,
     logs,
     network,
     nodes,
@@ -37,6 +38,7 @@ from engine.drivers.agent import Agent
 from engine.drivers.ephemeral import Ephemeral
 from engine.drivers.pod import pids_in
 from engine.errors import EngineError, Refused
+from engine.host._footprints import Footprint
 from engine.json_object import Json
 from engine.parameters import param
 from engine.target import Node
@@ -146,6 +148,10 @@ class Kubernetes(Driver):
         except EngineError:
             return ""
         return f"pod {pod['metadata']['name']} in namespace {self.namespace}"
+
+    def footprint(self, node: Node) -> Footprint:
+        api = self._api(quick=True)
+        return footprints.of_pod(api, self._find(api, node), node.port)
 
     def life(self, node: Node, before: str) -> Life | None:
         return pods.life(self._find(self._api(quick=True), node), before)

@@ -8,6 +8,7 @@ from typing import Any, ClassVar
 
 from engine import state
 from engine.drivers import Driver
+from engine.host._footprints import Footprint
 from engine.json_object import Json
 from engine.parameters import param
 from engine.target import Node
@@ -26,6 +27,9 @@ class Memory(Driver):
 
     def victim(self, node: Node) -> str:
         return f"the simulated node {node.name}"
+
+    def footprint(self, node: Node) -> Footprint:
+        return Footprint.of([f"simulated {self._file(node.name)}"])
 
     def look(self, name: str) -> Json:
         """The state of the node `name`: {"down": bool, "paused": bool}."""

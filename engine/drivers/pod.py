@@ -17,7 +17,7 @@ from engine.drivers import Driver
 from engine.drivers._kubernetes.containers import sidecars_last
 from engine.drivers._kubernetes.pods import why_not_namespace
 from engine.errors import EngineError, Refused, Unreachable
-from engine.host import cgroups, hierarchies, processes, traced
+from engine.host import _footprints, cgroups, hierarchies, processes, traced
 from engine.host.processes import Identity
 from engine.parameters import param
 from engine.target import Node
@@ -47,6 +47,9 @@ class Pod(Driver):
             return f"{processes.describe(self._main())} in pod {self.pod}"
         except EngineError:
             return ""
+
+    def footprint(self, node: Node) -> _footprints.Footprint:
+        return _footprints.of_processes([self._main()])
 
     def pids(self, node: Node) -> list[int]:
         return [process["pid"] for process in processes.tree(self._main())]

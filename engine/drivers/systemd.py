@@ -18,7 +18,7 @@ from engine.drivers._logs import journal
 from engine.drivers._logs.stream import LogStream
 from engine.drivers._processes import wait_until, why_not_node, why_not_working
 from engine.errors import EngineError, Refused, Unreachable
-from engine.host import group_limits, networks, processes
+from engine.host import _footprints, group_limits, networks, processes
 from engine.host.processes import Identity, identity, status
 from engine.parameters import param
 from engine.target import Node
@@ -71,6 +71,11 @@ class Systemd(Driver):
             return ""
         pids = self._pids(unit)
         return f"{unit['Id']}, {', '.join(f'pid {pid}' for pid in pids[:5])}" if pids else ""
+
+    def footprint(self, node: Node) -> _footprints.Footprint:
+        unit, manager = self._show(), os.getuid() if self.user_manager else "system"
+        name = f"unit {unit['Id']} {manager} {_footprints.this_host('pid')}"
+        return _footprints.Footprint.of([name]) | _footprints.of_processes(self._pids(unit))
 
     def life(self, node: Node, before: str) -> Life | None:
         unit = self._show()

@@ -7,6 +7,7 @@ from urllib.parse import quote
 
 from engine.drivers import Driver
 from engine.errors import EngineError, Refused, Unreachable
+from engine.host._footprints import Footprint, of_address
 from engine.json_object import Json
 from engine.parameters import param
 from engine.target import Node, split_address
@@ -69,6 +70,15 @@ class Toxiproxy(Driver):
         except EngineError:
             return ""
         return f"the proxy {self.proxy}, {proxy['listen']} → {proxy['upstream']}" if proxy else ""
+
+    def footprint(self, node: Node) -> Footprint:
+        """The socket of the proxy, on the host of the API unless it is bound to one address."""
+        if (proxy := self._ask("GET")) is None:
+            return Footprint()
+        host, _, port = proxy["listen"].rpartition(":")
+        if host in ("", "0.0.0.0", "[::]", "127.0.0.1", "[::1]", "localhost"):
+            host = self.api.rpartition(":")[0]
+        return of_address(f"{host}:{port}")
 
     def prepare(self, node: Node) -> bool:
         if why := self.why_not_inject(node):

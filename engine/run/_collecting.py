@@ -12,7 +12,7 @@ from engine.collectors import Note, WatchedNode
 from engine.collectors._secrets import NodeSecrets
 from engine.errors import EngineError
 from engine.json_object import Json
-from engine.target import Target
+from engine.target import Node, Target
 from engine.text import shorten
 
 MAX_INTERVAL = 3.0  # seconds between two polls, unless the collector asks for more
@@ -37,6 +37,7 @@ class CollectorThread(threading.Thread):
         waits_on: Callable[[str], Sequence[str]],
         injections: Callable[[], Sequence[int]] = tuple,
         others: Sequence[Target] = (),
+        permit_reading: Callable[[Target, Node], None] | None = None,
     ) -> None:
         super().__init__(name=name, daemon=True)
         self._cleanup = ExitStack()
@@ -54,6 +55,7 @@ class CollectorThread(threading.Thread):
                 cleanup=self._cleanup,
                 injections=injections,
                 room=lambda: MAX_RECORDING - self._size,
+                _permit_reading=permit_reading,
             )
             for service in services
             for node in service.nodes

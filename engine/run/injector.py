@@ -4,6 +4,7 @@ import random
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
+from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -39,7 +40,15 @@ class Injector:
     `report` gets every change of a window before the next action, and returns when the change is stored.
     """
 
-    def __init__(self, experiment: Experiment, target: Target, state: Path, run: str, report: Report) -> None:
+    def __init__(
+        self,
+        experiment: Experiment,
+        target: Target,
+        state: Path,
+        run: str,
+        report: Report,
+        permit_fault: Callable[[Target], None] | None = None,
+    ) -> None:
         self.target = target
         self.state = state
         self.run = run
@@ -57,7 +66,7 @@ class Injector:
         self.first_leader: str | None = None  # before the first fault
         self._others = {w.step.service: w.step.service_in(target) for w in self.windows if w.step.service}
         self._first_leaders: dict[str, str | None] = {}  # of those other services
-        self._report = report
+        self._report, self._permit_fault = report, permit_fault
         self._pool = ThreadPoolExecutor(max_workers=8, thread_name_prefix="fault")
         self._heartbeat = Heartbeat(state)
         self._comeback: Comeback | None = None  # of the last rollback, until the next fault begins
@@ -391,11 +400,21 @@ class Injector:
         )
         return active
 
+    def ask_permission(self, service: Target) -> None:
+        """Raises Refused if these nodes may get no fault. Keeps the leases, since the answer may need other hosts."""
+        if self._permit_fault:
+            answer = self._pool.submit(self._permit_fault, service)
+            while wait([answer], LOOK_INTERVAL).not_done:
+                self._keep_leases()
+            answer.result()
+
     def _prepare(self, window: FaultWindow) -> None:
         """Writes the undo records in parallel; raises the first error when all others are written.
 
         The leases of other faults are renewed meanwhile, since a remote host may take its time.
         """
+        nodes = tuple(piece.node for piece in window.selection.pieces)
+        self.ask_permission(replace(self._service(window), nodes=nodes))
         work = [
             self._pool.submit(
                 undo.prepare,

@@ -33,7 +33,7 @@ class NodeWatch:
     The collectors record into `directory`. `faults` returns the ids of the active faults. The secrets in
     `documents` are masked, like those of the services. `waits_on` returns the faults that make a service wait.
     `injections` returns when each fault so far began. For `obtained`, see `NodeSecrets`.
-    `others` are further services that the nodes may call.
+    `others` are further services that the nodes may call. For `permit_reading`, see `runner.run`.
     """
 
     def __init__(
@@ -46,9 +46,10 @@ class NodeWatch:
         injections: Callable[[], Sequence[int]] = tuple,
         obtained: Callable[[str], Iterable[str]] = lambda text: (),
         others: Sequence[Target] = (),
+        permit_reading: Callable[[Target, Node], None] | None = None,
     ) -> None:
         self._services = list(services)
-        self._others = others
+        self._others, self._permit_reading = others, permit_reading
         self._directory, self._faults = directory, faults
         known = frozenset(revealed([*documents, *(service.to_dict() for service in self._services)]))
         self._secrets = {
@@ -88,6 +89,7 @@ class NodeWatch:
                 waits_on=self._waits_on,
                 injections=self._injections,
                 others=self._others,
+                permit_reading=self._permit_reading,
             )
             self._collectors[name].start()
 

@@ -76,6 +76,8 @@ def run(
     interventions: Interventions = no_interventions,
     watched: Sequence[Target] = (),
     services: Sequence[Target] = (),
+    permit_fault: Callable[[Target], None] | None = None,
+    permit_reading: Callable[[Target, Node], None] | None = None,
 ) -> Result:
     """Performs `experiment` on `target` and returns its result.
 
@@ -86,6 +88,9 @@ def run(
     All that is measured is kept in `directory`. `emit` gets batches of events, in order; a fault is injected
     only after `emit` has returned from the event that announces it. `stop` gives a `StopReason`, or "";
     `interventions` returns what people asked for since its last call.
+
+    `permit_fault` gets a service with the nodes that are about to be hit: before the run, and before each fault.
+    `permit_reading` gets a node before its logs, stacks or events are read. Both may raise Refused, in any thread.
     """
     this = _Run(
         experiment,
@@ -98,6 +103,8 @@ def run(
         interventions=interventions,
         watched=watched,
         services=services,
+        permit_fault=permit_fault,
+        permit_reading=permit_reading,
     )
     try:
         return this.perform()
@@ -159,6 +166,8 @@ class _Run:
         interventions: Interventions,
         watched: Sequence[Target],
         services: Sequence[Target] = (),
+        permit_fault: Callable[[Target], None] | None = None,
+        permit_reading: Callable[[Target, Node], None] | None = None,
     ) -> None:
         if (directory / "events.jsonl").exists():
             raise Refused(f"{directory} already contains a run.", "Use a new directory for each run.")
@@ -191,7 +200,7 @@ class _Run:
         self.pace = PaceWatch(experiment, directory)
         self.min_steady = self.pace.with_a_check(MIN_STEADY)
         self.load = LoadProcess(experiment, target, directory)
-        self.injector = Injector(experiment, target, state, run_id, self.report.fault)
+        self.injector = Injector(experiment, target, state, run_id, self.report.fault, permit_fault)
         documents = [experiment.to_document(), *(service.to_dict() for service in named)]
         self.nodes = NodeWatch(
             self.services,
@@ -202,6 +211,7 @@ class _Run:
             self.injector.injections,
             obtained=self.journeys.secrets.within,
             others=named,
+            permit_reading=permit_reading,
         )
         self.interventions = InterventionHandler(
             interventions, self.injector, self.report, experiment.recovery.timeout
@@ -269,6 +279,8 @@ class _Run:
         if halt := files.halted(self.state):
             raise _Ended("halted", capitalize(str(halt)))
         self.load.refuse_missing()
+        for service in (self.target, *self.victims):
+            self.injector.ask_permission(service)
         self.prepare_nodes()
         self.handle_exited()
         self.wait_until_reachable()

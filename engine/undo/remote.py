@@ -5,6 +5,7 @@ Each message is one JSON mapping and has one answer; `engine.drivers.RemoteDrive
     {"do": "hello"}                                  -> {"python": …, "host": …}
     {"do": "refusal", "node": …}                     -> {"why": ""}
     {"do": "victim", "node": …}                      -> {"what": "pid 4711, etcd --name n1"}
+    {"do": "footprint", "node": …}                   -> {"footprint": …}     as Driver.footprint
     {"do": "runs", "node": …}                        -> {"why": ""}          as Driver.why_not_running
     {"do": "exits", "id": …, "node": …, "last": false} -> {"watch": …}   the exits since the last message with this id
     {"do": "calls", "containers": [ID]}              -> {"calls": {ID: ["10.96.0.7:6379"]}}   for discovery
@@ -39,7 +40,7 @@ from engine import state as files
 from engine import undo
 from engine.drivers import Driver, Message, RemoteAnswer, _exit_watch, control
 from engine.errors import BadInput, EngineError, Refused, to_answer
-from engine.host import _container_calls, hierarchies
+from engine.host import _container_calls, _snapshot, hierarchies
 from engine.parameters import build
 from engine.target import Node
 from engine.target.capabilities import Crash, Delayed, Effect
@@ -74,6 +75,12 @@ def _victim(state: Path, message: Message) -> RemoteAnswer:
     node = _node(message)
     driver = control(node)
     return {"what": driver.victim(node) if driver else ""}
+
+
+def _footprint(state: Path, message: Message) -> RemoteAnswer:
+    node = _node(message)
+    with _snapshot.taken():
+        return {"footprint": (control(node) or Driver()).footprint(node).to_dict()}
 
 
 def _runs(state: Path, message: Message) -> RemoteAnswer:
@@ -216,6 +223,7 @@ _DO: dict[str, Callable[[Path, Message], RemoteAnswer]] = {
     "hello": _hello,
     "refusal": _refusal,
     "victim": _victim,
+    "footprint": _footprint,
     "runs": _runs,
     "exits": _exits,
     "calls": _calls,

@@ -87,7 +87,8 @@ TASKS = {  # each names rows, faults or uploads; only agents take what names a p
     "runs.logs", "runs.heal_remote",
     "monitors.tick", "dashboard.set_up", "dashboard.sweep",
     "runs.annotate", "runs.judge_again", "runs.look_after", "runs.remove_files", "runs.sweep",
-    "schedules.read_calendars", "weekly.tick", "sites.answer", "reports.latencies", "uploads.read", "uploads.remove",
+    "schedules.read_calendars", "weekly.tick", "sites.answer", "targets.footprints",
+    "reports.latencies", "uploads.read", "uploads.remove",
     "uploads.size", "faults.acknowledge", "faults.active", "faults.heal", "faults.recent",
 }  # fmt: skip
 Call = tuple[str, str]  # method and path
@@ -149,7 +150,7 @@ def let_in(response: HttpResponse) -> bool:
 
 def needed(method: str, path: str) -> str:
     """The least role for a call, in the words of docs/security.md."""
-    if path.startswith(("/audit/", "/people/", "/services/environments/700000/")):
+    if path.startswith(("/audit/", "/people/", "/services/collisions/", "/services/environments/700000/")):
         return "administrator"
     if path in READS_BY_POST or path.startswith(("/account/", "/weekly/")):
         return "viewer"

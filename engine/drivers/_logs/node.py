@@ -19,6 +19,7 @@ from engine.drivers._pids import pids_of
 from engine.drivers._remote import RemoteDriver
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import _own_code, processes
+from engine.host._footprints import is_forwarder
 from engine.target import Node, Target
 from engine.target.capabilities import Host
 
@@ -26,16 +27,24 @@ SEARCH_INTERVAL = 2.0  # seconds between two searches for new processes and file
 SEARCH_LOAD = 0.005  # the share of a processor that the searches of one node may use
 MAX_PROCESSES = 32  # of one node, whose files are examined
 MAX_PROGRAMS = 4  # processes of one node, whose packages are read
-FORWARDERS = {"docker-proxy", "rootlesskit", "rootlessport", "conmon", "pasta", "ssh", "kubectl", "socat"}
 NAME_THEM = "Name log files of this host under `logs`."
 
 
 class NodeLogs:
-    """`learn` is given the node's environment before any line that may quote it."""
+    """`learn` is given the node's environment before any line that may quote it.
+
+    `check_access` is called before each new process or container is read, and may raise Refused.
+    """
 
     def __init__(
-        self, service: Target, node: Node, claims: Claims, learn: Callable[[Mapping[str, str]], None]
+        self,
+        service: Target,
+        node: Node,
+        claims: Claims,
+        learn: Callable[[Mapping[str, str]], None],
+        check_access: Callable[[], None] = lambda: None,
     ) -> None:
+        self._check_access = check_access
         self.node = node  # the caller keeps it current
         self.root = ""  # the node's working directory
         self.own: set[str] = set()  # the application's own packages
@@ -83,6 +92,7 @@ class NodeLogs:
 
     def _follow(self, stream: LogStream) -> None:
         if isinstance(driver := control(self.node), Logs):
+            self._check_access()
             if not stream.has_connected and (
                 pids := getattr(driver, "local_pids", getattr(driver, "pids", None))
             ):
@@ -143,6 +153,7 @@ class NodeLogs:
                 raise Refused(f"No process of {node.name} is known.", "Choose a driver, or set `logs`.")
             pid = processes.main_process(holder)
             why = processes.why_not_inject(pid)
+        self._check_access()
         if why:
             raise Unreachable(f"The log of {node.name} is not read. {why}")
         return pid
@@ -171,7 +182,7 @@ def main_pid(node: Node) -> int:
 def _serves(pid: int, host: str, port: int) -> bool:
     """Whether the process answers at this address itself. Another address of this host may have the same port."""
     process = psutil.Process(pid)
-    if process.name() in FORWARDERS or process.name().startswith("PM2"):
+    if is_forwarder(pid):
         return False
     hosts = {"0.0.0.0", "::", *(("127.0.0.1", "::1") if host == "localhost" else (host,))}
     return any(tuple(one.laddr) in {(h, port) for h in hosts} for one in process.net_connections("tcp"))

@@ -17,6 +17,7 @@ import pytest
 from engine import _frames
 from engine.collectors import WatchedNode, stacks
 from engine.collectors._stacks.sampling import Sampler
+from engine.errors import Refused
 from engine.host import ports
 from engine.json_object import Json
 from engine.target import Target
@@ -57,12 +58,12 @@ class Scene:
         call.recv(4096)
         return user, call
 
-    def hang(self, calls: int) -> list[Json]:
+    def hang(self, calls: int, **more: Any) -> list[Json]:
         """The collector's rows for a fault that holds so many calls."""
         entries: list[Json] = []
         node, collector = self.service.nodes[0], stacks.Stacks()
         watched = WatchedNode(
-            "web", node, entries.append, print, ["f0"], target=self.service, waits_on=["f0"]
+            "web", node, entries.append, print, ["f0"], target=self.service, waits_on=["f0"], **more
         )
         held = [self.call() for _ in range(calls)]
         until(self.is_quiet)
@@ -178,3 +179,12 @@ def test_an_event_loop_is_never_the_location(scene: Scene, tmp_path: Path) -> No
     rows = scene.hang(2)
     assert not new(rows)
     assert "event loop" in rows[-1]["missing"]
+
+
+def test_a_node_that_the_run_may_not_read_is_not_sampled(scene):
+    def refuse(service, node):
+        raise Refused("It belongs to others.")
+
+    scene.start(sys.executable, "-m", "http.server", "--bind", "127.0.0.1", scene.port)
+    (row,) = scene.hang(0, _permit_reading=refuse)
+    assert (row["missing"].partition(": ")[2], row["programs"]) == ("It belongs to others.", [])

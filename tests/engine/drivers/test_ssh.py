@@ -23,6 +23,7 @@ from engine.errors import EngineError, Refused
 from engine.faults import REGISTRY as FAULTS
 from engine.faults.pause import Pause
 from engine.host import processes
+from engine.host._footprints import of_address, of_processes
 from engine.target import Node
 from engine.undo import remote, store, warden
 from tests.engine.drivers.test_process import Napper
@@ -362,3 +363,10 @@ def test_an_exit_on_the_other_host_has_its_signal(sshd: Sshd, napper: Napper, py
     with watching("ssh", **node(sshd, napper, python).control_params) as watch:
         os.kill(napper.pid, signal.SIGUSR1)
         until(lambda: [row["signal"] for row in watch.wait_for(1)] == ["SIGUSR1"])
+
+
+def test_a_process_has_one_footprint_here_and_over_ssh(sshd, napper, python):
+    far = node(sshd, napper, python)
+    footprint = drivers.control(far).footprint(far)
+    assert footprint.own == of_processes([napper.pid]).own
+    assert footprint.overlaps(of_address(f"localhost:{napper.port}"))

@@ -15,6 +15,7 @@ from chaosboard import ports
 from engine import ROOT, drivers, undo
 from engine.drivers import _systemctl
 from engine.drivers.systemd import Systemd
+from engine.host._footprints import Footprint
 from engine.inspection.sources.processes import PORTS
 from engine.target import Node, capabilities
 from tests.support.deadline import until
@@ -439,3 +440,14 @@ def test_the_kernel_and_systemd_report_the_exit_of_a_unit(
     host.systemctl("reset-failed", unit)
     host.systemctl("restart", unit)
     assert [(end["life"], end["signal"]) for end in exits] == [(pid, "SIGUSR1")] * sources
+
+
+@ONE
+def test_a_unit_has_one_footprint_under_each_name_and_with_its_processes(host, far):
+    def footprint(node):
+        return Footprint.from_dict(far.ask("footprint", node=node)["footprint"])
+
+    by_pid = node("") | {"driver": {"process": {"pid": int(host.shown("web", "MainPID"))}}}
+    assert footprint(node("web")).overlaps(footprint(by_pid))
+    assert footprint(node("idle")).overlaps(footprint(node("idle.service")))
+    assert not footprint(node("web")).overlaps(footprint(node("always")))

@@ -16,6 +16,7 @@ from engine import drivers, faults, undo
 from engine.drivers.toxiproxy import Toxiproxy
 from engine.errors import Refused, Unreachable
 from engine.experiment import Experiment
+from engine.host._footprints import of_address
 from engine.run import runner
 from engine.target import Node
 from tests.support.proxies import Proxy, running, serve
@@ -176,3 +177,11 @@ def test_its_record_alone_heals_it(tmp_path: Path, api: httpx.Client, node: Node
     assert len(toxics(api)) == 2
     undo.heal_all(tmp_path)
     assert (toxics(api), undo.records(tmp_path)) == ([], [])
+
+
+def test_the_footprint_is_the_socket_of_the_proxy_whatever_the_address_of_the_node(node, server):
+    footprint = driver_of(node).footprint(Node("other", "127.0.0.1:9"))
+    assert [footprint.overlaps(of_address(address)) for address in (node.address, server.api)] == [
+        True,
+        False,
+    ]
