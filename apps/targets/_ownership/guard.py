@@ -17,8 +17,6 @@ from engine.host._footprints import Footprint
 from engine.target import Node
 from engine.target import Target as EngineTarget
 
-REMEDY = "Correct the node, or ask an administrator."
-
 
 class RunGuard:
     """`permit_fault` and `permit_reading` for `engine.run.runner.run`. `name` is that of the target in the run."""
@@ -37,8 +35,7 @@ class RunGuard:
             found = self._resolve(service, service.nodes)
             self._judge(service.name, found)
         for node, footprint in zip(service.nodes, found, strict=True):
-            if self._is_foreign[service.name, footprint]:
-                raise Refused(f"Can't target {node.name}: it leads to a service of another team.", REMEDY)
+            self._refuse_foreign(service, node, footprint)
 
     def permit_reading(self, service: EngineTarget, node: Node) -> None:
         """As `permit_fault`. Collectors ask often, so the other services are resolved only if the node has changed."""
@@ -47,8 +44,12 @@ class RunGuard:
             with self._lock:
                 if (service.name, footprint) not in self._is_foreign:
                     self._judge(service.name, [footprint, *self._resolve(service, service.nodes)])
+        self._refuse_foreign(service, node, footprint)
+
+    def _refuse_foreign(self, service: EngineTarget, node: Node, footprint: Footprint) -> None:
         if self._is_foreign[service.name, footprint]:
-            raise Refused(f"{node.name} leads to a service of another team.", REMEDY)
+            why = f"{node.name} is also a node of another team."
+            raise Refused(why, "Correct the node, or ask an administrator.")
 
     def _resolve(self, service: EngineTarget, nodes: Sequence[Node]) -> list[Footprint]:
         return footprints.of_nodes(replace(service, nodes=tuple(nodes)), site="")  # where the run acts

@@ -1,5 +1,6 @@
 """Resolves many stored services at once, so that a host that does not answer holds up no page and no fault."""
 
+import logging
 from collections.abc import Iterable, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextvars import copy_context
@@ -16,6 +17,8 @@ from engine.target import Target as EngineTarget
 
 PATIENCE = 3.0  # seconds without any answer, after which the remaining services count as they are spelled
 THREADS = 32
+
+log = logging.getLogger(__name__)
 
 
 class Claim(NamedTuple):
@@ -69,7 +72,11 @@ def _is_remote(service: EngineTarget) -> bool:
 
 
 def _resolve(row: Target, service: EngineTarget) -> Claim:
-    return Claim(row, footprints.of_nodes(service, row.site, find=True), footprints.of_entry(service))
+    try:
+        return Claim(row, footprints.of_nodes(service, row.site, find=True), footprints.of_entry(service))
+    except Exception:  # a strange answer to one team's driver must not stop the runs of all others
+        log.exception("the nodes of %s could not be resolved", row.name)
+        return _as_spelled(row, service)
 
 
 def _as_spelled(row: Target, service: EngineTarget) -> Claim:
