@@ -14,6 +14,12 @@ from engine.text import shorten
 MAX_EVENTS = 200  # of one node
 MAX_TEXT = 1000  # characters
 NOTED = ("Killing", "BackOff", "Evicted", "Preempted", "FailedScheduling")  # in the run's event log
+QUOTING = (
+    "Unhealthy",
+    "ProbeWarning",
+    "FailedPostStartHook",
+    "FailedPreStopHook",
+)  # the output follows a colon
 
 
 @dataclass(frozen=True)
@@ -57,7 +63,9 @@ def _record_new(watched: WatchedNode, driver: Kubernetes, last_poll: int) -> Non
         memory["recorded"] = memory.get("recorded", 0) + 1
         # The end of the event's second never precedes its cause. The polls bound a clock that is wrong.
         at = min(max(now_ns() - int((time.time() - event.last - 1) * NS), last_poll), now_ns())
-        text = shorten(watched.mask(event.message), MAX_TEXT)
+        is_withheld = event.reason in QUOTING and not watched.node.quotable
+        message = event.message.partition(":")[0] if is_withheld else event.message
+        text = shorten(watched.mask(message), MAX_TEXT)
         watched.record({"reason": event.reason, "text": text, "count": new}, at=at)
         if event.reason in NOTED and not text.startswith("Stopping container"):
             watched.note(f"{watched.node.name}: {text}", at=at)
