@@ -24,7 +24,7 @@ from engine._secrets.names import (
     snake_case,
 )
 from engine._secrets.shapes import CARD_ISSUER, webhook_spans
-from engine._secrets.urls import AS_WRITTEN, revealed_path, sealed_path, secrets_of_path
+from engine._secrets.urls import AS_WRITTEN, SEALED_PART, revealed_path, sealed_path, secrets_of_path
 
 __all__ = [
     "AS_WRITTEN",
@@ -36,6 +36,7 @@ __all__ = [
     "MASK",
     "MAX_SHOWN_VALUE",
     "MIN_SECRET",
+    "SEALED_PART",
     "Masker",
     "field_spans",
     "implied_fields",

@@ -42,7 +42,9 @@ _FORMS = {
     "mysql mariadb": r"\b(?:mysql|mariadb)[\w-]{,8}+ [^\n]{,200}?(?<= )-p(\S++)",
     "-cli": r"\b(?:redis|valkey)-cli\b[^\n]{,200}? '?-a(?:',)? '?([^\s']++)",
     "requirepass masterauth": r"\b(?:requirepass|masterauth) \"?([^\s\"]++)",
-    _PREFIXES.lower(): rf"(?<![\w/.-])((?:{'|'.join(map(re.escape, _PREFIXES.split()))})"
+    # In a path, only a long run of letters and digits tells a token from the name of a package.
+    _PREFIXES.lower(): r"(?<![\w.-])(?:(?<!/)|(?=[\w.-]{,40}?[A-Za-z0-9]{20}))"
+    rf"((?:{'|'.join(map(re.escape, _PREFIXES.split()))})"
     r"(?![a-z_-]{,24}+\b)[\w-]{16,}+(?:\.[\w-]{16,}+)*)",
 }
 _PATTERNS = [(hint, pattern) for hints, pattern in _FORMS.items() for hint in hints.split()]

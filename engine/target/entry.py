@@ -5,20 +5,20 @@ It is `host:port`, or a URL where TLS, the HTTP path or the database differ from
 
 from dataclasses import replace
 
-from engine._secrets import sealed_path
+from engine._secrets import SEALED_PART, sealed_path
 from engine.json_object import Json
 from engine.target import connection as connections
 from engine.target.connection import Connection
 
 ENTRY = "entry address"  # its name beside those of the nodes
-MAX_LENGTH = 255  # characters
+MAX_LENGTH = 255  # characters, without sealed secrets
 _OWN = {"tls", "path", "database", "options", "ca"}  # what its URL may set
 
 
 def split_entry(entry: str) -> tuple[str, Json]:
     """`host:port`, and the parameters of `Connection` that its URL sets. Raises ValueError saying what would be right."""
-    if len(entry) > MAX_LENGTH:
-        raise ValueError(f"Has {len(entry)} characters. Use at most {MAX_LENGTH}.")
+    if (length := len(SEALED_PART.sub("", entry))) > MAX_LENGTH:
+        raise ValueError(f"Has {length} characters. Use at most {MAX_LENGTH}.")
     if not entry.isprintable():
         raise ValueError("Contains an invalid character. Write host:port, as in 127.0.0.1:5000.")
     if "://" not in entry:
@@ -33,9 +33,8 @@ def split_entry(entry: str) -> tuple[str, Json]:
 
 
 def sealed_entry(entry: str) -> str:
-    """Seals the secrets in its HTTP path, unless the address would then be too long to store."""
-    sealed = sealed_path(entry) if entry.startswith(("http://", "https://")) else entry
-    return sealed if len(sealed) <= MAX_LENGTH else entry
+    """Seals the secrets in its HTTP path."""
+    return sealed_path(entry) if entry.startswith(("http://", "https://")) else entry
 
 
 def connection_at(entry: str, nodes: Connection) -> Connection:

@@ -1,8 +1,10 @@
 """What counts as a secret: it is stored sealed, still sent, and never shown."""
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+import grpc
 import pytest
 
 from engine import probes
@@ -105,9 +107,11 @@ def test_ordinary_values_stay_readable() -> None:
         *WEBHOOKS,
         f"/confirm/{JWT}",
         f"/token/{KEY}",
+        f"/feeds/ghp_{KEY * 2}/issues",
         f"/a;jsessionid={KEY}",
         f"/a?b=1&token={KEY}%2F",
         f"/a?appid={KEY}",
+        pytest.param(f"/a?token={KEY * 13}", id="longer than 255 characters when sealed"),
     ],
 )
 async def test_a_secret_in_a_url_is_sealed_and_still_sent(server: WebServer, path: str) -> None:
@@ -187,6 +191,23 @@ async def test_logs_false_keeps_answers_out_of_errors(
     errors = await errors_of(service(server.url, logs=logs), journey, json=condition)
     assert all(errors)
     assert ["lena" in error for error in errors] == [logs, logs]
+
+
+@pytest.mark.parametrize("logs", [True, False])
+async def test_logs_false_keeps_the_text_of_grpc_and_of_a_command_out_of_errors(logs: bool) -> None:
+    check = grpc.unary_unary_rpc_method_handler(lambda _, call: call.abort(grpc.StatusCode.INTERNAL, "lena"))
+    handler = grpc.method_handlers_generic_handler("grpc.health.v1.Health", {"Check": check})
+    health = grpc.server(ThreadPoolExecutor(1), [handler])
+    (node,) = service(f"127.0.0.1:{health.add_insecure_port('127.0.0.1:0')}", logs=logs).nodes
+    health.start()
+    try:
+        for name, params in (("grpc", {}), ("command", {"command": ["sh", "-c", "echo lena; exit 1"]})):
+            session = probes.REGISTRY.get(name)(**params).session(node)
+            error = (await session.look()).error
+            await session.close()
+            assert (bool(error), "lena" in error) == (True, logs), error
+    finally:
+        health.stop(None).wait()
 
 
 @pytest.mark.parametrize(

@@ -78,9 +78,8 @@ def seal_secrets(apps, schema_editor):
         table("runs.Figures").filter(run_id=pk).update(target_print=digest[:12])
     for pk in table("runs.Run").values_list("pk", flat=True):
         sealer.rewrite_run(Path(settings.CHAOSBOARD_STATE, "runs", str(pk)))
-    for file in Path(settings.CHAOSBOARD_STATE, "undo", "done").glob(
-        "*.json"
-    ):  # the warden owns the active ones
+    finished = Path(settings.CHAOSBOARD_STATE, "undo", "done")  # the warden owns the active records
+    for file in finished.glob("*.json"):
         sealer.rewrite_file(file)
     for name, fields in QUOTES.items():
         rewrite(table(name), fields, lambda values: sealer.masked(sealer.sealed(values)))
@@ -119,7 +118,7 @@ class Migration(migrations.Migration):
         ("runs", "0010_fault_services"),
         ("schedules", "0009_agreed"),
         ("searches", "0001_initial"),
-        ("targets", "0016_seen_calls"),
+        ("targets", "0018_long_entry"),
     ]
 
     operations = [migrations.RunPython(seal_secrets, migrations.RunPython.noop)]
