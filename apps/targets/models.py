@@ -99,7 +99,7 @@ class Target(models.Model):
         blank=True,
         help_text="finds the nodes, see engine.drivers.find; empty where they are listed",
     )
-    entry = models.TextField(blank=True, default="", db_default="", help_text="see engine.target.entry")
+    entry = models.CharField(blank=True, default="", db_default="", help_text="see engine.target.entry")
     entry_error = models.CharField(
         max_length=300, null=True, editable=False, help_text="of its last check; empty after a good one"
     )

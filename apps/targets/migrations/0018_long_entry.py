@@ -10,7 +10,7 @@ class Migration(migrations.Migration):
         migrations.AlterField(
             model_name="target",
             name="entry",
-            field=models.TextField(
+            field=models.CharField(
                 blank=True, db_default="", default="", help_text="see engine.target.entry"
             ),
         ),
