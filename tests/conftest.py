@@ -67,6 +67,7 @@ SWEEPS = {
     ),
     "test_not_started_and_then_failed": ("http", "postgres", "redis"),
     "test_with_an_empty_inject_a_run_does_not_pass": ("kill", "latency", "cpu", "isolate", "grpc-abort"),
+    "test_without_any_rights_members_use_their_doors_and_replace_a_leader_that_is_cut_off": ("zookeeper",),
 }
 # In each phase, these files begin first, in this order: begun late, one of them would leave the cores idle at the end.
 LONGEST = (
