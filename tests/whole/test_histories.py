@@ -26,12 +26,7 @@ KINDS = [
     "list-append/read-skew",
 ]
 LOOKED_AT = ("set/lost", "list-append/read-skew")  # by axe-core: each takes it a while
-# The rules whose findings don't count are not run
-FIND = """async () => {
-  const lesser = axe._audit.rules.filter((rule) => ['minor', 'moderate'].includes(rule.impact))
-  const rules = Object.fromEntries(lesser.map((rule) => [rule.id, { enabled: false }]))
-  return (await axe.run(document, { rules, resultTypes: ['violations'] })).violations
-}"""
+FIND = "async () => (await axe.run(document, { resultTypes: ['violations'] })).violations"
 
 
 @pytest.fixture
@@ -54,12 +49,8 @@ def axe() -> str:
 
 
 def serious(page: Page) -> list[str]:
-    """What axe-core finds that keeps people out."""
-    return [
-        f"{v['id']}: {v['help']}: {[n['html'] for n in v['nodes'][:3]]}"
-        for v in page.evaluate(FIND)
-        if v["impact"] in ("serious", "critical")
-    ]
+    """What axe-core finds. Every rule counts, also those for landmarks and other best practices."""
+    return [f"{v['id']}: {v['help']}: {[n['html'] for n in v['nodes'][:3]]}" for v in page.evaluate(FIND)]
 
 
 def upload(board: Board, path: Path) -> int:
