@@ -283,7 +283,7 @@ def _expect_to_dict(expect: Expect) -> LimitsDocument:
     for name in COMPARED_LIMITS:
         if (bound := getattr(expect, name)) is not None:
             result[name] = bound.text()
-    for name in (*COUNT_LIMITS, "linearizable", "isolation"):
+    for name in (*COUNT_LIMITS, "linearizable", "isolation", "impact"):
         if (value := getattr(expect, name)) is not None:
             result[name] = value
     return cast("LimitsDocument", result)

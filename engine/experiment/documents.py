@@ -41,6 +41,10 @@ class LimitsDocument(TypedDict, total=False):
     calls_per_pass: int
     call_factor: int
     gives_up_within: str
+    impact: str
+    users_p99: str
+    users_recover_within: str
+    users_recover_after_rollback: str
 
 
 class WatchDocument(TypedDict):

@@ -15,7 +15,9 @@ from engine.experiment.parts import (
     COUNT_LIMITS,
     DEPENDENTS,
     DURATION_LIMITS,
+    IMPACTS,
     TARGET_LIMITS,
+    USER_LIMITS,
     WATCHED_LIMITS,
     AbortCondition,
     Expect,
@@ -215,6 +217,11 @@ class ExperimentReader(Reader):
             for key in TARGET_LIMITS:
                 if getattr(expect, key, None) is not None:
                     self.bad(f"{where}.expect.{key}", "Measured only for the target. Move it to `expect`.")
+            for key in USER_LIMITS:
+                if getattr(expect, key, None) is not None:
+                    self.bad(
+                        f"{where}.expect.{key}", "Applies to users, not to a service. Move it to `expect`."
+                    )
             watches.append(Watch(service, expect))
         return tuple(watches)
 
@@ -421,7 +428,11 @@ class ExperimentReader(Reader):
         if isolation is not None and isolation not in LEVELS:
             self.bad(f"{where}.isolation", f"{isolation!r} is not one of {', '.join(LEVELS)}")
             isolation = None
-        return Expect(**limits, linearizable=linearizable, isolation=isolation)
+        impact = data.get("impact")
+        if impact is not None and impact not in IMPACTS:
+            self.bad(f"{where}.impact", f"{impact!r} is unknown. Use unaffected, slower, errors or down.")
+            impact = None
+        return Expect(**limits, linearizable=linearizable, isolation=isolation, impact=impact)
 
     def whole_number(self, value: object, where: str) -> int | None:
         if value is None:

@@ -27,6 +27,8 @@ DURATION_LIMITS = (
     "new_leader_within",
     "catch_up_within",
     "gives_up_within",
+    "users_recover_within",
+    "users_recover_after_rollback",
 )
 COUNT_LIMITS = ("lost_writes", "leader_changes", "crashes", "calls_per_pass", "call_factor")
 COMPARED_LIMITS = {  # with the measure that each compares
@@ -35,7 +37,10 @@ COMPARED_LIMITS = {  # with the measure that each compares
     "availability_during_faults": "availability",
     "p99_during_faults": "p99",
     "faulty_node_availability": "availability",
+    "users_p99": "p99",
 }
+USER_LIMITS = ("impact", "users_p99", "users_recover_within", "users_recover_after_rollback")
+IMPACTS = ("unaffected", "slower", "errors", "down")  # on users, from the best to the worst
 WATCHED_LIMITS = (  # that count for watched services, too
     "recover_within",
     "detect_within",
@@ -224,6 +229,14 @@ class Expect:
     calls_per_pass: int | None = None
     gives_up_within: float | None = None
     call_factor: int | None = None
+    impact: str | None = None  # the worst of IMPACTS that is allowed
+    users_p99: Comparison | None = None
+    users_recover_within: float | None = None
+    users_recover_after_rollback: float | None = None
+
+    @property
+    def has_user_limits(self) -> bool:
+        return any(getattr(self, name) is not None for name in USER_LIMITS)
 
     def with_limits(self, own: "Expect | None") -> "Expect":
         """These expectations, with each limit that `own` sets in place of the same one."""
