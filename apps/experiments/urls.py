@@ -5,6 +5,7 @@ from apps.experiments import views
 app_name = "experiments"
 urlpatterns = [
     path("", views.index, name="list"),
+    path("start/", views.add, name="start"),
     path("add/", views.add, name="add"),
     path("import/", views.import_, name="import"),
     path("faults/", views.faults, name="faults"),
