@@ -15,6 +15,7 @@ from apps.targets.models import Target
 from apps.targets.services import named, remembered
 from engine.errors import BadInput, EngineError, Refused
 from engine.experiment import plugins
+from engine.experiment.documents import ExperimentDocument
 from engine.inspection import catalogue
 from engine.text import document_changes
 
@@ -116,6 +117,14 @@ def chaos_toolkit(request: HttpRequest, pk: int) -> HttpResponse:
 @page
 def add(request: HttpRequest) -> HttpResponse:
     return _edit(request, None)
+
+
+@remembered()
+def open_editor(request: HttpRequest, document: ExperimentDocument) -> HttpResponse:
+    """The editor with an unsaved document, as the answer of another page."""
+    editor = Editor.filled(document)
+    context = {"editor": editor.drawn(), "any_target": True, "action": reverse("experiments:add")}
+    return render(request, "experiments/edit.html", context | editor.preview())
 
 
 @page
