@@ -49,6 +49,10 @@ WORDS = {
     "part": "Degraded",
     "failing": "Degraded",
     "down": "Down",
+    # impact on users, with `down`
+    "unaffected": "Unaffected",
+    "slower": "Slower",
+    "errors": "Errors",
     # what started a run
     "hand": "Manual",
 }
@@ -64,6 +68,10 @@ EXPECTATIONS = {  # whose names are not those of what is measured
     "recovery": "Everything recovered",
     "restored": "System as before",
     "recovers": "Recovery time",
+    "impact": "Impact on users",
+    "users p99": "Latency for users, p99",
+    "users recover": "Recovery time for users",
+    "users recover after rollback": "Recovery after rollback for users",
 }
 
 _UNPRINTABLE = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")

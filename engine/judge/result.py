@@ -67,6 +67,7 @@ class Fault(JsonObject):
     own_wait: Annotated[float, "how long the rollback waited for a supervisor in vain"] = 0.0
     service: Annotated[str, "whose nodes it hit; empty for the target"] = ""
     ended_by_restart: Annotated[bool, "whether the restart of a node ended it, which is no recovery"] = False
+    summary: Annotated[str, "in a few words, as in `cache cut off`"] = ""
 
     @property
     def late(self) -> float:
@@ -104,6 +105,17 @@ class Recovery(JsonObject):
     own_wait: Annotated[float, "of the outages: chaosboard waited for a supervisor. No recovery time"] = 0.0
     journey: Annotated[bool, "whether `probe` is the name of a journey, whose checks are its passes"] = False
     entry: Annotated[str, "the entry address at which it was measured; empty: at the nodes"] = ""
+    node: Annotated[str, "empty unless these are the figures of one node"] = ""
+    recovered_at: Annotated[float | None, "when the recovery time ended"] = None
+
+    @property
+    def in_words(self) -> str:
+        """The recovery time as people read it: `11.0 s`, `No outage`, `Not recovered` or `Not measured`."""
+        if self.time_to_recover_from_injected is not None:
+            return text.seconds(self.time_to_recover_from_injected)
+        if self.broken:
+            return "Not recovered"
+        return "Not measured" if self.availability is None else "No outage"
 
     @property
     def out_of_tolerance(self) -> float:
@@ -114,6 +126,33 @@ class Recovery(JsonObject):
                 total += outage.end - max(outage.start, until)
                 until = outage.end
         return round(total, 6)
+
+
+@dataclass(frozen=True)
+class Users(JsonObject):
+    """What users met from each injection until its rollback, or until their errors ended. Null if not measured."""
+
+    source: Annotated[str, "what stands for users: `journeys`, or the checks of the `entry` or the `target`"]
+    probes: Annotated[tuple[str, ...], "the names of these journeys or probes"]
+    recovery: Annotated[
+        Recovery, "of the one that took longest: the recovery time and availability of the run"
+    ]
+    requests: Annotated[int, "passes or checks"] = 0
+    failed: int = 0
+    error_time: Annotated[float, "how long users got errors, without `own_wait`"] = 0.0
+    p99: Annotated[float | None, "the highest of any fault and probe; a timeout counts as slow"] = None
+    usual_p99: Annotated[float | None, "of the same probe before the first fault"] = None
+    slowdown: Annotated[float | None, "slow requests took this many times as long; null unless slower"] = None
+    slow_share: Annotated[float, "share of slow requests, from 0 to 1"] = 0.0
+    faults: Annotated[tuple[str, ...], "ids of the faults that affected users, the worst first"] = ()
+    samples: Annotated[int, "number of passes or checks behind the availability"] = 0
+    estimated: Annotated[
+        bool, "true for an older run without its files: the figures come from its events"
+    ] = False
+
+    @property
+    def failed_share(self) -> float | None:
+        return self.failed / self.requests if self.requests else None
 
 
 @dataclass(frozen=True)
@@ -329,6 +368,14 @@ class Result(JsonObject):
         dict[str, Any], "by collector, rows with `service` and `node`. A missing collector measured nothing"
     ] = field(default_factory=dict, hash=False)
     own_load: Annotated[OwnLoad | None, "null without `pace`"] = None
+    impact: Annotated[str, "on users: `unaffected`, `slower`, `errors` or `down`; empty if not measured"] = ""
+    users: Users | None = None
+    nodes: Annotated[tuple[Recovery, ...], "of each node that had a fault or an outage"] = ()
+
+    @property
+    def user_recovery(self) -> Recovery:
+        """The recovery time, time to detect and availability that stand for the whole run."""
+        return self.users.recovery if self.users else self.recovery
 
 
 def lateness(due: float | None, injected: float) -> float:
