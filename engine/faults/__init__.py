@@ -43,6 +43,7 @@ class Fault(ABC):
         help="Nodes to target: leader, followers, one, minority, majority, all, a number, a percentage, tag:NAME or node names.",
     )
 
+    title: ClassVar[str] = ""  # on pages; by default its name with spaces and a capital letter
     needs: ClassVar[Needs]
     breaks: ClassVar[Part] = "Processes"
     ends_by_record: ClassVar[bool] = False  # only its undo record says when it ends

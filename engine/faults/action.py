@@ -23,6 +23,8 @@ NAME = re.compile(r"[A-Za-z_]\w*(\.[A-Za-z_]\w*)+")
 class Action(Fault):
     """Call an action of a Chaos Toolkit extension, and its rollback when the fault ends."""
 
+    title = "Chaos Toolkit action"
+
     action: str = param(
         privilege="function",
         help="Function that injects the fault. Example: chaosaws.ec2.actions.stop_instance",

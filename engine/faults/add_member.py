@@ -17,6 +17,7 @@ class AddMember(Fault):
     majority: chaosboard retries until it succeeds.
     """
 
+    title = "Unresponsive member"
     breaks: ClassVar[Part] = "Cluster"
     continuous: ClassVar[bool] = True
     needs: ClassVar[type] = CanChange

@@ -12,6 +12,8 @@ from engine.text import join
 class Bandwidth(_PacketFault):
     """Limit the bandwidth between clients and the node, per connection and direction."""
 
+    title = "Low bandwidth"
+
     rate: float = param(100_000.0, unit="size", help="Bytes per second.", least=1.0)
 
     def line(self, nodes: Sequence[str]) -> str:

@@ -31,6 +31,8 @@ RESERVED_FIELDS = ("selector", "mode", "value", "duration", "scheduler")  # of `
 class ChaosMesh(ClusterFault):
     """Inject a fault with a Chaos Mesh resource, deleted when the fault ends."""
 
+    title = "Chaos Mesh resource"
+
     resource: Json = param(
         help="Chaos Mesh resource, for example {kind: NetworkChaos, spec: {action: delay, delay: {latency: 100ms}}}. "
         "chaosboard sets name, selector, mode and duration."

@@ -25,6 +25,8 @@ class ClockStrobe(_ClockFault):
     A process started with FAKETIME_TIMESTAMP_FILE is not restarted.
     """
 
+    title = "Jumping clock"
+
     every: float = param(1.0, unit="duration", help="Time between two jumps.", least=0.01)
 
     def line(self, nodes: Sequence[str]) -> str:

@@ -18,6 +18,8 @@ from engine.text import join
 class Cordon(ClusterFault):
     """Mark the Kubernetes node of the pod as unschedulable, and optionally drain it."""
 
+    title = "Cordon or drain"
+
     drain: bool = param(
         False, help="Also evict all pods on that Kubernetes node, including those of other services."
     )

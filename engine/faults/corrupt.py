@@ -12,6 +12,8 @@ from engine.text import join
 class Corrupt(_RedirectableFault):
     """Flip bits in the traffic between clients and the node."""
 
+    title = "Corrupted traffic"
+
     share: float = param(0.01, unit="share", help="Share of corrupted chunks.", most=1.0)
 
     def line(self, nodes: Sequence[str]) -> str:

@@ -23,6 +23,8 @@ class CorruptFiles(OnFiles):
     does not stay up on that directory, it keeps the changed one. `keep` always keeps the changed one.
     """
 
+    title = "Corrupted files"
+
     bytes: int = param(
         64,
         help="Number of bytes to corrupt in each file.",

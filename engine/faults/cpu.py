@@ -29,6 +29,8 @@ START_TIMEOUT = 0.2  # seconds in which a program that does not work ends
 class Cpu(Fault):
     """Put CPU load on the node's host; on a container, within its limits."""
 
+    title = "CPU load"
+
     load: float = param(1.0, unit="share", help="Load of each core.", least=0.01, most=1.0)
     workers: int | None = param(None, help="Number of cores to load. Default: all.", least=1)
 

@@ -32,6 +32,8 @@ class Deploy(_ManagedRestart):
     For a pod it is a rollout of its Deployment or StatefulSet, which ends when two pods are replaced.
     """
 
+    title = "Deploy under load"
+
     after: float = param(0.0, unit="duration", help="Least wait before the signal.", most=10.0)
     wait: float = param(3.0, unit="duration", help="Longest further wait for an open request.", most=10.0)
     backlog: float = param(0.0, unit="duration", help="Pause the node first, so that jobs pile up.", most=5.0)

@@ -23,6 +23,8 @@ LIMITS_LINE = "Max open files"  # of /proc/PID/limits
 class Descriptors(Fault):
     """Limit open files and connections of the node ("too many open files")."""
 
+    title = "Too many open files"
+
     spare: int = param(0, help="Number of files each process can still open.", least=0)
 
     breaks: ClassVar[Part] = "Resources"

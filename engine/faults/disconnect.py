@@ -10,6 +10,8 @@ from engine.target.disturbances import LinkDisturbance
 class Disconnect(_OpenConnectionsFault):
     """Reset the open connections once, as a quick restart does. New ones work."""
 
+    title = "Disconnect once"
+
     fail_lookups: bool = param(False, help="Also fail DNS lookups of the service in `to` (needs root).")
 
     def __post_init__(self) -> None:

@@ -33,6 +33,8 @@ POLL_INTERVAL = 0.05  # seconds
 class DiskFill(Fault):
     """Fill the disk with one large file; of a container, the disk under one of its own directories."""
 
+    title = "Fill the disk"
+
     directory: str = param(help="Directory whose disk is filled, on the node's host or in its container.")
     size: float | None = param(None, unit="size", help="Size of the file.", least=1)
     leave: float | None = param(

@@ -14,6 +14,8 @@ class DnsDelay(_DnsFault):
     Programs with their own resolver or cache, and hosts with systemd-resolved, may not be affected.
     """
 
+    title = "DNS delay"
+
     delay: float = param(1.0, unit="duration", help="Delay of each response.", most=60.0)
     jitter: float = param(0.0, unit="duration", help="Jitter (±).", most=60.0)
 

@@ -13,6 +13,8 @@ class DnsFailure(_DnsFault):
     Programs with their own resolver or cache, and hosts with systemd-resolved, may not be affected.
     """
 
+    title = "DNS failure"
+
     mode: str = param(
         SERVFAIL,
         choices=(SERVFAIL, NXDOMAIN, SILENCE),

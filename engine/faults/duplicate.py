@@ -12,6 +12,8 @@ from engine.text import join
 class Duplicate(_ShapingFault):
     """Duplicate packets between the node and its clients or peers."""
 
+    title = "Duplicate packets"
+
     share: float = param(0.1, unit="share", help="Share of duplicated packets.", most=1.0)
 
     def line(self, nodes: Sequence[str]) -> str:

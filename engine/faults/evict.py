@@ -13,6 +13,7 @@ from engine.text import join
 class Evict(ClusterFault):
     """Evict the pod, as in a cluster upgrade. A disruption budget can prevent it."""
 
+    title = "Evict pod"
     measures: ClassVar[str] = "whether the pod is gone"
     needs: ClassVar[type] = CanEvict
 

@@ -17,6 +17,8 @@ from engine.text import join
 class Exec(Fault):
     """Run a command inside the node, and a rollback command when the fault ends."""
 
+    title = "Custom command"
+
     command: list[str] = param(
         privilege="program",
         help="Command that injects the fault. Example: tc qdisc add dev eth0 root netem loss 10%",

@@ -23,6 +23,8 @@ class FullDisk(OnData):
     at the end. They are lost only if the host itself fails during the fault.
     """
 
+    title = "Restart on a full disk"
+
     spare: float = param(2.0**20, unit="size", help="Free space for the node.", least=PAGE)
 
     measures: ClassVar[str] = "free space left; the node must use it up"

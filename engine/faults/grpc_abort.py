@@ -19,6 +19,8 @@ class GrpcAbort(_RequestFault):
     Other calls on the same connection are not affected. Encrypted traffic passes unchanged.
     """
 
+    title = "gRPC errors"
+
     code: str = param("UNAVAILABLE", help="gRPC status code.", choices=CODES)
     message: str = param("", help="gRPC status message.")
 

@@ -13,6 +13,7 @@ class HalfOpen(_OpenConnectionsFault):
     No packet is acknowledged, so TCP keepalive and TCP_USER_TIMEOUT act as in a real network.
     """
 
+    title = "Half-open connections"
     silences: ClassVar[bool] = True
 
     def line(self, nodes: Sequence[str]) -> str:

@@ -14,6 +14,8 @@ class Hang(_LinkFault):
     TLS handshakes and logins succeed, so a connect timeout does not end the wait.
     """
 
+    title = "Hanging responses"
+
     at: str = param(
         "read",
         help="With connect, new connections get no answer either, which tests connect timeouts.",

@@ -14,6 +14,8 @@ class HttpAbort(_RequestFault):
     HTTP/2 without TLS: affects single streams. Encrypted traffic passes unchanged.
     """
 
+    title = "HTTP errors"
+
     status: int = param(503, help="HTTP status code.", least=200, most=599)
     reset: bool = param(False, help="Reset the connection instead of responding.")
     method: str = param("", help="HTTP method of affected requests, for example POST.")

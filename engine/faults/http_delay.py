@@ -14,6 +14,8 @@ class HttpDelay(_RequestFault):
     HTTP/2 without TLS: delays single streams. Encrypted traffic passes unchanged.
     """
 
+    title = "HTTP delay"
+
     delay: float = param(0.1, unit="duration", help="Delay of each request.", most=600.0)
     method: str = param("", help="HTTP method of affected requests, for example POST.")
 

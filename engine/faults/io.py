@@ -23,6 +23,8 @@ BLOCK = 256 * 2**10  # bytes written before each fsync
 class Io(Fault):
     """Put I/O load on a disk of the node's host."""
 
+    title = "Disk load"
+
     directory: str = param(help="Directory on the node's host to write to.")
     writers: int = param(1, help="Number of parallel writers.", least=1, most=64)
     rate: float | None = param(

@@ -14,6 +14,7 @@ from engine.text import count, join
 class Isolate(Fault):
     """Disconnect the node from all its networks."""
 
+    title = "Network isolation"
     silences: ClassVar[bool] = True
     breaks: ClassVar[Part] = "Network"
     needs: ClassVar[type] = CanIsolate

@@ -22,6 +22,8 @@ class KillProcess(Fault):
     If nothing in the container has started it again when the fault ends, the container is restarted, or its pod replaced.
     """
 
+    title = "Kill inside a container"
+
     process: str = param(help="Part of the command line of the process, for example gunicorn: worker.")
     signal: str = param(
         "KILL", help="Signal to send.", choices=("KILL", "TERM", "INT", "HUP", "QUIT", "SEGV")

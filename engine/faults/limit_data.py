@@ -11,6 +11,8 @@ from engine.target.disturbances import LinkDisturbance
 class LimitData(_LinkFault):
     """Close each connection to the node after a number of bytes."""
 
+    title = "Truncated transfers"
+
     size: float = param(1024.0 * 1024.0, unit="size", help="Bytes per connection and direction.")
 
     def line(self, nodes: Sequence[str]) -> str:

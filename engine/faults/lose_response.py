@@ -13,6 +13,8 @@ class LoseResponse(_RequestFault):
     Works on any TCP connection, also with TLS. `method` and `path` need HTTP without TLS.
     """
 
+    title = "Lost responses"
+
     reset: bool = param(False, help="Reset the connection instead of leaving the caller waiting.")
     method: str = param("", help="HTTP method of affected requests, for example POST.")
 

@@ -15,6 +15,8 @@ class Loss(_PacketFault):
     With a link proxy, it resets connections. Without one, it drops packets.
     """
 
+    title = "Packet loss"
+
     share: float = param(0.1, unit="share", help="Share of dropped packets or connections.", most=1.0)
 
     def line(self, nodes: Sequence[str]) -> str:

@@ -35,6 +35,8 @@ ACTS_AFTER = 5.0  # seconds until the fault counts as active, even if not all me
 class Memory(Fault):
     """Use up memory on the node's host, within a safe limit; on a container, within its own."""
 
+    title = "Memory pressure"
+
     size: float | None = param(None, unit="size", help="Amount of memory to take.", least=2**20)
     share: float | None = param(
         None,

@@ -12,6 +12,8 @@ from engine.text import join
 class Reorder(_ShapingFault):
     """Delay a share of packets, so that later ones arrive first."""
 
+    title = "Reordered packets"
+
     share: float = param(0.1, unit="share", help="Share of delayed packets.", most=1.0)
     delay: float = param(0.01, unit="duration", help="Delay of these packets.", most=60.0)
 

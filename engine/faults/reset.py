@@ -11,6 +11,8 @@ from engine.target.disturbances import LinkDisturbance
 class Reset(_LinkFault):
     """Reset all open and new connections to the node."""
 
+    title = "Connection resets"
+
     after: float = param(0.0, unit="duration", help="Lifetime of a connection before the reset.", most=3600.0)
 
     def line(self, nodes: Sequence[str]) -> str:

@@ -16,6 +16,8 @@ from engine.text import join
 class Scale(ClusterFault):
     """Change the number of replicas of the pod's workload until the fault ends."""
 
+    title = "Scale replicas"
+
     replicas: int = param(0, help="Number of replicas. 0 stops the whole workload.", least=0)
 
     measures: ClassVar[str] = "pods of the workload"

@@ -12,6 +12,8 @@ from engine.text import join
 class Slicer(_LinkFault):
     """Split the traffic between clients and the node into small packets."""
 
+    title = "Tiny packets"
+
     size: float = param(64.0, unit="size", help="Average packet size.", least=1.0)
     variation: float = param(0.0, unit="size", help="Variation of the size (±).")
     gap: float = param(0.0, unit="duration", help="Delay between two packets.", most=60.0)

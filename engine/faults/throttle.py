@@ -28,6 +28,8 @@ class _ChecksLimits(Protocol):
 class Throttle(Fault):
     """Limit CPU or memory of the node, as with a low container limit."""
 
+    title = "CPU or memory limit"
+
     cpu: float | None = param(
         None,
         help="CPU limit in cores, for example 0.1. Default without a memory limit: 0.1.",

@@ -30,6 +30,8 @@ class TransferLeader(Fault):
     Nothing to roll back unless `back` is set: then the old leader becomes the leader again.
     """
 
+    title = "Leader change"
+
     nodes: list[str] = param(["leader"], unit="names", help="Leader, or the name of the current leader.")
     to: str = param("", help="New leader, by its name in the service. Default: any.")
     back: bool = param(False, help="Make the old leader the leader again at the end.")

@@ -18,6 +18,8 @@ class TruncateFiles(OnFiles):
     on that directory, it keeps the changed one. `keep` always keeps the changed one.
     """
 
+    title = "Truncated files"
+
     bytes: float = param(512.0, unit="size", help="Bytes to cut off each file.", least=1)
 
     def line(self, nodes: Sequence[str]) -> str:
