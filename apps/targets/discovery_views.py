@@ -7,12 +7,14 @@ from typing import Any
 
 from django import forms
 from django.contrib import messages
+from django.core.signing import BadSignature
 from django.http import HttpRequest, HttpResponse, QueryDict
 from django.shortcuts import redirect, render
 from django.views.decorators.http import require_http_methods, require_POST
 
 from apps.parameters import collect, field_name, form_fields
 from apps.targets import discovery, views
+from apps.targets._discovery_form import DiscoveryForm
 from apps.targets.forms import CONNECTION_LABELS, TargetForm, entry_field
 from apps.targets.models import Target
 from engine import credentials, inspection, kinds
@@ -37,8 +39,8 @@ def index(request: HttpRequest) -> HttpResponse:
             error = capitalize(str(replace(refusal.problems[0], where="")))
     else:
         found = inspection.discover()
-    systems = discovery.systems(discovery.offers(found.services))
-    context = {"systems": systems, "problems": found.problems, "text": text, "error": error}
+    table = DiscoveryForm.offering(discovery.offers(found.services))
+    context = {"table": table, "problems": found.problems, "text": text, "error": error}
     template = "_discovered" if request.htmx else "discovery"
     return render(request, f"targets/{template}.html", context, status=400 if error else 200)
 
@@ -49,6 +51,8 @@ def add(request: HttpRequest) -> HttpResponse:
 
     `edit` is the number of a service whose whole form is wanted, and `edited` that of the one whose form was sent.
     """
+    if "found" in request.POST:
+        return _add_selected(request)
     documents = [
         _completed(discovery.read(text), str(i), request.POST)
         for i, text in enumerate(request.POST.getlist("service"))
@@ -58,6 +62,17 @@ def add(request: HttpRequest) -> HttpResponse:
     if number in map(str, range(len(documents))):
         return _edit(request, documents, int(number), only)
     return _add(request, documents, only)
+
+
+def _add_selected(request: HttpRequest) -> HttpResponse:
+    try:
+        table = DiscoveryForm.submitted(request.POST)
+    except BadSignature:
+        messages.error(request, "No service was added: the list is out of date. Select the services again.")
+        return redirect("targets:add")
+    if not table.is_valid():
+        return render(request, "targets/discovery.html", {"table": table}, status=400)
+    return _add(request, table.documents(), "")
 
 
 def _edit(request: HttpRequest, documents: list[Json], number: int, only: str) -> HttpResponse:

@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 
 from engine import kinds, probes
+from engine.inspection import _replication
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.protocols import Spoken
 
@@ -22,7 +23,7 @@ def services_of(nodes: Mapping[Member, Ports]) -> dict[Member, str]:
         is_silent = len(alike) == 1 and not ports[0][1].well  # such as a member that is starting
         services[member] = told.get(member) or (min(alike) if is_silent else guessed[member])
     clusters = set(told.values())
-    for pair in _connected(nodes):
+    for pair in (*_connected(nodes), *_replicating(nodes)):
         kept, merged = sorted((services[member] for member in pair), key=lambda name: name not in clusters)
         if merged not in clusters:
             services = {member: kept if name == merged else name for member, name in services.items()}
@@ -69,6 +70,15 @@ def _cluster(endpoint: Endpoint, spoken: Spoken) -> str:
     """The clusters of two compose projects often have the same stock name."""
     software = _software(endpoint, spoken)
     return f"{software} in {endpoint.project}/{spoken.cluster}" if software and spoken.cluster else ""
+
+
+def _replicating(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:
+    """Each primary with a replica of it. Pods stay with their workload, since a selector finds only one."""
+    members = {ports[0][0].key: member for member, ports in nodes.items()}
+    stores = [
+        main for main, *_ in nodes.values() if _is_store(*main) and "kubernetes" not in main[0].selector
+    ]
+    return [(members[source.key], members[replica.key]) for replica, source in _replication.pairs(stores)]
 
 
 def _connected(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:

@@ -3,11 +3,13 @@
 import pkgutil
 import re
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from graphlib import TopologicalSorter
+from itertools import product
 from typing import Any
 
 from engine import kinds
+from engine.inspection import _replication
 from engine.inspection.clusters import services_of
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.entries import entries
@@ -49,6 +51,7 @@ class Discovered:
     calls: tuple[str, ...] = ()
     health_paths: tuple[str, ...] = ()
     elsewhere: tuple[str, ...] = ()  # addresses in its settings that belong to no discovered service
+    roles: dict[str, str] = field(default_factory=dict)  # `primary` or `replica`, by the name of a node
 
     def document(self) -> Json:
         """As it is registered; the environment and its limits stay as they are."""
@@ -174,10 +177,12 @@ def _services(
     needs = _needs(names, owners)
     services: dict[str, Discovered] = {}
     in_front = entries(names)
+    configured = (item for group in names.values() for e, _ in group for item in e.configured.items())
+    logins = {owner: login for address, login in configured if login for owner in owners.get(address, ())}
     for name in _needed_first(needs):
         needed = [services[other].service for other in sorted(needs[name])]
         unoffered = tuple(sorted({e.own_port for e in rest[name]} - {e.own_port for e, _ in names[name]}))
-        found = _service(name, names[name], needed, sources)
+        found = _service(name, names[name], needed, sources, logins.get(name, {}))
         target = replace(found.service, entry=in_front.get(name, ""))
         services[name] = replace(found, service=target, other_ports=unoffered)
     return tuple(services.values())
@@ -215,9 +220,15 @@ def _names(groups: Iterable[Group]) -> dict[str, Group]:
     """The groups by names that are all different."""
     names: dict[str, Group] = {}
     for group in groups:
-        name = free_name(_shared([endpoint.service for endpoint, _ in group]), names)
-        names[name] = sorted(group, key=lambda pair: (pair[0].port, in_order(pair[0].member)))
+        name = free_name(_shared([endpoint.service for endpoint, _ in _primary_first(group)]), names)
+        names[name] = _primary_first(sorted(group, key=lambda pair: (pair[0].port, in_order(pair[0].member))))
     return names
+
+
+def _primary_first(group: Group) -> Group:
+    """Nodes that have names of their own keep their order."""
+    roles = _replication.roles(group)
+    return sorted(group, key=lambda pair: not pair[0].node and roles.get(pair[0].key) == "replica")
 
 
 def _shared(names: Sequence[str]) -> str:
@@ -229,17 +240,18 @@ def _shared(names: Sequence[str]) -> str:
 
 
 def _needs(names: Mapping[str, Group], owners: Mapping[str, set[str]]) -> dict[str, set[str]]:
-    """The services that each one needs, without circles; what a balancer says counts most."""
+    """The services that each one needs, without circles. A balancer counts most, and a variable least."""
     needs: dict[str, set[str]] = {name: set() for name in names}
     needed_by: dict[str, set[str]] = {name: set() for name in names}
-    for name in sorted(names, key=lambda name: not names[name][0][0].balances):
+    balancers_first = sorted(names, key=lambda name: not names[name][0][0].balances)
+    for is_seen, name in product((True, False), balancers_first):
         above, pending = {name}, [name]
         while pending:
             further = needed_by[pending.pop()] - above
             above |= further
             pending += further
-        calls = {call for endpoint, _ in names[name] for call in endpoint.calls}
-        needs[name] = {owner for call in calls for owner in owners.get(call, ())} - above
+        calls = {call for e, _ in names[name] for call in (e.calls if is_seen else e.configured)}
+        needs[name] |= {owner for call in calls for owner in owners.get(call, ())} - above
         for other in needs[name]:
             needed_by[other].add(name)
     return needs
@@ -252,8 +264,12 @@ def _needed_first(needs: Mapping[str, set[str]]) -> list[str]:
     return sorted(needs, key=depths.__getitem__)
 
 
-def _service(name: str, group: Group, needed: Sequence[Target], sources: Mapping[str, str]) -> Discovered:
+def _service(
+    name: str, group: Group, needed: Sequence[Target], sources: Mapping[str, str], login: Json
+) -> Discovered:
+    """`login` is the user and database of a caller. It is proposed if the service refuses the default user."""
     first, spoken = group[0]
+    roles = _replication.roles(group)
     own_names = len({endpoint.node for endpoint, _ in group} - {""}) == len(group)
     numbered = f"{name}{'-' if name[-1:].isdigit() else ''}"
     nodes = [
@@ -265,7 +281,7 @@ def _service(name: str, group: Group, needed: Sequence[Target], sources: Mapping
         )
         for number, (endpoint, _) in enumerate(group, 1)
     ]
-    connection = build(Connection, spoken.connection)
+    connection = build(Connection, (login if "user" in spoken.missing else {}) | spoken.connection)
     health_ports = {page.get("port") for endpoint, _ in group for page in endpoint.health_pages[:1]}
     if connection.port and len(health_ports) > 1:  # one port can't stand for all nodes
         connection = replace(connection, port=None, path="", port_only=True)
@@ -289,6 +305,7 @@ def _service(name: str, group: Group, needed: Sequence[Target], sources: Mapping
         health_paths=spoken.health_paths if connection.path else (),
         calls=tuple(sorted({call for e, _ in group if not e.address for call in e.calls if ":" in call})),
         elsewhere=first.elsewhere,
+        roles={node.name: roles[e.key] for node, (e, _) in zip(nodes, group, strict=True) if e.key in roles},
         advice=next(
             (e.advice for e, spoken in group if e.advice and not (spoken.well or spoken.missing)), ""
         ),

@@ -49,6 +49,22 @@ class Endpoint:
     health_pages: tuple[Json, ...] = ()  # fields of the connection that its settings suggest, the best first
     entry: str = ""  # the address of a Kubernetes Service in front of it
     elsewhere: tuple[str, ...] = ()  # addresses in its settings that lead to no known endpoint
+    follows: frozenset[str] = frozenset()  # addresses from which it replicates
+    # Addresses and aliases in its variables and arguments, each with the user and database that it names there.
+    configured: dict[str, Json] = field(default_factory=dict)
+
+    def names(self, caller: "Endpoint") -> set[str]:
+        """By which `caller` may know it: its addresses, its compose service or its container."""
+        hosts = (
+            {self.member, self.alias.rpartition("/")[2]} - {""} if self.project == caller.project else set()
+        )
+        return {
+            self.address,
+            self.alias,
+            *self.known_at,
+            *hosts,
+            *(f"{host}:{self.own_port}" for host in hosts),
+        }
 
     @property
     def key(self) -> str:

@@ -38,11 +38,5 @@ def _leads_to(front: Endpoint, spoken: Spoken, service: Group) -> bool:
     """Without a configuration that could be read, what the balancer calls must do."""
     called = front.route.servers if front.route and front.route.servers else front.calls
     return any(
-        other.kind == spoken.kind and not called.isdisjoint(_names(node, front)) for node, other in service
+        other.kind == spoken.kind and not called.isdisjoint(node.names(front)) for node, other in service
     )
-
-
-def _names(node: Endpoint, front: Endpoint) -> set[str]:
-    """By which a balancer may know the node: its addresses, its compose service or its container."""
-    hosts = {node.member, node.alias.rpartition("/")[2]} - {""} if node.project == front.project else set()
-    return {node.address, node.alias, *node.known_at, *hosts, *(f"{host}:{node.own_port}" for host in hosts)}

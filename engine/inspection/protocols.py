@@ -59,6 +59,7 @@ class Spoken:
     auxiliary: Auxiliary = Auxiliary.NO
     cluster: str = ""
     health_paths: tuple[str, ...] = ()
+    follows: str = ""  # the address of its primary, if it says that it is a replica
 
     @property
     def rank(self) -> int:
@@ -94,7 +95,9 @@ async def recognize(endpoints: Sequence[Endpoint]) -> list[tuple[Endpoint, Spoke
         async for spoken in _recognize(endpoint, alone=ports[endpoint.group, endpoint.member] == 1):
             known[i], silent = spoken, 0
         if (last := known[i]) and last.heard:
-            known[i] = replace(last, cluster=await _cluster(endpoint.address, last))
+            known[i] = last = replace(last, cluster=await _cluster(endpoint.address, last))
+            if last.well and kinds.of(last.kind).replicator:
+                known[i] = replace(last, follows=await _primary(endpoint.address, last))
 
     waiting = {asyncio.create_task(follow(i, endpoint)) for i, endpoint in enumerate(endpoints)}
     end = time.monotonic() + DEADLINE
@@ -218,6 +221,12 @@ async def _cluster(address: str, spoken: Spoken) -> str:
         finally:
             await session.close()
     return ""
+
+
+async def _primary(address: str, spoken: Spoken) -> str:
+    node = Node("", address, kind=spoken.kind, connection=build(Connection, spoken.connection))
+    view = (await ask(probe_for(spoken.kind), node, ANSWER_TIMEOUT)).view
+    return view.leader if view and view.follows and view.leader else ""
 
 
 async def _reply(address: str, message: bytes, timeout: float) -> bytes | None:

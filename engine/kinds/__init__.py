@@ -113,6 +113,8 @@ class Kind:
     # Its nodes send clients to the addresses of all nodes, which `Session.advertised` reads.
     advertises: ClassVar[bool] = False
     meshed: ClassVar[bool] = False  # servers that are connected to each other are nodes of one service
+    # A pattern in the command line of the process that connects a replica to its primary.
+    replicator: ClassVar[str] = ""
     # Names an async function of the kind's name and all ports that were found, which returns these ports changed.
     regroup: ClassVar[str] = ""
     # By the program of a pooler: names the function that reads its configuration. See `engine.inspection.balancers`.

@@ -41,6 +41,7 @@ class MysqlFamily(Kind):
     )
     ports = (3306,)
     meshed = True  # a replica is connected to its source
+    replicator = "mysqld|mariadbd"
 
     roles = "engine.drivers._roles.mariadb:MariadbRoles"
     stays_leader = True

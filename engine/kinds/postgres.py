@@ -44,6 +44,7 @@ class Postgres(Kind):
     knock = Knock(SSL_REQUEST, rb"[SN]\Z")
     admin_page = rb'"patroni": *\{'
     auxiliary_ports = {"postgres": (8008,), "patroni": (8008,), "spilo": (8008, 8080)}
+    replicator = "wal ?receiver"
     regroup = "engine.inspection.patroni:regroup"
     poolers = {"pgbouncer": "engine.inspection.pgbouncer:routes"}
     logins = {  # of the official image, and of those of Bitnami, Red Hat and Patroni

@@ -29,6 +29,7 @@ class Redis(Kind):
     tools = ("redis-cli", "redis-benchmark", "valkey-cli", "valkey-benchmark")
     knock = Knock(b"*1\r\n$4\r\nPING\r\n", rb"\+PONG|-NOAUTH|-DENIED|-LOADING")
     auxiliary_ports = {"": (16379,)}
+    replicator = r"^(?!.*\bsentinel\b)"  # the server itself
 
     works_in_data = "idle"
     roles = "engine.drivers._roles.redis:RedisRoles"

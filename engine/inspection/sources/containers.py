@@ -15,12 +15,14 @@ from engine.errors import Unreachable
 from engine.host import callers, networks
 from engine.host.processes import tree
 from engine.inspection import _spring, workers
+from engine.inspection._configured import dependencies
+from engine.inspection._replication import replication_calls
 from engine.inspection.balancers import routes_of
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.logins import logins
 from engine.inspection.programs import image_name, kind_at, kind_of, likeness, stem
 from engine.inspection.sources import DEADLINE, Source
-from engine.inspection.sources.processes import BALANCERS
+from engine.inspection.sources.processes import BALANCERS, OBSERVERS
 from engine.inspection.traffic import port_names
 from engine.json_object import Json
 from engine.target import WORKER, split_address
@@ -57,6 +59,7 @@ def _inspected(api: Any, container: Json) -> Json:
         with suppress(Unreachable):  # it has just ended
             pids = [process["pid"] for process in tree(pid)]
             seen = {"Listens": networks.listening(pids, pid), "Calls": callers.calls_of(pids, pid)}
+            seen["Pids"] = pids
             seen["Routes"] = next(filter(None, map(routes_of, pids)), {})
             seen["Spring"] = next((b for b in map(_spring.of_process, pids) if b != _spring.Boot()), None)
     ports.update(seen.get("Listens", ()))
@@ -101,6 +104,9 @@ def _endpoints(container: Any, reach: Reach) -> Iterator[Endpoint]:
         return
     if kinds.of(kind).meshed:
         member = replace(member, calls=member.calls | _calls(container))
+    if service and kind in ("", "http") and image not in OBSERVERS:
+        found = dependencies(environment, words).items()
+        member = replace(member, configured={f"{project}/{one.host}": login for one, login in found})
     own = [network.get("IPAddress") for network in container["NetworkSettings"]["Networks"].values()]
     addresses = _addresses(container, reach)
     if "Calls" in container and not name_in_swarm:
@@ -108,7 +114,8 @@ def _endpoints(container: Any, reach: Reach) -> Iterator[Endpoint]:
         published = [address for address, _ in addresses]
         outward = [call for call in container["Calls"] if not call.startswith(("127.", "[::1]"))]
         calls = frozenset(_calls(container | {"Calls": outward}))
-        member = replace(member, sockets=calls.union(listens, published))
+        follows = _calls(container | {"Calls": replication_calls(kind, container.get("Pids", ()))})
+        member = replace(member, sockets=calls.union(listens, published), follows=calls & follows)
     boot = container.get("Spring") or _spring.Boot()
     for address, port in addresses:
         beside = {

@@ -2,7 +2,8 @@
 
 import os
 import re
-from collections.abc import Callable, Iterable, Iterator, Sequence
+import socket
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -10,6 +11,7 @@ from typing import ClassVar
 
 import psutil
 
+from engine import kinds
 from engine.drivers import _systemctl
 from engine.errors import EngineError
 from engine.host import callers, listening, processes
@@ -18,6 +20,8 @@ from engine.host.managers import pm2
 from engine.host.ports import is_among
 from engine.inspection import _socket_calls, _spring, workers
 from engine.inspection._backends import backends_of
+from engine.inspection._configured import dependencies
+from engine.inspection._replication import replication_calls
 from engine.inspection.balancers import MAX_CONFIGURATION as MAX_CONFIGURATION
 from engine.inspection.balancers import routes_of
 from engine.inspection.endpoint import Endpoint
@@ -89,7 +93,7 @@ class Processes(Source):
             *(endpoint for server in servers for endpoint in _endpoints(server, units.get(server.pid))),
             *(_worker(each, units.get(pid)) for pid, each in portless.items()),
         ]
-        return [_socket_calls.added(endpoint, on_sockets) for endpoint in endpoints]
+        return [_socket_calls.added(_with_variables(endpoint), on_sockets) for endpoint in endpoints]
 
 
 def of_server(pid: int, addresses: Sequence[str]) -> list[Endpoint]:
@@ -128,7 +132,8 @@ def _endpoints(
     named |= boot.port_names()
     held = [split_address(at)[1] for at in listening.addresses([server.pid])] if boot.health_paths else []
     reached = {port: port for port in held if (is_wanted or may_ask)(port)}
-    sockets = _sockets(server) if server.pid else None
+    sockets = _with_loopback(server.calls).union(server.listens) if server.pid else None
+    kind = kind_of([server.program, *server.words])
     for address in server.listens:
         port = split_address(address)[1]
         if (is_wanted or may_ask)(port):
@@ -139,7 +144,7 @@ def _endpoints(
                 member=str(server.pid or address),
                 noun="pid" if server.pid else "",
                 program=server.program or "a process of another user",
-                kind=kind_of([server.program, *server.words]) if server.pid else kind_at(port),
+                kind=kind if server.pid else kind_at(port),
                 driver=_driver(port, unit) if server.pid else {},
                 calls=calls,
                 balances=server.program in BALANCERS,
@@ -148,6 +153,7 @@ def _endpoints(
                 logins=logins(environment),
                 route=routes.get(port),
                 sockets=sockets,
+                follows=_follows(server, kind),
                 health_pages=boot.health_pages(port, reached),
             )
 
@@ -166,12 +172,32 @@ def _calls_of(boot: _spring.Boot) -> frozenset[str]:
     return frozenset(listening.reached(host, port) for host, port in hosts if may_ask(port))
 
 
-def _sockets(server: Server) -> frozenset[str]:
+def _with_variables(endpoint: Endpoint) -> Endpoint:
+    """Only an application counts: a database or balancer may have inherited the variables from a shell."""
+    is_application = endpoint.kind in ("", "http", WORKER) and not endpoint.balances
+    if not (endpoint.noun and is_application) or endpoint.program in OBSERVERS:
+        return endpoint
+    pid, own_names = int(endpoint.member), ("localhost", socket.gethostname().lower())
+    configured: dict[str, Json] = {}
+    for named, login in dependencies(_surroundings(pid)[1], listening.of_process(pid).words).items():
+        host = "127.0.0.1" if named.host in own_names else named.host.strip("[]")
+        with suppress(ValueError):  # it has no port
+            configured |= dict.fromkeys(_with_loopback([listening.reached(host, named.port)]), login)
+    return replace(endpoint, configured=configured)
+
+
+def _follows(server: Server, kind: str) -> frozenset[str]:
+    if not (server.calls and kinds.of(kind).replicator):
+        return frozenset()
+    return _with_loopback(replication_calls(kind, [server.pid, *processes.descendants(server.pid)]))
+
+
+def _with_loopback(calls: Collection[str]) -> frozenset[str]:
     """A server that listens on all interfaces is known by 127.0.0.1, whichever local address was called."""
-    ends = [split_address(call) for call in server.calls]
+    ends = [split_address(call) for call in calls]
     local = set(filter(processes.is_local, {host for host, _ in ends}))
     aliases = (f"127.0.0.1:{port}" for host, port in ends if host in local)
-    return frozenset((*server.listens, *server.calls, *aliases))
+    return frozenset((*calls, *aliases))
 
 
 def _may_be_worker(caller: Server) -> bool:

@@ -79,7 +79,8 @@ def submitted(response: Any, **typed: str) -> dict[str, Any]:
         def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
             given = dict(attrs)
             if tag == "input" and (given.get("type") != "checkbox" or "checked" in given):
-                sent.setdefault(given.get("name") or "", []).append(given.get("value") or "")
+                default = "on" if "checked" in given else ""
+                sent.setdefault(given.get("name") or "", []).append(given.get("value") or default)
 
     Inputs().feed(response.content.decode())
     return {**sent, **typed}

@@ -1,0 +1,35 @@
+"""The dependencies that an application's variables and arguments name. Short connections leave no other trace."""
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from urllib.parse import unquote, urlsplit
+
+from engine import kinds
+from engine.inspection._workloads.hosts import Named, named
+from engine.inspection._workloads.variables import MAX_LENGTH
+from engine.inspection.programs import MAX_WORDS
+from engine.json_object import Json
+
+
+def dependencies(environment: Mapping[str, str], words: Sequence[str]) -> dict[Named, Json]:
+    """Each host, with the user and the database of its URL. Passwords are never kept."""
+    variables = {
+        name: value
+        for name, value in environment.items()
+        if len(value) <= MAX_LENGTH and not name.lower().endswith("_proxy")
+    }
+    hosts = named(variables, [word for word in words[:MAX_WORDS] if len(word) <= MAX_LENGTH])
+    urls = [value for value in variables.values() if "://" in value]
+    return {host: _login(host, urls) for host in sorted(hosts)}
+
+
+def _login(host: Named, urls: Sequence[str]) -> Json:
+    """Other kinds may have a token in the place of the user."""
+    facts = kinds.of(host.kind)
+    for text in urls if facts.has_users and facts.has_databases else ():
+        with suppress(ValueError):
+            url = urlsplit(text)
+            if url.username and url.hostname == host.host and host in named({}, [text]):
+                login = {"user": url.username, "database": url.path.strip("/")}
+                return {name: unquote(value) for name, value in login.items() if value}
+    return {}

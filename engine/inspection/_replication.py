@@ -1,0 +1,36 @@
+"""Finds the primary of each replica, from the replica's answer or, without a login, from its sockets."""
+
+import re
+from collections.abc import Iterable, Sequence
+
+from engine import kinds
+from engine.host import callers, listening
+from engine.inspection.endpoint import Endpoint
+from engine.inspection.protocols import Spoken
+
+Port = tuple[Endpoint, Spoken]
+
+
+def replication_calls(kind: str, pids: Iterable[int]) -> list[str]:
+    """The addresses to which the replicating processes among `pids` are connected."""
+    if not (pattern := kinds.of(kind).replicator):
+        return []
+    replicating = (pid for pid in pids if re.search(pattern, " ".join(listening.of_process(pid).words)))
+    return [call for pid in replicating for call in callers.opened_by(pid)]
+
+
+def pairs(ports: Sequence[Port]) -> list[tuple[Endpoint, Endpoint]]:
+    """Each replica with its source. A proxy answers like the server behind it, so both must run the same program."""
+    return [
+        (replica, source)
+        for replica, spoken in ports
+        if (followed := {*replica.follows, spoken.follows} - {""})
+        for source, _ in ports
+        if source is not replica and source.program == replica.program and followed & source.names(replica)
+    ]
+
+
+def roles(ports: Sequence[Port]) -> dict[str, str]:
+    """`primary` or `replica` by the key of each endpoint that takes part in replication."""
+    found = pairs(ports)
+    return {source.key: "primary" for _, source in found} | {replica.key: "replica" for replica, _ in found}
