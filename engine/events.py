@@ -328,6 +328,7 @@ class Verdict(TypedDict):
 
     verdict: Annotated[str, "`held`, `violated` or `unknown`"]
     headline: Annotated[str, "the result in one sentence"]
+    impact: Annotated[NotRequired[str], "on users, as in the result"]
     details: Annotated[
         NotRequired[str], "faults, expectations and lost writes, for the line below the headline"
     ]

@@ -69,7 +69,7 @@ EXPECTATIONS = {  # whose names are not those of what is measured
     "restored": "System as before",
     "recovers": "Recovery time",
     "impact": "Impact on users",
-    "users p99": "Latency for users, p99",
+    "users p99": "Latency (p99) for users",
     "users recover": "Recovery time for users",
     "users recover after rollback": "Recovery after rollback for users",
 }

@@ -11,6 +11,7 @@ from engine.history import in_run
 from engine.judge import (
     _ended_by_restart,
     _own_load,
+    _users,
     journeys,
     load_command,
     outgoing_calls,
@@ -19,6 +20,8 @@ from engine.judge import (
     untested,
 )
 from engine.judge._measurements import measurements
+from engine.judge._users import slow_above as slow_above
+from engine.judge._users import user_probes as user_probes
 from engine.judge.causes import causes
 from engine.judge.consistency import checked
 from engine.judge.convergence import convergence, looks_of
@@ -69,7 +72,7 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
         for state in states
     ]
     services = _services(probes)
-    figures = max(services, key=_severity)
+    figures = probe_recovery.slowest(services)
     main = next(state for state in states if state.name == figures.probe)
     checks, operations = _checks(run)
     views = _leader_views(run)
@@ -82,6 +85,10 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     restored = [*([_node_recovery(run, ending)] if run.faults else []), clean(run.faults)]
     stated, lacking = _ended_by_restart.uncounted(stated, faults), untested.lacking(run)
     stated, restored = untested.excused(stated, lacking), untested.excused(restored, lacking)
+    met = _users.from_recording(
+        run, Result(ending=ending, faults=faults, probes=tuple(probes), started=run.started(ending))
+    )
+    stated = [*_users.judged(run, met, unchecked=met.user_recovery.service in lacking), *stated]
     coverage = [*([measured(run.gaps, run.at(run.end))] if run.gaps else []), *lacking.values()]
     coverage += untested.not_scraped(run)
     expected = [
@@ -100,17 +107,16 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     verdict = _verdict(expected, checks, run.experiment, ending)
     differs = [row.headline for row in evidence if row.name == "restored" and row.verdict is Verdict.VIOLATED]
     rolled_back = restored[-1].verdict is Verdict.HELD
-    return Result(
+    return replace(
+        met,
         verdict=verdict,
-        headline=headline(run, figures, operations, expected, checks, verdict, ending, reason),
-        ending=ending,
+        headline=headline(run, figures, operations, expected, checks, verdict, ending, reason, met),
         ending_reason=reason,
         name=run.experiment.name,
         target=run.target.name,
         started_at=run.started_at,
         duration=run.at(run.end),
         phases=tuple(run.phases),
-        faults=faults,
         unmeasured=tuple(run.gaps),
         recovery=figures,
         services=tuple(sorted(services, key=_first_unwell)) if run.watched or len(services) > 1 else (),
@@ -128,9 +134,7 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
         clean=rolled_back and not differs,
         clean_text=differs[0] if differs and rolled_back else rollback_details(run.faults),
         evidence=tuple(evidence),
-        probes=tuple(probes),
         causes=tuple(causes(run)),
-        started=run.started(ending),
         journeys=tuple(of_journeys),
         calls=tuple(of_calls),
         health_only=tuple(journeys.health_only(run)),
@@ -152,15 +156,9 @@ def _left_out(run: Recording, ending: str) -> list[Judgement]:
 def _services(probes: list[result.Recovery]) -> list[result.Recovery]:
     """The figures of the target, then of each watched service, each by the probe that saw it worst."""
     return [
-        max((probe for probe in probes if probe.service == service), key=_severity)
+        probe_recovery.slowest(probe for probe in probes if probe.service == service)
         for service in dict.fromkeys(probe.service for probe in probes)
     ]
-
-
-def _severity(figures: result.Recovery) -> tuple[bool, float]:
-    """By which the worst service is chosen: never recovered, then the longest time out of tolerance."""
-    unended = any(outage.duration is None for outage in figures.outages)
-    return unended, figures.out_of_tolerance
 
 
 def _first_unwell(figures: result.Recovery) -> float:

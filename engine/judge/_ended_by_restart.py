@@ -44,7 +44,9 @@ def marked(run: Recording, fault: Fault, exits: Sequence[Json]) -> Fault:
 def without_recovery(measured: Sequence[Recovery], faults: Sequence[Fault]) -> list[Recovery]:
     """Removes the recovery times of such faults. `measured` has one entry for each fault."""
     return [
-        replace(taken, from_injected=None, from_healed=None) if fault.ended_by_restart else taken
+        replace(taken, from_injected=None, from_healed=None, longest=None, back=None)
+        if fault.ended_by_restart
+        else taken
         for taken, fault in zip(measured, faults, strict=True)
     ]
 

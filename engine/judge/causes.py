@@ -22,33 +22,47 @@ def causes(run: Recording) -> list[Cause]:
     return sorted([*filter(None, [*probes, *journeys]), *_of_workload(run)], key=lambda cause: cause.at)
 
 
-def _longest_outage(run: Recording, name: str) -> Outage | None:
+def _first_failure(run: Recording, name: str) -> tuple[int, int] | None:
+    """Returns when the check was due that failed first in the longest outage, and when it failed.
+
+    As for the time to detect, checks that began before the injection count only if no later one failed.
+    """
+
     def length(outage: Outage) -> int:
         return (run.end if outage.end_ns is None else outage.end_ns) - outage.start_ns
 
-    return max(outages(run.judged[name]), key=length, default=None)
+    due, ended, good, _ = run.judged[name]
+    if (outage := max(outages(run.judged[name]), key=length, default=None)) is None:
+        return None
+    failed = np.flatnonzero(~good & (due >= outage.start_ns) & (due <= (outage.end_ns or run.end)))
+    met = (injected for injected, _ in run.windows if outage.start_ns < injected <= ended[failed[0]])
+    later = failed[due[failed] >= min(met, default=outage.start_ns)]
+    first = min(later if len(later) else failed, key=lambda i: int(ended[i]))
+    return int(due[first]), int(ended[first])
 
 
 def of_journey(run: Recording, i: int) -> Cause | None:
     """The request and the error of the first pass in its longest outage."""
     state = run.journeys[i]
-    if (outage := _longest_outage(run, state.name)) is None:
+    if (failure := _first_failure(run, state.name)) is None:
         return None
-    first = run.passes[(run.passes["probe"] == i) & (run.passes["scheduled"] == outage.start_ns)][0]
+    due, ended = failure
+    first = run.passes[(run.passes["probe"] == i) & (run.passes["scheduled"] == due)][0]
     what, error = state.name, f"took {text.seconds(first['latency'] / 1e9)}"
     if first["status"] != Status.OK:
         line = state.journey.requests[first["node"] & recorded.REQUEST].line
         errors = samples.strings(run.directory / recorded.ERRORS)
         what, error = f"{state.name} ({line})", _text(errors, int(first["error"])).removeprefix(f"{line}: ")
-    fault, active = _fault_at(run, outage.start_ns + int(first["latency"]))
-    return Cause(what, run.at(outage.start_ns), error, state.service, "", fault, active, state.name)
+    fault, active = _fault_at(run, ended)
+    return Cause(what, run.at(ended), error, state.service, "", fault, active, state.name)
 
 
 def _of_probe(run: Recording, i: int, state: SteadyState) -> Cause | None:
     """The first error of its longest outage."""
-    if (outage := _longest_outage(run, state.name)) is None:
+    if (failure := _first_failure(run, state.name)) is None:
         return None
-    checks = deciding(run.samples[run.samples["scheduled"] == outage.start_ns], i, state.joins)
+    due, ended = failure
+    checks = deciding(run.samples[run.samples["scheduled"] == due], i, state.joins)
     failed = [check for check in checks if check["status"] != Status.OK]
     check = min(failed or checks, key=lambda check: (check["status"] == Status.STANDBY, -check["latency"]))
     slow = f"answered after {text.seconds(check['latency'] / 1e9)}"
@@ -56,11 +70,11 @@ def _of_probe(run: Recording, i: int, state: SteadyState) -> Cause | None:
     node = ENTRY if check["node"] == AT_ENTRY else node
     return Cause(
         run.label(state.name) or state.name,
-        run.at(outage.start_ns),
+        run.at(ended),
         _text(run.check_errors, int(check["error"])) if failed else slow,
         state.service,
         node,
-        *_fault_at(run, outage.start_ns + int(check["latency"])),
+        *_fault_at(run, ended),
     )
 
 

@@ -1,5 +1,6 @@
 """What was expected against what was measured: one judgement each. Pure."""
 
+import math
 from collections.abc import Mapping, Sequence
 
 from engine import text, undo
@@ -67,10 +68,10 @@ def _by_checker(
 def _recovers(
     experiment: Experiment, recoveries: Sequence[Recovery], limit: float, *, finished: bool
 ) -> Judgement:
-    longest = text.limit(limit, "duration")
+    longest = "" if limit == math.inf else text.limit(limit, "duration")
 
     def judgement(verdict: Verdict, headline: str, measured: str) -> Judgement:
-        return Judgement("recovers", verdict, headline, f"≤ {longest}", measured)
+        return Judgement("recovers", verdict, headline, f"≤ {longest}" if longest else "recovers", measured)
 
     stays_broken = finished and any(recovery.broken and recovery.longest is None for recovery in recoveries)
     if len(recoveries) < len(experiment.faults) and not stays_broken:

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from engine import text
+from engine.judge import _users
 from engine.judge.anomalies import short_name
 from engine.judge.expectations import NOT_RECOVERED, lost_writes
 from engine.judge.journey_effects import is_of_effect
@@ -35,6 +36,7 @@ RANKS = (  # of what is wrong, from the worst; OTHER stands for all that are not
     "nodes recovered",
     "crashes",
     "new leader",
+    *_users.LIMITS,
     "recovers",
     "writes resume",
     "gives up",
@@ -78,31 +80,48 @@ def headline(
     verdict: Verdict,
     ending: str,
     ending_reason: str,
+    met: Result | None = None,
 ) -> str:
-    """`recovery` is that of the service that took the faults worst, `ending_reason` says why the run ended early."""
+    """`recovery` is that of the service that took the faults worst, `ending_reason` says why the run ended early.
+
+    `met` has the impact on users.
+    """
+    met = met or Result()
     counted = [check for check in checks if check.counted]
     if verdict is Verdict.VIOLATED:
-        return _joined(_violations(run, operations, expected, counted), _stopped(run, ending))
+        return _failed(run, met, _violations(run, operations, expected, counted), _stopped(run, ending))
     if ending != "finished":
         return _early(run, ending, ending_reason)
     if verdict is Verdict.UNKNOWN:
         return _joined(_untested(expected, counted))
-    return _passed(run, recovery, operations, [j for j in expected if is_of_effect(j)])
+    return _passed(run, met, recovery, operations, [j for j in expected if is_of_effect(j)])
+
+
+def missed(result: Result) -> list[Judgement]:
+    """Returns the expectations and checks that failed the run, the worst first."""
+    named = {judgement.name for judgement in result.expectations}
+    ranked = [(_rank(judgement), judgement) for judgement in result.expectations]
+    ranked += [
+        ("lost writes" if only_lost(check) else "consistency", check)
+        for check in result.checks
+        if check.counted and check.name not in named and not ("lost writes" in named and only_lost(check))
+    ]
+    ranked.sort(key=lambda pair: RANKS.index(pair[0]))
+    return [judgement for _, judgement in ranked if judgement.verdict is Verdict.VIOLATED]
 
 
 def details(result: Result) -> str:
-    """The line below the headline: `1 fault, 7.2 s late · 3 of 5 expectations passed · 0 of 1,779 writes lost`.
+    """The line below the headline: `1 fault · 3 of 5 expectations passed · 0 of 1,779 writes lost`.
 
     Of a run that ended before it had a fault: what the headline leaves out of the reason.
     """
     if result.ending != "finished" and not result.faults:
         return beyond_headline(result.headline, result.ending_reason)
-    late = max((fault.late for fault in result.faults), default=0.0)
     named = {judgement.name for judgement in result.expectations}
     judged = [*result.expectations, *(c for c in result.checks if c.counted and c.name not in named)]
     passed = sum(judgement.verdict is Verdict.HELD for judgement in judged)
     operations = result.operations
-    parts = [text.count(len(result.faults), "fault") + (f", {text.seconds(late)} late" if late else "")]
+    parts = [text.count(len(result.faults), "fault")]
     if result.expectations:
         parts.append(f"{passed} of {text.count(len(judged), 'expectation')} passed")
     if operations and operations.acknowledged and operations.lost is not None:
@@ -131,9 +150,29 @@ def _joined(reasons: Sequence[str], end: str = "") -> str:
 # Failed
 
 
+def _failed(run: Recording, met: Result, reasons: Sequence[Reason], end: str) -> str:
+    """Says what users met, after anything that is worse. A limit that this does not explain follows."""
+    lines, ranks = [line for _, line in reasons], [rank for rank, _ in reasons]
+    sentences = _users.sentences(run, met) if met.users and met.users.faults else []
+    worse = [line for rank, line in reasons if RANKS.index(rank) < RANKS.index(_users.IMPACT)]
+    if sentences and {_users.IMPACT, _users.RECOVER} & set(ranks):
+        others = [line for rank, line in reasons[len(worse) :] if rank not in _users.LIMITS]
+        return _joined([*worse, _fitting(sentences, f"{worse[0]}; " if worse else ""), *others], end)
+    # Where the target stands for users, its own missed limit says what they met.
+    is_news = met.users and (met.users.source != "target" or run.experiment.expect.has_user_limits)
+    for sentence in sentences if is_news and not worse else ():
+        if text.uncapitalize(lines[0]) in (line := _joined([sentence, *lines], end)):
+            return line
+    return _joined(lines, end)
+
+
+def _fitting(sentences: Sequence[str], beside: str) -> str:
+    return next((line for line in sentences if len(line + beside) <= HEADLINE_LENGTH), sentences[-1])
+
+
 def _violations(
     run: Recording, operations: Operations | None, expected: Sequence[Judgement], counted: Sequence[Judgement]
-) -> list[str]:
+) -> list[Reason]:
     """What is wrong in words, the worst first. Checks tell what their expectations would repeat."""
     violated = [check for check in counted if check.verdict is Verdict.VIOLATED]
     limits = ("linearizable", "isolation", "staleness")
@@ -151,12 +190,14 @@ def _violations(
     stale = [reason for reason in wrong if reason[0] == "staleness"]
     reasons += [reason for reason in wrong if reason not in stale][:1]  # others show the same operations
     reasons += stale
-    return [line for _, line in sorted(reasons, key=lambda reason: RANKS.index(reason[0]))]
+    return sorted(reasons, key=lambda reason: RANKS.index(reason[0]))
 
 
 def _rank(judgement: Judgement) -> str:
     if is_of_effect(judgement):
         return "effects"
+    if judgement.name in ("linearizable", "isolation"):
+        return "consistency"
     name = judgement.name.rpartition(": ")[2]  # without the watched service
     return "not recovered" if judgement.measured == NOT_RECOVERED else name if name in RANKS else OTHER
 
@@ -220,13 +261,22 @@ def _length(run: Recording) -> str:
 
 
 def _passed(
-    run: Recording, recovery: Recovery, operations: Operations | None, effects: Sequence[Judgement]
+    run: Recording,
+    met: Result,
+    recovery: Recovery,
+    operations: Operations | None,
+    effects: Sequence[Judgement],
 ) -> str:
     writes = ", effects as expected" if effects else ""
     if operations and operations.acknowledged and operations.lost is not None:
         writes = f", {text.count(operations.lost, 'lost write') if operations.lost else 'no lost writes'}"
     if not run.experiment.faults:
         return f"Stayed in steady state for {_length(run)}{writes}"
+    if met.users and (sentences := _users.sentences(run, met)):
+        if met.users.source != "target":  # else a watched service may have users that the map does not show
+            recovery = met.users.recovery
+        if met.users.faults or not (recovery.broken or write_pause(run)):
+            return _fitting(sentences, writes) + writes
     return text.shorten(f"{_outage(run, recovery)}{writes}", HEADLINE_LENGTH)
 
 
@@ -247,5 +297,5 @@ def _outage(run: Recording, recovery: Recovery) -> str:
         how = "Slow" if recovery.probe and run.readings[recovery.probe].good.all() else "Down"
         times = len(recovery.outages)
         each = f" in {times} outages (allowed: {allowed} each)" if times > 1 else f" (allowed: {allowed})"
-        line = f"{how} for {text.seconds(down)}{each}"
+        line = f"{how} for {text.seconds(down)}{'' if run.experiment.expect.has_user_limits else each}"
     return f"{subject}: {text.uncapitalize(line)}" if subject else line

@@ -30,7 +30,7 @@ from engine.judge.journey_result import (
     JourneyResult,
     JourneyUnderFault,
 )
-from engine.judge.limits import expect_of_journey, named
+from engine.judge.limits import expect_of_journey, judged_by, named
 from engine.judge.probe_recovery import Recoveries
 from engine.judge.recording import Recording
 from engine.judge.recovery import Recovery, Times, availability, measures
@@ -63,9 +63,7 @@ def _limits(run: Recording, i: int, recoveries: Sequence[Recovery], ending: str)
     state = run.journeys[i]
     name, expect = state.name, expect_of_journey(run.experiment, state)
     raw, in_time = {name: run.readings[name]}, {name: run.judged[name]}
-    for judgement in expectations(
-        replace(run.experiment, expect=expect), recoveries, raw, in_time, None, ending
-    ):
+    for judgement in expectations(judged_by(run.experiment, expect), recoveries, raw, in_time, None, ending):
         cause = of_journey(run, i) if judgement.measured == NOT_RECOVERED else None
         at = cause.what.removeprefix(f"{name} (").removesuffix(")") if cause and cause.what != name else ""
         yield replace(judgement, headline=f"{judgement.headline} on {at}") if at else judgement

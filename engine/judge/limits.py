@@ -1,5 +1,6 @@
 """The expectations of an experiment, judged for the target and for each watched service."""
 
+import math
 from dataclasses import replace
 
 from engine import text
@@ -33,6 +34,16 @@ def expect_of_journey(experiment: Experiment, state: JourneyState) -> Expect:
     return Expect(**{name: getattr(of_service, name) for name in WATCHED_LIMITS}).with_limits(state.expect)
 
 
+def judged_by(experiment: Experiment, expect: Expect) -> Experiment:
+    """Returns the experiment with the limits of one service or journey.
+
+    Beside limits for users, one without `recover_within` may be down for as long as a fault lasts.
+    """
+    if experiment.expect.has_user_limits and expect.recover_within is None:
+        expect = replace(expect, recover_within=math.inf)
+    return replace(experiment, expect=expect)
+
+
 def limits(
     run: Recording,
     recoveries: dict[str, list[Recovery]],
@@ -48,7 +59,7 @@ def limits(
         if not service and _is_judged_by_others(run):
             expect = replace(expect, **dict.fromkeys(OF_ANSWERS))
         of_service = expectations(
-            replace(run.experiment, expect=expect),
+            judged_by(run.experiment, expect),
             [recovery for name in names for recovery in recoveries[name]],
             {name: run.readings[name] for name in names},
             {name: run.judged[name] for name in names},

@@ -1,7 +1,7 @@
 """How each probe of a recorded run saw its service take the faults, without the time that chaosboard itself waited."""
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import product
 
@@ -9,10 +9,12 @@ from engine import text
 from engine.clock import NS
 from engine.experiment import SteadyState
 from engine.experiment.journeys import JourneyState
-from engine.experiment.tolerance import Comparison
-from engine.judge import recovery, result
+from engine.experiment.tolerance import Comparison, Tolerance
+from engine.judge import _ended_by_restart, recovery, result
 from engine.judge.expectations import NOT_RECOVERED
 from engine.judge.limits import expect_of, expect_of_journey, named
+from engine.judge.node_recovery import had_worked
+from engine.judge.readings import Readings, of_node
 from engine.judge.recording import Instrument, Recording, subject
 from engine.judge.recovery import Outage, Recovery, availability, in_time, outages, steady_from
 from engine.verdict import Judgement, Verdict
@@ -28,11 +30,14 @@ SLOWING = frozenset({"bandwidth", "cpu", "http-delay", "io", "latency", "slicer"
 
 def recoveries(run: Recording, state: Instrument) -> list[Recovery]:
     """How the probe of `state` saw the service take each fault."""
+    return _recoveries(run, run.readings[state.name], state.tolerance)
+
+
+def _recoveries(run: Recording, readings: Readings, tolerance: Tolerance) -> list[Recovery]:
     stable = int(run.experiment.recovery.stable * NS)
-    readings = run.readings[state.name]
     measured = []
     for window in run.windows:
-        taken = recovery.measure_recovery(readings, state.tolerance, *window, stable)
+        taken = recovery.measure_recovery(readings, tolerance, *window, stable)
         taken = recovery.after_last_rollback(taken, window, run.windows)
         measured.append(_without_own_wait(run, taken, window[0]))
     return measured
@@ -50,14 +55,49 @@ def _without_own_wait(run: Recording, taken: Recovery, injected: int) -> Recover
 
 def figures(run: Recording, state: Instrument, measured: Sequence[Recovery]) -> result.Recovery:
     """What the result tells of one probe."""
-    spans = outages(in_time(run.readings[state.name], state.tolerance))
+    return _figures(run, state, run.readings[state.name], measured)
+
+
+def of_nodes(run: Recording, faults: Sequence[result.Fault]) -> Iterator[result.Recovery]:
+    """Yields the figures of each node that had a fault or an outage, by the probe that saw it worst."""
+    hit = {(fault.service, node) for fault in faults for node in fault.nodes}
+    by_node: dict[tuple[str, str], list[result.Recovery]] = {}
+    for lane in run.lanes if faults else ():
+        state, checks = run.experiment.steady_state[lane.probe], of_node(run.samples, lane.node, lane.probe)
+        key = state.service, lane.node_name
+        if (key in hit or not checks.good.all()) and had_worked(
+            checks.good[checks.completed < run.first_injection]
+        ):
+            measured = _ended_by_restart.without_recovery(_recoveries(run, checks, state.tolerance), faults)
+            by_node.setdefault(key, []).append(_figures(run, state, checks, measured))
+    for key, seen in by_node.items():
+        if (worst := slowest(seen)).broken or key in hit:
+            yield replace(worst, node=key[1], entry="")
+
+
+def slowest(every: Iterable[result.Recovery]) -> result.Recovery:
+    """Returns the one with the longest recovery time; the lowest availability wins a tie."""
+
+    def severity(own: result.Recovery) -> tuple[float, float]:
+        took = own.time_to_recover_from_injected
+        never = math.inf if own.broken else 0.0
+        return never if took is None else took, -math.inf if own.availability is None else -own.availability
+
+    return max(every, key=severity)
+
+
+def _figures(
+    run: Recording, state: Instrument, readings: Readings, measured: Sequence[Recovery]
+) -> result.Recovery:
+    judged = in_time(readings, state.tolerance)
+    spans = outages(judged)
     all_outages = tuple(_outage(run, outage) for outage in spans)
     durations = [outage.duration for outage in all_outages if outage.duration is not None]
     seen = result.Recovery(
         service=state.service,
         probe=state.name,
         request=run.requests.get(state.name, ""),
-        availability=availability(run.judged[state.name]),
+        availability=availability(run.without_own_waits(judged)),
         outages=all_outages,
         worst_outage=max(durations, default=None) if len(durations) == len(all_outages) else None,
         uncertainty=state.every,
@@ -67,12 +107,14 @@ def figures(run: Recording, state: Instrument, measured: Sequence[Recovery]) -> 
     )
     if (worst := _worst(measured)) is None:
         return seen
+    after_rollback = max(taken.from_healed or 0 for taken in measured)
     return replace(
         seen,
         broken=worst.broken,
         time_to_detect=_seconds(worst.detect),
-        time_to_recover_from_injected=_seconds(worst.from_injected),
-        time_to_recover_from_healed=_seconds(worst.from_healed),
+        time_to_recover_from_injected=_seconds(worst.longest),
+        time_to_recover_from_healed=None if worst.from_healed is None else _seconds(after_rollback),
+        recovered_at=None if worst.back is None else run.at(worst.back),
         uncertainty=_seconds(worst.uncertainty),
     )
 
@@ -80,9 +122,7 @@ def figures(run: Recording, state: Instrument, measured: Sequence[Recovery]) -> 
 def _worst(measured: Sequence[Recovery]) -> Recovery | None:
     """The one that took longest; not to recover is longer than any time."""
     broken = [r for r in measured if r.broken]
-    longest = max(
-        broken, key=lambda r: float("inf") if r.from_injected is None else r.from_injected, default=None
-    )
+    longest = max(broken, key=lambda r: float("inf") if r.longest is None else r.longest, default=None)
     return longest or (measured[0] if measured else None)
 
 
@@ -106,19 +146,19 @@ def naming_probes(run: Recording, stated: Sequence[Judgement], measured: Recover
 
     The only probe of a service is named where it asks for a path, and never recovered.
     """
-    slowest: dict[str, tuple[float, str]] = {}
+    longest: dict[str, tuple[float, str]] = {}
     for state in run.experiment.steady_state:
         name = f"{state.service}: recovers" if state.service else "recovers"
         times = (math.inf if r.longest is None else r.longest for r in measured[state.name] if r.broken)
         took = max(times, default=0.0)
         several = sum(other.service == state.service for other in run.experiment.steady_state) > 1
-        if took > slowest.get(name, (0.0, ""))[0] and (
+        if took > longest.get(name, (0.0, ""))[0] and (
             several or (took == math.inf and state.kind == "http")
         ):
-            slowest[name] = took, run.label(state.name) or state.name
+            longest[name] = took, run.label(state.name) or state.name
     return [
-        replace(j, headline=f"{j.headline} on {slowest[j.name][1]}")
-        if j.verdict is Verdict.VIOLATED and j.name in slowest
+        replace(j, headline=f"{j.headline} on {longest[j.name][1]}")
+        if j.verdict is Verdict.VIOLATED and j.name in longest
         else j
         for j in stated
     ]
@@ -146,6 +186,8 @@ def brought_down(run: Recording) -> list[Judgement]:
 
     Such a service turns a slow dependency into an outage, which `recover_within` would pass: the rollback ends it.
     """
+    if run.experiment.expect.has_user_limits:  # these say what may happen
+        return []
     found: dict[str, Judgement] = {}
     watched = [state for state in run.instruments if _must_answer(run, state)]
     for fault, state in product((fault for fault in run.faults if fault.name in SLOWING), watched):

@@ -207,12 +207,15 @@ class Recording:
     @cached_property
     def judged(self) -> dict[str, Readings]:
         """The same, without those of chaosboard's own waits; readings too slow for the tolerance are bad."""
-        judged = {s.name: in_time(self.readings[s.name], s.tolerance) for s in self.instruments}
+        return {
+            s.name: self.without_own_waits(in_time(self.readings[s.name], s.tolerance))
+            for s in self.instruments
+        }
+
+    def without_own_waits(self, checks: Readings) -> Readings:
         for start, end in self.own_waits:
-            judged = {
-                name: r.where((r.scheduled < start) | (r.scheduled >= end)) for name, r in judged.items()
-            }
-        return judged
+            checks = checks.where((checks.scheduled < start) | (checks.scheduled >= end))
+        return checks
 
     @cached_property
     def own_waits(self) -> list[tuple[int, int]]:

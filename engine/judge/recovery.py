@@ -5,7 +5,7 @@ the service: `scheduled`, `completed` (int64) and `good` (bool), one entry each,
 """
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 import numpy as np
 import numpy.typing as npt
@@ -47,6 +47,7 @@ class Recovery:
     uncertainty: int
     longest: int | None = None
     over: int | None = None
+    back: int | None = field(default=None, compare=False)  # when `longest` ended
 
 
 @dataclass(frozen=True)
@@ -192,15 +193,18 @@ def measure_recovery(
             longest=None,
             over=over,
         )
-    times = _recovery_times(judged, steady, bad, injected)
+    spans = _recovery_spans(judged, steady, bad, injected)
+    times = [None if end is None else end - start for start, end in spans]
+    longest = None if None in times else max(time for time in times if time is not None)
     return Recovery(
         broken=True,
         detect=int(completed[bad].min()) - injected,
         from_injected=times[0],
         from_healed=_from_healed(judged, steady, healed),
         uncertainty=uncertainty,
-        longest=None if None in times else max(time for time in times if time is not None),
+        longest=longest,
         over=over,
+        back=spans[times.index(longest)][1],
     )
 
 
@@ -227,19 +231,19 @@ def after_last_rollback(
     return replace(recovery, from_healed=steady - last)
 
 
-def _recovery_times(
+def _recovery_spans(
     readings: Readings, steady: Flags, bad: npt.NDArray[np.intp], start: int
-) -> list[int | None]:
-    """How long it took each time until the service was steady again, the first time from `start`; None: never."""
-    times: list[int | None] = []
+) -> list[tuple[int, int | None]]:
+    """Returns when the service failed and when it was steady again (None: never). The first begins at `start`."""
+    spans: list[tuple[int, int | None]] = []
     back = np.flatnonzero(steady)
     while len(bad):
-        if times:
+        if spans:
             start = int(readings.scheduled[bad[0]])
         later = back[np.searchsorted(back, bad[0]) :]
-        times.append(int(readings.completed[later[0]]) - start if len(later) else None)
+        spans.append((start, int(readings.completed[later[0]]) if len(later) else None))
         bad = bad[np.searchsorted(bad, later[0]) :] if len(later) else bad[:0]
-    return times
+    return spans
 
 
 def _from_healed(readings: Readings, steady: Flags, healed: int | None) -> int | None:

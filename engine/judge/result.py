@@ -93,7 +93,9 @@ class Recovery(JsonObject):
     probe: str = ""
     broken: Annotated[bool, "whether the steady state was lost after an injection"] = False
     time_to_detect: Annotated[float | None, "from the injection to the first failed check"] = None
-    time_to_recover_from_injected: Annotated[float | None, "from the injection to steady state"] = None
+    time_to_recover_from_injected: Annotated[
+        float | None, "the recovery time: from the injection to steady state, or a longer relapse"
+    ] = None
     time_to_recover_from_healed: Annotated[
         float | None, "from the rollback to steady state; 0 where it was steady already"
     ] = None
@@ -144,7 +146,7 @@ class Users(JsonObject):
     usual_p99: Annotated[float | None, "of the same probe before the first fault"] = None
     slowdown: Annotated[float | None, "slow requests took this many times as long; null unless slower"] = None
     slow_share: Annotated[float, "share of slow requests, from 0 to 1"] = 0.0
-    faults: Annotated[tuple[str, ...], "ids of the faults that affected users, the worst first"] = ()
+    faults: Annotated[tuple[str, ...], "ids of the faults behind the impact, the worst first"] = ()
     samples: Annotated[int, "number of passes or checks behind the availability"] = 0
     estimated: Annotated[
         bool, "true for an older run without its files: the figures come from its events"
@@ -160,7 +162,7 @@ class Cause(JsonObject):
     """The first error of a probe's longest outage, or of the workload's writes or reads."""
 
     what: Annotated[str, "the probe with its request, or `writes` or `reads`"]
-    at: float
+    at: Annotated[float, "when it failed; a timeout fails at its end"]
     error: Annotated[str, "in the server's words"]
     service: Annotated[str, "the watched service; empty for the target"] = ""
     node: str = ""

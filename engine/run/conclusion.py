@@ -76,6 +76,7 @@ def judged(log: Log, directory: Path, at: float, ending: str, reason: str) -> Re
     verdict: Verdict = {
         "verdict": result.verdict.value,
         "headline": result.headline,
+        "impact": result.impact,
         "details": details(result),
         "ending": result.ending,
         "availability": {probe.probe: probe.availability for probe in result.probes},

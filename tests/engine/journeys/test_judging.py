@@ -105,7 +105,7 @@ def between(start: float, end: float, then: Pass = ERROR) -> Callable[[float], P
 def test_each_fault_has_its_figures(tmp_path: Path) -> None:
     result = judged(tmp_path, lambda at: ERROR if 5 <= at < 12 else SLOW if 20 <= at < 25 else GOOD)
 
-    assert result.headline == "order: down for 7.01 s (allowed: 15 s), effects as expected"
+    assert result.headline == "Users got errors for 7.01 s while shop was paused, effects as expected"
     assert [
         (f.fault, f.impact, f.availability, f.p50, f.time_to_recover_from_healed, f.probes_stayed_up)
         for f in result.journeys[0].faults
@@ -140,7 +140,7 @@ def test_limits_apply_to_each_journey(
 ) -> None:
     result = judged(tmp_path, passes, journey={"expect": own}, expect=expect)
     assert result.verdict == ("violated" if headline else "held")
-    assert result.headline.startswith(headline)
+    assert result.headline.partition("; ")[2].startswith(headline)  # after what users met
 
 
 WITHOUT, TWICE = [at for at in EVERY if at not in (6.0, 19.5)], [*EVERY, 6.0, 21.0]

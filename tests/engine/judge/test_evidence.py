@@ -68,9 +68,9 @@ def between(start, end, check=DOWN):
     return lambda at: check if start <= at < end else WELL
 
 
-def test_a_passed_run_gives_its_outage_and_what_was_allowed(tmp_path):
+def test_a_passed_run_says_what_users_met(tmp_path):
     result = judged(tmp_path, between(5, 10.8))
-    assert (result.verdict, result.headline) == ("held", "Down for 5.80 s (allowed: 18 s)")
+    assert (result.verdict, result.headline) == ("held", "Users got errors for 5.80 s when db was killed")
     assert str(result.causes[0]) == "tcp on db1 failed at 5.00 s, during kill: connection refused"
 
 

@@ -161,7 +161,7 @@ def test_the_line_below_the_headline_counts_faults_expectations_and_lost_writes(
     fault = Fault("f0", "kill", "kill n2", ("n2",), "clean", "", injected_at=7.25, due_at=0.05)
     judged = (Judgement("recovers", HELD, ""), Judgement("p99", VIOLATED, ""))
     found = Result(faults=(fault,), expectations=judged, operations=NONE_LOST)
-    assert details(found) == "1 fault, 7.20 s late · 1 of 2 expectations passed · 0 of 1,779 writes lost"
+    assert details(found) == "1 fault · 1 of 2 expectations passed · 0 of 1,779 writes lost"
     checks = (Judgement("set", HELD, ""), Judgement("sessions", VIOLATED, "", counted=False))
     assert "2 of 3 expectations passed" in details(replace(found, checks=checks))
     assert details(replace(found, faults=(replace(fault, due_at=7.0),), operations=None)).startswith(

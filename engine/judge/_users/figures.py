@@ -1,0 +1,76 @@
+"""Sums up the journeys or probes that stand for users. The worst one decides, and their requests are added up."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from engine.clock import NS
+from engine.experiment.parts import IMPACTS
+from engine.judge._users.impact import DOWN, ERRORS, UNAFFECTED, error_periods, experience, merged
+from engine.judge.during_faults import Period, during, period_of, restarts_node, steps
+from engine.judge.probe_recovery import slowest
+from engine.judge.readings import Readings
+from engine.judge.recording import Recording
+from engine.judge.result import Fault, Recovery, Users
+
+
+def measured(
+    run: Recording, source: str, readings: Mapping[str, Readings], recoveries: Sequence[Recovery]
+) -> tuple[str, Users]:
+    """Returns the impact and the figures. `readings` and `recoveries` are those of the users' probes."""
+    stable = int(run.experiment.recovery.stable * NS)
+    recovery = slowest(recoveries)
+    after_rollback = [own.time_to_recover_from_healed for own in recoveries]
+    longest = None if None in after_rollback else max(time or 0.0 for time in after_rollback)
+    found, requests, failed = [], 0, 0
+    with_errors: list[Period] = []
+    for raw in readings.values():
+        errors, own = error_periods(raw, stable), run.without_own_waits(raw)
+        before = own.where(own.completed < run.first_injection)
+        periods = {fault.id: _period(run, fault, errors, stable) for fault in run.faults}
+        for step in steps(run.faults):
+            of_step = [periods[fault.id] for fault in step]
+            if met := experience(before, own, of_step):
+                found.append((met, step[0].id))
+                with_errors += _errors_in(raw, of_step, stable) if met.impact in (ERRORS, DOWN) else []
+        good = during(own, list(periods.values())).good
+        requests, failed = requests + len(good), failed + int((~good).sum())
+    users = Users(
+        source,
+        tuple(readings),
+        replace(recovery, time_to_recover_from_healed=longest),
+        requests,
+        failed,
+        round(sum(end - start - run.own_wait_in(start, end) for start, end in merged(with_errors)) / NS, 6),
+        samples=len(run.without_own_waits(readings[recovery.probe]).good),
+    )
+    if not found:
+        return "", users
+    found.sort(key=lambda pair: (IMPACTS.index(pair[0].impact), pair[0].slowdown or 0.0), reverse=True)
+    worst, latency = found[0][0], max((met for met, _ in found), key=lambda met: met.p99 or 0.0)
+    alike = (ERRORS, DOWN) if with_errors else {worst.impact} - {UNAFFECTED}
+    return worst.impact, replace(
+        users,
+        p99=latency.p99,
+        usual_p99=latency.usual_p99,
+        slowdown=worst.slowdown,
+        slow_share=worst.slow_share,
+        faults=tuple(dict.fromkeys(fault for met, fault in found if met.impact in alike)),
+    )
+
+
+def _period(run: Recording, fault: Fault, errors: Sequence[Period], stable: int) -> Period:
+    """Extends the fault's period over the errors that follow its rollback, up to the next fault."""
+    start, end = period_of(run, fault)
+    if fault.healed_at is None or restarts_node(fault):  # then chaosboard's own restart causes them
+        return start, end
+    following = min((injected for injected, _ in run.windows if injected >= end), default=run.end)
+    settled = min(run.ns(fault.healed_at) + stable, following)
+    return start, max([end, *(min(until, following) for since, until in errors if since < settled)])
+
+
+def _errors_in(readings: Readings, periods: Sequence[Period], stable: int) -> list[Period]:
+    return [
+        (max(since, start), min(until, end))
+        for start, end in periods
+        for since, until in error_periods(during(readings, [(start, end)]), stable)
+    ]

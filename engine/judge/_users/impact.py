@@ -1,0 +1,112 @@
+"""Classifies what one journey or probe met during a fault. Times are in ns unless a name says otherwise.
+
+The thresholds ignore the noise of a busy host. `docs/verdicts.md` explains them to users.
+"""
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import numpy as np
+
+from engine.clock import NS
+from engine.experiment.parts import IMPACTS
+from engine.judge.during_faults import Period, during
+from engine.judge.journeys import MIN_SLOWER, SLOWER_BY
+from engine.judge.readings import Integers, Readings
+from engine.judge.recovery import outages
+
+UNAFFECTED, SLOWER, ERRORS, DOWN = IMPACTS
+MIN_REQUESTS = 3  # that must be slow for `slower`, or fail for `down`; fewer are outliers
+DOWN_SHARE = 0.9  # of the requests, that must fail
+DOWN_FOR = 5 * NS  # without one good answer, however long the fault lasts
+DEVIATIONS = 3  # standard deviations by which failures must exceed those of the baseline
+# The share of slow requests, and the seconds that each must have lost: the fewer they are, the slower they must be.
+SLOW_LEVELS = ((0.5, MIN_SLOWER), (0.2, 0.1), (0.0, 1.0))
+
+
+@dataclass(frozen=True)
+class Experience:
+    """Latencies are in seconds."""
+
+    impact: str
+    p99: float | None
+    usual_p99: float | None
+    slowdown: float | None
+    slow_share: float
+
+
+def slow_above(usual: float, margin: float = MIN_SLOWER) -> float:
+    """Returns the latency above which a request is slow, where `usual` is normal. All are seconds."""
+    return max(SLOWER_BY * usual, usual + margin)
+
+
+def experience(before: Readings, readings: Readings, periods: Sequence[Period]) -> Experience | None:
+    """Compares the requests in these periods with those `before` the first fault. None without a request."""
+    met = during(readings, periods)
+    if not len(met.good):
+        return None
+    usual, answered = before.good_answers().latency, met.good_answers().latency
+    slowdown, share = _slowdown(usual, answered)
+    if _has_errors(before, met):
+        impact = DOWN if _is_down(readings, periods) else ERRORS
+    else:
+        impact = UNAFFECTED if slowdown is None else SLOWER
+    waited = (met.completed - met.scheduled)[~met.good]
+    timeouts = waited[waited > slow_above(_p99(usual) or 0.0) * NS]  # a quick failure is no answer
+    return Experience(impact, _p99(np.concatenate((answered, timeouts))), _p99(usual), slowdown, share)
+
+
+def error_periods(readings: Readings, stable: int) -> list[Period]:
+    """Returns the times with errors. Each ends with a good answer after which none failed for `stable`."""
+    spans = ((o.start_ns, o.end_ns or int(readings.completed.max())) for o in outages(readings))
+    return merged(list(spans), stable)
+
+
+def merged(periods: Sequence[Period], gap: int = 0) -> list[Period]:
+    """Joins the periods that are at most `gap` apart."""
+    joined: list[Period] = []
+    for start, end in sorted(periods):
+        if joined and start - joined[-1][1] <= gap:
+            joined[-1] = joined[-1][0], max(end, joined[-1][1])
+        else:
+            joined.append((start, end))
+    return joined
+
+
+def _has_errors(before: Readings, met: Readings) -> bool:
+    """After a baseline without failures, one failed request counts."""
+    rate = float((~before.good).mean()) if before.good.any() else 0.0
+    expected = rate * len(met.good)
+    return int((~met.good).sum()) > expected + DEVIATIONS * math.sqrt(expected * (1 - rate))
+
+
+def _is_down(readings: Readings, periods: Sequence[Period]) -> bool:
+    failed = ~during(readings, periods).good
+    if failed.sum() < MIN_REQUESTS:
+        return False
+    return bool(failed.mean() >= DOWN_SHARE) or any(
+        _longest_failure(during(readings, [period])) >= DOWN_FOR for period in periods
+    )
+
+
+def _longest_failure(readings: Readings) -> int:
+    """Returns the longest time from one failed request to another without a good one in between."""
+    edges = np.diff(np.concatenate(([0], ~readings.good, [0])))
+    first, last = np.flatnonzero(edges == 1), np.flatnonzero(edges == -1) - 1
+    return int((readings.scheduled[last] - readings.scheduled[first]).max(initial=0))
+
+
+def _slowdown(usual: Integers, answered: Integers) -> tuple[float | None, float]:
+    """Returns how many times as long the slow requests took, and their share. None where they are noise."""
+    for share, margin in SLOW_LEVELS if len(usual) else ():
+        slow = answered[answered > slow_above(float(np.quantile(usual, 1 - share)) / NS, margin) * NS]
+        if len(slow) >= MIN_REQUESTS and len(slow) > share * len(answered):
+            return round(float(np.median(slow)) / max(float(np.median(usual)), 1), 2), len(slow) / len(
+                answered
+            )
+    return None, 0.0
+
+
+def _p99(latencies: Integers) -> float | None:
+    return round(float(np.percentile(latencies, 99)) / NS, 6) if len(latencies) else None

@@ -1,0 +1,92 @@
+"""Judges the limits of `expect` that apply to users, by the figures that the result shows."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from engine import text
+from engine.experiment.parts import IMPACTS
+from engine.experiment.tolerance import Comparison
+from engine.judge._users.words import what_users_met
+from engine.judge.expectations import NOT_RECOVERED, out_of_bound, timed
+from engine.judge.recording import Recording
+from engine.judge.result import Result, Users
+from engine.verdict import Judgement, Verdict
+
+IMPACT, P99, RECOVER, AFTER_ROLLBACK = LIMITS = (
+    "impact",
+    "users p99",
+    "users recover",
+    "users recover after rollback",
+)
+ALLOWED = dict(zip(IMPACTS, ("unaffected", "no errors", "not down", "any"), strict=True))
+
+
+def judged(run: Recording, result: Result, unchecked: bool) -> list[Judgement]:
+    """`unchecked` says that many of the users' checks were not made, so that a recovery may only seem late."""
+    expect = run.experiment.expect
+    stated = {
+        IMPACT: expect.impact and ALLOWED[expect.impact],
+        P99: expect.users_p99 and expect.users_p99.text(),
+        RECOVER: _at_most(expect.users_recover_within),
+        AFTER_ROLLBACK: _at_most(expect.users_recover_after_rollback),
+    }
+    if result.impact and result.users:
+        found = {judgement.name: judgement for judgement in _measured(run, result, result.users, unchecked)}
+        why = "it could not be measured"
+    else:
+        found, why = {}, "no request during a fault"
+    return [
+        replace(found.get(name) or _not_tested(name, why), expected=expected)
+        for name, expected in stated.items()
+        if expected
+    ]
+
+
+def _measured(run: Recording, result: Result, users: Users, unchecked: bool) -> Iterator[Judgement]:
+    expect, recovery = run.experiment.expect, users.recovery
+    if expect.impact:
+        verdict = (
+            Verdict.HELD if IMPACTS.index(result.impact) <= IMPACTS.index(expect.impact) else Verdict.VIOLATED
+        )
+        yield Judgement(IMPACT, verdict, what_users_met(result.impact, users), measured=result.impact)
+    if expect.users_p99:
+        yield _latency(expect.users_p99, users.p99)
+    if unchecked or any(fault.ended_by_restart for fault in result.faults):
+        return
+    for name, limit, took, words in (
+        (RECOVER, expect.users_recover_within, recovery.time_to_recover_from_injected, "Recovery took"),
+        (
+            AFTER_ROLLBACK,
+            expect.users_recover_after_rollback,
+            recovery.time_to_recover_from_healed,
+            "Recovery after rollback took",
+        ),
+    ):
+        if limit is None:
+            continue
+        if not recovery.broken:
+            yield Judgement(name, Verdict.HELD, "No outage for users", measured="no outage")
+        elif took is not None:
+            yield timed(name, words, took, limit)
+        elif result.ending == "finished":
+            waited = text.limit(run.experiment.recovery.timeout, "duration")
+            line = f"Users were still affected {waited} after the rollback"
+            yield Judgement(name, Verdict.VIOLATED, line, measured=NOT_RECOVERED)
+
+
+def _latency(bound: Comparison, p99: float | None) -> Judgement:
+    if p99 is None:
+        return Judgement(P99, Verdict.VIOLATED, "No request succeeded during the fault", measured="no answer")
+    if bound.holds(p99):
+        return Judgement(P99, Verdict.HELD, f"p99 latency {text.seconds(p99)}", measured=text.seconds(p99))
+    return Judgement(P99, Verdict.VIOLATED, out_of_bound(bound, p99), measured=text.seconds(p99))
+
+
+def _at_most(limit: float | None) -> str:
+    return "" if limit is None else f"≤ {text.limit(limit, 'duration')}"
+
+
+def _not_tested(name: str, why: str) -> Judgement:
+    return Judgement(
+        name, Verdict.UNKNOWN, f"{text.expectation(name)} not tested: {why}", measured="not tested"
+    )

@@ -1,0 +1,89 @@
+"""Adds the users' figures to a result: exactly from the files of a run, or estimated from its events."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+import numpy as np
+
+from engine.clock import NS
+from engine.json_object import Json
+from engine.judge import probe_recovery
+from engine.judge._users.audience import user_probes
+from engine.judge._users.figures import measured
+from engine.judge._users.words import words_of
+from engine.judge.readings import Readings
+from engine.judge.recording import Instrument, Recording
+from engine.judge.result import Recovery, Result
+
+
+def from_recording(run: Recording, result: Result) -> Result:
+    """Returns the result with `impact`, `users`, `nodes`, and the summary of each fault."""
+    source, names = user_probes(_summary(run))
+    result = replace(result, nodes=tuple(probe_recovery.of_nodes(run, result.faults)))
+    return _with_users(run, result, source, {name: run.readings[name] for name in names})
+
+
+def from_events(run: Recording, result: Result) -> Result:
+    """The same without `nodes`, for a run whose files are gone."""
+    source, names = user_probes(run.summary)
+    intervals = [event.data for event in run.events if event.kind == "interval"]
+    result = _with_users(run, result, source, {name: _estimated(run, intervals, name) for name in names})
+    return replace(result, users=result.users and replace(result.users, estimated=True))
+
+
+def _with_users(run: Recording, result: Result, source: str, readings: Mapping[str, Readings]) -> Result:
+    faults = tuple(replace(fault, summary=words_of(run, fault).summary) for fault in result.faults)
+    # Early releases stored only the worst probe of each service, the first one without its name.
+    known = result.probes or result.services or [result.recovery]
+    named = (replace(own, probe=own.probe or next(iter(readings), "")) for own in known)
+    recoveries = [_with_end(own, result) for own in named if own.probe in readings]
+    if not recoveries or not result.started or not any(len(own.good) for own in readings.values()):
+        return replace(result, faults=faults)
+    impact, users = measured(run, source, readings, recoveries)
+    return replace(result, faults=faults, impact=impact, users=users)
+
+
+def _with_end(recovery: Recovery, result: Result) -> Recovery:
+    """Earlier releases did not store `recovered_at`. With one fault, it follows from the recovery time."""
+    took = recovery.time_to_recover_from_injected
+    if recovery.recovered_at is not None or took is None or len(result.faults) != 1:
+        return recovery
+    return replace(recovery, recovered_at=round(result.faults[0].injected_at + took + recovery.own_wait, 6))
+
+
+def _summary(run: Recording) -> Json:
+    """Returns what `user_probes` reads of the event `run`, from the files: these are complete in each format."""
+
+    def probe(state: Instrument) -> Json:
+        return {"name": state.name, "kind": state.kind, "service": state.service}
+
+    watched = [
+        {"name": s.name, "depends_on": s.depends_on, "called": s.name in run.target.depends_on}
+        for s in run.watched
+    ]
+    return {"target": run.target.name, "probes": list(map(probe, run.instruments)), "watched": watched}
+
+
+def _estimated(run: Recording, intervals: Sequence[Json], probe: str) -> Readings:
+    """Spreads the checks of each interval evenly over it. Good ones get its median latency, and one its highest.
+
+    An interval counts answers above the latency limit of the steady state as bad. Here they are slow, not failed.
+    """
+    bounds = (s.tolerance.bound(m) for s in run.instruments if s.name == probe for m in ("p99", "max"))
+    limit = min(filter(None, bounds), default=np.inf)
+    checks: list[tuple[int, int, bool]] = []
+    for interval in intervals:
+        if not (own := interval["probes"].get(probe)):
+            continue
+        total, usual, highest = own["total"], own["p50"] or 0.0, own.get("max") or 0.0
+        good = total if highest > limit else own["good"]
+        row = [(usual if n < good - 1 else highest, True) for n in range(good)] + [(0.0, False)] * (
+            total - good
+        )
+        if checks and not checks[-1][2]:  # an outage goes on, so the failures come first
+            row.reverse()
+        for n, (took, is_good) in enumerate(row):
+            due = run.ns(interval["t"] + interval["width"] * (n + 0.5) / total)
+            checks.append((due, due + int(took * NS), is_good))
+    scheduled, completed, flags = np.array(checks, np.int64).reshape(-1, 3).T
+    return Readings(scheduled, completed, flags.astype(bool))
