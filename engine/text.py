@@ -109,6 +109,13 @@ def seconds(value: float | None) -> str:
     raise AssertionError
 
 
+def recovery_time(took: float | None, *, broken: bool, measured: bool) -> str:
+    """`11.0 s`, or why there is no time. `broken` says whether the steady state was lost."""
+    if took is not None:
+        return seconds(took)
+    return "Not recovered" if broken else "No outage" if measured else "Not measured"
+
+
 def _minutes(whole: int) -> str:
     minutes, rest = divmod(whole, 60)
     hours, minutes = divmod(minutes, 60)

@@ -8,7 +8,7 @@ from django.http import HttpRequest, StreamingHttpResponse
 from django.views.decorators.http import require_GET
 
 from apps.accounts.visibility import as_this_request
-from apps.runs import filters
+from apps.runs import filters, results
 from apps.runs.models import Run
 from apps.spreadsheet import download
 
@@ -17,7 +17,7 @@ COLUMNS = (
     "run", "experiment", "version", "service", "target_version", "state", "verdict", "ending", "headline",
     "requested_by", "trigger", "created_at", "started_at", "finished_at", "time_to_detect",
     "time_to_recover_from_injected", "time_to_recover_from_healed", "uncertainty", "availability", "readings",
-    "tags",
+    "tags", "impact",
 )  # fmt: skip
 BATCH = 500  # runs that are read at once
 MAX_NAMED = 1000  # runs that a query may name one by one
@@ -42,6 +42,7 @@ def rows(runs: QuerySet[Run]) -> Iterator[Iterable[Any]]:
     while page := filters.page(
         runs.select_related("version__experiment", "target", "figures"), before, size=BATCH
     ):
+        results.complete(page.runs)
         for run in filters.with_tags(page.runs):
             yield row(run)
         if page.older is None:
@@ -69,4 +70,5 @@ def row(run: Run) -> list[Any]:
         *times,
         *(getattr(figures, name, None) for name in FIGURES),
         " ".join(run.tags),  # type: ignore[attr-defined]  # set by the review
+        run.impact,
     ]

@@ -60,6 +60,8 @@ class Compared:
 
     def share(self, part: str | None) -> tuple[int, int] | None:
         """Good readings of all, in one part of the run or in the whole; None where nothing was read."""
+        if part is None and (users := self.result.users) and users.recovery.availability is not None:
+            return round(users.recovery.availability * users.samples), users.samples
         phases = [
             phase
             for phase in self.result.phases_measured
@@ -90,7 +92,7 @@ def differences(base: Compared, other: Compared) -> list[Difference]:
         for part, words in PARTS
     ]
     rows += _latencies(base, other)
-    recoveries = base.result.recovery, other.result.recovery
+    recoveries = base.result.user_recovery, other.result.user_recovery
     errors = [recovery.uncertainty for recovery in recoveries]
     rows += [
         statistics.times(words, *(getattr(recovery, name) for recovery in recoveries), *errors)

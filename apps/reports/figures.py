@@ -35,9 +35,10 @@ class Figure:
 def figures(result: Result) -> list[Figure]:
     return [
         *_verdict(result),
+        *_users(result),
         *_judged(result),
         *_evidence(result),
-        *_recovery(result.recovery),
+        *_recovery(result.user_recovery),
         *_alert(result.time_to_alert),
         *_services(result),
         *_journeys(result.journeys),
@@ -65,6 +66,19 @@ def _verdict(result: Result) -> Iterator[Figure]:
     yield Figure("duration", "Duration", result.duration, seconds(result.duration))
     clean = {True: "yes", False: "no"}.get(result.clean, "unknown")
     yield Figure("clean", "Rollback verified", result.clean, clean)
+
+
+def _users(result: Result) -> Iterator[Figure]:
+    if not result.impact or not (users := result.users):
+        return
+    yield Figure("impact", "Impact on users", result.impact, shown(result.impact))
+    for key, name, show in (
+        ("requests", "Requests during faults", count),
+        ("failed", "Failed requests during faults", count),
+        ("p99", "Latency during faults, p99", seconds),
+        ("usual_p99", "Usual latency, p99", seconds),
+    ):
+        yield Figure(f"users.{key}", name, getattr(users, key), show(getattr(users, key)))
 
 
 def _judged(result: Result) -> Iterator[Figure]:

@@ -10,7 +10,7 @@ from django.shortcuts import get_object_or_404, redirect, render
 from django.urls import reverse
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
-from apps.runs import bulk_actions, filters, rejudge, retention
+from apps.runs import bulk_actions, filters, rejudge, results, retention
 from apps.runs.models import Retention, Run
 from apps.runs.retention import Rules
 from engine.errors import BadInput, Problem, Refused
@@ -24,7 +24,10 @@ MAX_TICKED = 1000  # runs in one form
 @require_GET
 def index(request: HttpRequest) -> HttpResponse:
     asked = filters.Filter.of(request.GET)
-    page = filters.page(asked.rows(), _number(request.GET, "before"), _number(request.GET, "after"))
+    page = filters.page(
+        asked.rows().select_related("figures"), _number(request.GET, "before"), _number(request.GET, "after")
+    )
+    results.complete(page.runs, results.MAX_DELAY)
     context = {
         "filter": asked,
         "page": page,

@@ -24,15 +24,25 @@ def measured(run: Run, result: Result) -> dict[str, object]:
         "target_print": target_print(run.target_document),
         "verdict": result.verdict.value,
         "ending": result.ending,
-        "detect": result.recovery.time_to_detect,
-        "recover": result.recovery.time_to_recover_from_injected,
-        "recover_healed": result.recovery.time_to_recover_from_healed,
-        "uncertainty": result.recovery.uncertainty,
-        "broken": result.recovery.broken,
-        "availability": result.recovery.availability,
-        "readings": sum(phase.samples for phase in result.phases_measured),
+        **of_users(result),
         "evidence": evidence(result),
         "shared": outcomes.is_shared(result),
+    }
+
+
+def of_users(result: Result) -> dict[str, object]:
+    """The columns with the recovery and the availability of the run."""
+    recovery = result.user_recovery
+    return {
+        "detect": recovery.time_to_detect,
+        "recover": recovery.time_to_recover_from_injected,
+        "recover_healed": recovery.time_to_recover_from_healed,
+        "uncertainty": recovery.uncertainty,
+        "broken": recovery.broken,
+        "availability": recovery.availability,
+        "readings": result.users.samples
+        if result.users
+        else sum(phase.samples for phase in result.phases_measured),
     }
 
 

@@ -20,6 +20,7 @@ from apps.targets import dashboard
 from apps.targets.models import Target
 from engine import state as files
 from engine.events import StoredEvent
+from engine.text import recovery_time
 
 ASSESSMENT = "assessment "  # begins the trigger of its runs and approvals; its number follows
 
@@ -65,6 +66,7 @@ class Run(models.Model):
     state = models.CharField(max_length=10, choices=State, default=State.QUEUED, db_index=True)
     phase = models.CharField(max_length=20, blank=True)
     verdict = models.CharField(max_length=10, blank=True)
+    impact = models.CharField(max_length=10, null=True, help_text="on users; null until computed")
     ending = models.CharField(max_length=10, blank=True)
     headline = models.TextField(blank=True)
     stop_reason = models.TextField(blank=True)
@@ -103,6 +105,7 @@ class Run(models.Model):
             models.Index(fields=["created_at", "id"], name="runs_by_time"),
             models.Index(fields=["requested_by", "id"], name="runs_by_person"),
             models.Index(fields=["annotate_at"], condition=~Q(annotate_at=None), name="runs_to_annotate"),
+            models.Index(fields=["id"], condition=Q(impact=None), name="runs_without_impact"),
         ]
 
     def __str__(self) -> str:
@@ -389,6 +392,10 @@ class Figures(models.Model):
 
     def __str__(self) -> str:
         return f"figures of run {self.run_id}"
+
+    @property
+    def recovery_in_words(self) -> str:
+        return recovery_time(self.recover, broken=self.broken, measured=self.availability is not None)
 
 
 class Outcome(models.Model):

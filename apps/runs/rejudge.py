@@ -60,7 +60,7 @@ def _replace(run: Run, result: Result, by: str) -> Judgement | None:
             run=run, by=by, verdict=run.verdict, headline=run.headline, result=run.result
         )
         Run.objects.filter(pk=run.pk).update(
-            verdict=result.verdict.value, headline=result.headline, result=data
+            verdict=result.verdict.value, impact=result.impact, headline=result.headline, result=data
         )
         metrics.store(run, result)
     return before
@@ -84,7 +84,9 @@ def changes(old: Result, new: Result) -> list[Change]:
         )
         rows += [_change(name, before.get(name), now.get(name)) for name in sorted({*before, *now})]
     for name in FIGURES:
-        rows.append(_change(name, getattr(old.recovery, name), getattr(new.recovery, name), figure=True))
+        rows.append(
+            _change(name, getattr(old.user_recovery, name), getattr(new.user_recovery, name), figure=True)
+        )
     rows.append(_change("sentence", old.headline, new.headline))
     return [row for row in rows if row["before"] != row["now"]]
 

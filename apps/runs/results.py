@@ -1,9 +1,95 @@
-"""The result of a stored run, with the figures that earlier versions did not store."""
+"""The result of a stored run, with the figures about users that earlier versions did not store.
 
-from apps.runs.models import Run
+They are added once: when the run is first shown, or by the tick. Verdicts, headlines and other figures stay as they are.
+"""
+
+import logging
+import math
+import time
+from collections.abc import Iterable
+from contextlib import suppress
+
+from django.db import DatabaseError, transaction
+
+from apps import sites
+from apps.accounts.visibility import everything
+from apps.runs import metrics
+from apps.runs.models import Figures, Run
+from engine.errors import EngineError
+from engine.events import Event
+from engine.experiment import Experiment
+from engine.json_object import Json
+from engine.judge import _users, recording
 from engine.judge.result import Result
+from engine.target import Target
+
+MAX_DELAY = 1.0  # seconds that a list or a tick may spend on this
+BATCH = 200  # runs of one tick
+UNREADABLE = (EngineError, OSError, ValueError, LookupError, TypeError)
+
+log = logging.getLogger(__name__)
 
 
 def result_of(run: Run) -> Result:
     """Returns the result as the present reader may see it."""
+    complete([run])
     return Result.from_dict(run.result or {})
+
+
+def complete(runs: Iterable[Run], seconds: float = math.inf) -> None:
+    """Gives these runs their impact, here and in the database. Those not reached within `seconds` stay without."""
+    pending = {run.pk: run for run in runs if run.done and run.impact is None}
+    if not pending:
+        return
+    deadline, unmeasured = time.monotonic() + seconds, []
+    with everything():
+        for row in Run.objects.filter(pk__in=pending).select_related("version"):
+            if time.monotonic() > deadline:
+                break
+            run = pending[row.pk]
+            run.result = _completed(row)
+            run.impact = (run.result or {}).get("impact", "")
+            if run.impact or run.result != row.result:
+                _store(run)
+            else:
+                unmeasured.append(run.pk)
+        with suppress(DatabaseError), transaction.atomic():
+            Run.objects.filter(pk__in=unmeasured, impact=None).update(impact="")
+
+
+def complete_newest() -> None:
+    """Works through the runs whose files are at this site, a few in each tick."""
+    pending = Run.objects.filter(impact=None, state=Run.State.DONE, site__in=sites.here())
+    complete(pending.only("state", "impact")[:BATCH], MAX_DELAY)
+
+
+def _completed(run: Run) -> Json | None:
+    stored: Json | None = run.result
+    if not stored or "impact" in stored or not stored.get("phases_measured"):
+        return stored
+    try:
+        found = _measured(run, Result.from_dict(stored)).to_dict()
+    except UNREADABLE as error:
+        log.warning("Can't compute the impact of run %s: %r", run.pk, error)
+        return stored
+    pairs = zip(stored.get("faults", ()), found["faults"], strict=True)
+    faults = [{**old, "summary": new["summary"]} for old, new in pairs]
+    return {**stored, "faults": faults, **{key: found[key] for key in ("impact", "users", "nodes")}}
+
+
+def _measured(run: Run, result: Result) -> Result:
+    with suppress(*UNREADABLE):
+        if (exact := _users.from_recording(recording.load(run.directory), result)).users:
+            return exact
+    rows = run.events.filter(kind__in=("run", "phase", "fault", "interval")).order_by("n")
+    events = [Event(*row) for row in rows.values_list("n", "at", "kind", "data")]
+    experiment, target = Experiment.from_dict(run.version.document), Target.from_dict(run.target_document)
+    return _users.from_events(recording.Recording(run.directory, experiment, target, events), result)
+
+
+def _store(run: Run) -> None:
+    """A new analysis in the meantime wins. After a database error, the next reader computes the figures again."""
+    with suppress(DatabaseError), transaction.atomic():
+        if Run.objects.filter(pk=run.pk, impact=None).update(impact=run.impact, result=run.result):
+            Figures.objects.filter(run=run.pk).update(**metrics.of_users(Result.from_dict(run.result or {})))
+            run._state.fields_cache.pop("figures", None)  # a list has read the row along with the run

@@ -156,6 +156,7 @@ def finish(run: Run, result: Json, events: Iterable[Reported] = ()) -> None:
             state=Run.State.DONE,
             phase="done",
             verdict=result.get("verdict", "unknown"),
+            impact=result.get("impact"),
             ending=ending if ending in ENDINGS else "finished",
             headline=result.get("headline", ""),
             result=result,
@@ -181,7 +182,7 @@ def _tell(run: Run, ending: str | None, result: Json) -> None:
     notify(
         Severity.INFO if ending == "finished" and verdict == "held" else Severity.WARNING,
         f"{word}: {run.name}",
-        f"{run.target.name}: {headline}",
+        f"{headline}\nService: {run.target.name}",
         target=run.target_id,
         path=reverse("runs:report", args=[run.pk]),
     )
@@ -196,6 +197,7 @@ def cancel(run_id: int, ending: str, headline: str) -> bool:
             state=Run.State.DONE,
             phase="done",
             verdict="unknown",
+            impact="",
             ending=ending,
             headline=headline,
             stop_reason=headline,

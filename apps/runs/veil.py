@@ -20,9 +20,10 @@ LEFT_OUT = "Only its team sees the details"
 KEPT = frozenset({
     "by", "checks", "convergence", "ending", "faults", "kind", "known_by", "leader_changes", "leadership", "level",
     "phase", "phases", "split_brain", "started_at", "steps", "target", "verdict", "versions", "workload",
+    "impact", "source",
 })  # fmt: skip
 OF_THE_TARGET = ("fault", "leader", "violation", "extension", "phase")  # kinds of events
-OF_FAULTS = ("line", "text", "effect", "untested", "reach")  # keys of sentences about a fault
+OF_FAULTS = ("line", "text", "effect", "untested", "reach", "summary")  # keys of sentences about a fault
 FAILED_REQUESTS = (
     "first_failure",
     "first_failure_after",
@@ -233,7 +234,7 @@ class Veil:
             **{key: fault.get(key) and LEFT_OUT for key in (*OF_FAULTS, "open")},
             **{key: [] for key in ("nodes", "links", "cuts", "traffic")},
             "service": name,
-            "line": f"{fault.get('fault') or fault.get('name')} in {name}",
+            **dict.fromkeys(("line", "summary"), f"{fault.get('fault') or fault.get('name')} in {name}"),
         }
         return {key: shown.get(key, item) for key, item in fault.items()}
 

@@ -73,7 +73,6 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     ]
     services = _services(probes)
     figures = probe_recovery.slowest(services)
-    main = next(state for state in states if state.name == figures.probe)
     checks, operations = _checks(run)
     views = _leader_views(run)
     stated = probe_recovery.naming_probes(
@@ -89,6 +88,7 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
         run, Result(ending=ending, faults=faults, probes=tuple(probes), started=run.started(ending))
     )
     stated = [*_users.judged(run, met, unchecked=met.user_recovery.service in lacking), *stated]
+    main = next(state for state in states if state.name == (met.user_recovery.probe or figures.probe))
     coverage = [*([measured(run.gaps, run.at(run.end))] if run.gaps else []), *lacking.values()]
     coverage += untested.not_scraped(run)
     expected = [

@@ -113,11 +113,8 @@ class Recovery(JsonObject):
     @property
     def in_words(self) -> str:
         """The recovery time as people read it: `11.0 s`, `No outage`, `Not recovered` or `Not measured`."""
-        if self.time_to_recover_from_injected is not None:
-            return text.seconds(self.time_to_recover_from_injected)
-        if self.broken:
-            return "Not recovered"
-        return "Not measured" if self.availability is None else "No outage"
+        took, measured = self.time_to_recover_from_injected, self.availability is not None
+        return text.recovery_time(took, broken=self.broken, measured=measured)
 
     @property
     def out_of_tolerance(self) -> float:
@@ -190,7 +187,7 @@ class Cause(JsonObject):
 
 @dataclass(frozen=True)
 class PhaseFigures(JsonObject):
-    """What the probe of `recovery` measured before the first injection, until the last rollback, and after it."""
+    """What the probe of `users.recovery` measured before the first injection, until the last rollback, and after it."""
 
     phase: Annotated[str, "before, during or after"]
     samples: Annotated[int, "number of checks"]

@@ -17,6 +17,7 @@ from engine.experiment import Experiment, destinations, journeys, plan, sizes
 from engine.installation import FILES, INSTALLED
 from engine.judge.effect import NOT_MEASURED
 from engine.judge.journey_result import marks_title, wrong_marks
+from engine.judge.key_figures import key_figures
 from engine.judge.result import Result, with_reason
 from engine.target import Target, why_too_many_nodes
 from engine.text import expectation, shown, verdict_line
@@ -65,9 +66,10 @@ def _print_findings(result: Result) -> None:
         ),
         "Output of the load": result.load_output.splitlines(),
         "Not tested": [
-            f"{service or result.target} was tested by its health page alone. Add a journey to test what users do."
+            f"Only the health check of {service or result.target} ran. Add a journey to test what users do."
             for service in result.health_only
         ],
+        "Result": key_figures(result),
     }
     for title, lines in parts.items():
         if lines:

@@ -14,9 +14,11 @@ from apps.experiments.services import import_experiment
 from apps.reports.exports import as_junit
 from apps.runs import baseline, services
 from apps.runs.models import Figures, Run
+from apps.runs.results import result_of
 from chaosboard.management.verdicts import VerdictCommand
 from engine import document
 from engine.errors import EngineError
+from engine.judge.key_figures import key_figures
 from engine.judge.result import with_reason
 from engine.text import shown, verdict_line
 from engine.verdict import Verdict
@@ -139,6 +141,8 @@ class Command(VerdictCommand):
                 "name": run.name,
             }
             Path(out).write_text(json.dumps(result, indent=1, ensure_ascii=False), "utf-8")
+        for line in key_figures(result_of(run)):
+            self.stdout.write(line)
         reason = (run.result or {}).get("ending_reason") or ""
         self.stdout.write(verdict_line(run.verdict or "unknown", with_reason(run.headline, reason)))
         status = Verdict.of(run.verdict or "unknown").exit_status

@@ -1,0 +1,19 @@
+"""The impact on users, as it stands beside a verdict."""
+
+from django import template
+from django.utils.html import format_html
+
+from engine.text import shown
+
+register = template.Library()
+
+
+@register.simple_tag
+def impact_pill(verdict: str, impact: str | None) -> str:
+    """Affected users are amber. Errors are red only in a failed run: in another one they were allowed."""
+    if not impact:
+        return ""
+    tone = {"unaffected": "ok", "slower": "warn"}.get(impact, "bad" if verdict == "violated" else "warn")
+    return format_html(
+        '<span class="pill {}" data-impact="{}">Users: {}</span>', tone, impact, shown(impact).lower()
+    )

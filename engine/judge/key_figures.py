@@ -1,0 +1,25 @@
+"""The figures at the top of a report, as lines for terminals and build servers."""
+
+from engine import text
+from engine.judge.result import Result
+
+
+def key_figures(result: Result) -> list[str]:
+    """Returns no line for what was not measured."""
+    lines = []
+    if result.impact and (users := result.users):
+        lines += [
+            f"Impact on users: {result.impact}",
+            f"Recovery time: {users.recovery.in_words}",
+            *(
+                f"Recovery time of {node.node or node.service}: {node.in_words}"
+                for node in result.nodes
+                if node.broken
+            ),
+            f"Failed requests: {text.share(users.failed_share)} ({users.failed:,} of {users.requests:,})",
+        ]
+        if users.p99 is not None:
+            lines.append(f"Latency, p99: {text.seconds(users.p99)} (usually {text.seconds(users.usual_p99)})")
+    if (operations := result.operations) and operations.acknowledged and operations.lost is not None:
+        lines.append(f"Lost writes: {operations.lost:,} of {operations.acknowledged:,}")
+    return lines
