@@ -9,16 +9,36 @@ EngineError          message and remedy
 import difflib
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Literal
+
+
+@dataclass(frozen=True)
+class Fix:
+    """A remedy as a value, from which a page makes a button or a command to copy.
+
+    calls    inject the fault into the calls from `service` to `to`
+    exec     the same, after `service` was restarted with `command` in front of its own command
+    root     restart chaosboard with `command`
+    install  run `command`
+    driver   choose a driver for the nodes of `service`
+    """
+
+    kind: Literal["calls", "exec", "root", "install", "driver"]
+    command: str = ""
+    service: str = ""
+    to: str = ""
 
 
 class EngineError(Exception):
     """`message` names the thing that failed and why, `remedy` what a person can do."""
 
-    def __init__(self, message: str, remedy: str = "") -> None:
+    fix: Fix | None = None
+
+    def __init__(self, message: str, remedy: str = "", *, fix: Fix | None = None) -> None:
         super().__init__(f"{message} {remedy}".strip())
         self.message = message
         self.remedy = remedy
+        self.fix = fix
 
 
 @dataclass(frozen=True)

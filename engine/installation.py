@@ -1,6 +1,9 @@
 """Whether this code is an installed package or a checkout, and what follows: its files, its data, its commands."""
 
 import os
+import shlex
+import shutil
+import sys
 from pathlib import Path
 
 from engine import ROOT
@@ -12,6 +15,26 @@ FILES = _PACKAGED if INSTALLED else ROOT  # holds templates/, static/, docs/ and
 # The commands as this user types them, for messages
 ENGINE = "chaosboard" if INSTALLED else "python -m engine"
 MANAGE = "chaosboard manage" if INSTALLED else "python manage.py"
+
+
+def exec_prefix() -> str:
+    """What goes in front of an application's command, in any directory and with any PATH."""
+    return shlex.join([*_program("engine"), "exec", "--"])
+
+
+def up_as_root(state: Path) -> str:
+    """The command that starts chaosboard as root, with this user's data and settings."""
+    settings = [f"XDG_CONFIG_HOME={settings_file().parents[1]}"] * INSTALLED
+    up = [*_program("chaosboard.supervisor"), *["up"] * INSTALLED]
+    return shlex.join(["sudo", "-E", f"CHAOSBOARD_STATE={state}", *settings, *up])
+
+
+def _program(module: str) -> list[str]:
+    """The installed command, or else this module of the checkout."""
+    if not INSTALLED:
+        return ["env", f"PYTHONPATH={ROOT}", sys.executable, "-m", module]
+    places = os.pathsep.join([str(Path(sys.executable).parent), *os.get_exec_path()])
+    return [shutil.which("chaosboard", path=places) or "chaosboard"]
 
 
 def default_state() -> Path:

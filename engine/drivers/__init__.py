@@ -16,7 +16,17 @@ from engine.drivers._roles import Roles
 from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.parameters import Privilege, build, dump
 from engine.target import WORKER, Node, Target, kind_of, nowhere
-from engine.target.capabilities import WORDS, Filter, Needs, Network, Packets, Redirect, Shaping, ways_of
+from engine.target.capabilities import (
+    WORDS,
+    Filter,
+    Needs,
+    Network,
+    Packets,
+    Queueing,
+    Redirect,
+    Shaping,
+    ways_of,
+)
 from engine.text import join
 
 __all__ = [
@@ -45,7 +55,9 @@ __all__ = [
     "selectors",
     "why_not_supported",
 ]
-INCOMING = frozenset({Filter, Network, Packets, Redirect, Shaping})  # capabilities that act on a node's port
+INCOMING = frozenset(
+    {Filter, Network, Packets, Queueing, Redirect, Shaping}
+)  # capabilities that act on a node's port
 
 
 def privileges_of(node: Node, where: str) -> list[Privilege]:
@@ -131,7 +143,7 @@ def follow(target: Target) -> Target:
 
 def driver_for(node: Node, needs: Needs) -> tuple[str, Driver]:
     """The driver of `node` that offers all of `needs`, with its name; raises Refused saying why none does."""
-    why, ways = "", list(ways_of(needs))
+    refused, ways = None, list(ways_of(needs))
     if node.portless:
         ways = [way for way in ways if INCOMING.isdisjoint(way)]
         if not ways:
@@ -142,11 +154,11 @@ def driver_for(node: Node, needs: Needs) -> tuple[str, Driver]:
     for wanted in ways:
         for name, driver in drivers_of(node):
             if all(driver.offers(capability) for capability in wanted):
-                why = next(filter(None, map(driver.why_not_offered, wanted)), "")
-                if not why:
+                if (missing := next(filter(driver.why_not_offered, wanted), None)) is None:
                     return name, driver
-    if why:
-        raise Refused(f"{node.name}: {why}")
+                refused = driver, missing
+    if refused:
+        raise refused[0].refusal(node, refused[1])
     for wanted in ways if (own := control(node)) else ():
         if own and (remedy := own.remedy_for(wanted)):
             raise Refused(f"The {node.control} driver can't reach inside {node.name} by itself.", remedy)

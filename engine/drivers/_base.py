@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import ClassVar
 
 from engine import parameters
-from engine.errors import BadInput, EngineError, Problem
+from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.host import _snapshot
 from engine.host._exit_status import Exit
 from engine.host._footprints import Footprint
@@ -85,6 +85,10 @@ class Driver:
     def why_not_offered(self, capability: type) -> str:
         """Why an offered capability does not work on this host (no root, no engine, …); "" where it works."""
         return ""
+
+    def refusal(self, node: Node, capability: type) -> Refused:
+        """The error for a capability that has a `why_not_offered`."""
+        return Refused(f"{node.name}: {self.why_not_offered(capability)}")
 
     def privileges(self, where: str) -> list[Privilege]:
         """What the driver has chaosboard do with its own rights, on this host or another one."""
@@ -200,7 +204,8 @@ def control(node: Node) -> Driver | None:
         return None
     cls, place = REGISTRY.get(node.control, "driver"), f"driver.{node.control}"
     if cls.beside:
-        why = f"is not named: it comes by itself with a node that one of these controls: {join(cls.beside)}"
+        nodes = f"the drivers {join(cls.beside)}" if all(cls.beside) else "nodes that have no driver"
+        why = f"This driver can't be chosen. It is included with {nodes}."
         raise BadInput([Problem(place, why)])
     return build(cls, node.control_params, place)
 

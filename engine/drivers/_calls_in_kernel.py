@@ -27,9 +27,7 @@ LOOPBACK = ("127.0.0.1", "::1")
 
 
 def why_no_kernel() -> str:
-    if why := networks.why_not_change() or nft.why_not_available():
-        return why
-    return "" if packet_queue.available() else "this kernel has no packet queues (nfnetlink_queue)."
+    return str(packet_queue.refusal() or "")
 
 
 class InKernel:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from engine.host import nft
-from engine.host.packet_queue import CHAIN
+from engine.host.packet_queue import CHAIN, MAX_COPY
 from engine.target.disturbances import PacketDisturbance
 
 PARTS = 1_000_000  # of which a share is counted out
@@ -72,6 +72,36 @@ def connection_rules(place: Place, how: PacketDisturbance, seconds: float) -> di
         " chain arrives { type filter hook input priority -300; goto listed; }",
     ]
     return {"inet": "\n".join(lines)}
+
+
+def queue_rules(place: Place, between: str, direction: str, rank: int, peer_ports: Sequence[int]) -> str:
+    """The body of a table that queues each TCP or UDP packet of `place` once, except those of handshakes.
+
+    All TCP packets at `peer_ports` are queued too, since only the actor can tell whose they are.
+    """
+    from engine.proxy import held, in_container  # only Linux can import them
+
+    picks_place = not (peer_ports and between == "peers")
+    to_node = _picked(place, between, "s") * (picks_place and direction != "from-node")
+    from_node = _picked(place, between, "d") * (picks_place and direction != "to-node")
+    of_peers = [f"{nft.LEASED} tcp {end}port {_listed(peer_ports)} goto hurt;" for end in "sd" if peer_ports]
+    arriving, leaving = to_node, from_node
+    if place.shared:  # both ends of a connection may be here
+        arriving = leaving = [*_spared(place), *to_node, *from_node, *of_peers]
+    # The queue cuts longer packets off, so the actor can't send them again. They are queued when they arrive.
+    too_long = f'oifname "lo" meta length > {MAX_COPY} return'
+    lines = [
+        nft.lease(in_container.LEASE),
+        *_sets(place.peers),
+        f" chain {CHAIN} {{ }}",
+        f" chain hurt {{ tcp flags & syn == 0 goto {CHAIN}; meta l4proto udp goto {CHAIN}; }}",
+        f" chain sent {{ {' '.join(leaving)} }}",
+        " chain arrives { type filter hook input priority 200;",
+        f'  iifname "lo" meta length <= {MAX_COPY} return; {" ".join(arriving)}',
+        " }",
+        *held.leaving(rank, [too_long, "goto sent"]),
+    ]
+    return "\n".join(lines)
 
 
 def _forward(place: Place, how: PacketDisturbance, seconds: float, shaper: Shaper) -> str:

@@ -1,4 +1,4 @@
-"""Partitions between nodes that share an address, whose packets look like those of their clients.
+"""Faults between nodes that share an address, whose packets look like those of their clients.
 
 The fault's actor asks the kernel which process has opened each TCP connection, and lists those between the nodes in the
 fault's table. A new connection waits in a packet queue for that answer. A listed one stays blocked after its process
@@ -11,7 +11,9 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from functools import cached_property, lru_cache
 
+from engine.drivers._kernel_rules import Place
 from engine.drivers._pids import callers_of
 from engine.errors import EngineError
 from engine.host import actor, listening, nft, packet_queue, ports, segments
@@ -26,6 +28,7 @@ from engine.target.disturbances import PacketDisturbance
 
 LOCAL, ANYWHERE = "local", "anywhere"  # in place of an address
 INTERVAL = 0.5  # seconds between two searches for restarted nodes and their connections
+MAX_KNOWN = 65_536  # sockets whose owner is remembered
 MAX_BATCH = 64  # packets to read in a row
 
 Listener = tuple[str, int]
@@ -90,6 +93,34 @@ def watched_ports(captured: Captured, how: PacketDisturbance) -> list[int]:
     return sorted({port for route in _routes(captured, how) for _, port in route.listeners})
 
 
+class Traffic:
+    """Chooses the packets that a fault in a queue hits: those of the node's clients, of its peers, or of all."""
+
+    def __init__(self, captured: Captured, place: Place, direction: str) -> None:
+        self._between, self._direction = captured["between"], direction
+        self._served = {(segments.packed(address), port) for address in place.own for port in place.ports}
+        self._routes = _routes(captured, {"direction": direction})
+        self._opener = lru_cache(MAX_KNOWN)(self._find_opener)
+        self.peer_ports = [] if self._between == "clients" else watched_ports(captured, {})
+        _follow(self._routes)
+
+    @cached_property
+    def _sockets(self) -> Sockets:
+        """Opened at the first packet, when the actor has entered the node's network."""
+        return Sockets()
+
+    def includes(self, ends: Ends) -> bool:
+        for opened in (ends, ends.reversed()):
+            if (socket := self._sockets.find(opened)) and (route := self._opener(opened, socket.inode)):
+                return self._between != "clients" and ends in route.blocked(opened)
+        is_request = ends[2:] in self._served and self._direction != "from-node"
+        is_response = ends[:2] in self._served and self._direction != "to-node"
+        return self._between != "peers" and (is_request or is_response)
+
+    def _find_opener(self, ends: Ends, inode: int) -> _Route | None:
+        return next((r for r in self._routes if inode and r.leads_to(ends) and r.caller.owned([inode])), None)
+
+
 class _Blocklist:
     """The sets of blocked connections in the table of `mark`."""
 
@@ -133,9 +164,7 @@ def block(
 ) -> None:
     """Keeps the table of `mark` in the network namespace at `place` up to date while `alive()`."""
     routes, watched = _routes(captured, how), watched_ports(captured, how)
-    for route in routes:
-        route.find_processes()
-    threading.Thread(target=_follow_restarts, args=[routes], daemon=True).start()
+    _follow(routes)
     enter_network(place)
     queue, blocklist = packet_queue.Queue(), _Blocklist(mark, routes)
     queue.attach(mark)
@@ -165,6 +194,12 @@ def detach(mark: str) -> None:
     if nft.marks().get(mark):
         with suppress(EngineError):  # the table has no queue, or is gone
             nft.order(f"flush chain inet {nft.table_of(mark)} {packet_queue.CHAIN}")
+
+
+def _follow(routes: Sequence[_Route]) -> None:
+    for route in routes:
+        route.find_processes()
+    threading.Thread(target=_follow_restarts, args=[routes], daemon=True).start()
 
 
 def _follow_restarts(routes: Sequence[_Route]) -> None:

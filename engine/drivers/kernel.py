@@ -2,28 +2,28 @@
 
 import contextlib
 import ipaddress
-import socket
 import time
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import ClassVar
 
-from engine.drivers import Driver, _peer_connections, control
+from engine.drivers import _peer_connections, control
 from engine.drivers._kernel_rules import SHAPED, Place, Shaper, connection_rules, rules
 from engine.drivers._pids import pids_of
+from engine.drivers._queued_packets import QUEUED, QueuedPackets, resolved
 from engine.errors import EngineError, Refused, Unreachable
-from engine.host import actor, networks, nft, packet_queue, processes, shaping
+from engine.host import actor, listening, networks, nft, packet_queue, processes, shaping
 from engine.host.managers import patroni
 from engine.target import Node, split_address
 from engine.target.capabilities import Captured, Effect, ReadBack, Shaping
-from engine.target.disturbances import PacketDisturbance
+from engine.target.disturbances import LinkDisturbance, PacketDisturbance
 from engine.text import join
 
 WEB_PORTS = (80, 443)  # other programs of a host call them too
 
 
 @dataclass(frozen=True)
-class Kernel(Driver):
+class Kernel(QueuedPackets):
     """Packet faults by kernel rules. Included with nodes whose process runs on this host."""
 
     chosen: ClassVar[bool] = False
@@ -31,7 +31,7 @@ class Kernel(Driver):
     beside: ClassVar[tuple[str, ...]] = ("process", "systemd", "docker", "lab", "pod")
 
     def why_not_offered(self, capability: type) -> str:
-        if why := networks.why_not_change() or nft.why_not_available():
+        if why := super().why_not_offered(capability):
             return why
         return _no_netem() if capability is Shaping and "netem" not in shaping.kinds() else ""
 
@@ -57,7 +57,7 @@ class Kernel(Driver):
         seen = {peer.name: _pids_or_none(peer) for peer in peers}
         theirs = {peer.name: _addresses(peer, seen[peer.name], namespace) for peer in peers}
         shared = networks.is_hosts(namespace) or any(_within(family, namespace) for family in seen.values())
-        own = _resolved(node) if shared else here
+        own = resolved(node) if shared else here
         alike = _alike(own, theirs) if shared else []
         redirected = [] if shared else [ports for _, *ports in networks.inside(place, nft.redirects)]
         captured = {
@@ -66,6 +66,7 @@ class Kernel(Driver):
             "name": node.name,
             "shared": shared,
             "mine": own,
+            "served": listening.addresses_at(_own_port(node), pids, here) if shared else [],
             "peers": theirs,
             "alike": _sharing(node.name, alike) if alike else "",
             "ports": networks.listening(pids, pids[0]) if shared else [],
@@ -90,6 +91,23 @@ class Kernel(Driver):
                 *(_peer_connections.member(peer, seen[peer.name], theirs[peer.name]) for peer in peers),
             ]
         return captured
+
+    def capture_queue(
+        self, node: Node, peers: Sequence[Node], between: str, how: LinkDisturbance
+    ) -> Captured | None:
+        """None where netem does the same, since that needs no process."""
+        if QUEUED.isdisjoint(how) or not packet_queue.available():
+            return None
+        captured = self.capture_packets(node, peers)
+        is_plain = not how.keys() & {"direction", "distribution"}
+        if is_plain and not captured["shared"] and "netem" in shaping.kinds():
+            return None
+        by_process = "members" in captured and between == "peers"
+        place = _place(captured, {"between": "all" if by_process else between})
+        if between == "clients" and not place.shared:  # spares the calls that the node makes
+            place = replace(place, ports=(*captured["bound"], *(to for _, to in captured["redirected"])))
+        kept = {key: captured[key] for key in ("name", "namespace", "members") if key in captured}
+        return {**kept, "between": between, "place": asdict(place)}
 
     def with_coordinators(self, node: Node, captured: Captured) -> Captured:
         """Their ports are cut at every address, since Patroni would turn to another member of etcd."""
@@ -236,6 +254,8 @@ def _refuse_shape(name: str, how: PacketDisturbance, shaped: bool) -> None:
             f"{name} shares its network with others, and all of them would be delayed.",
             "Give it a network namespace of its own, or an upstream address for the link proxy.",
         )
+    if shaped and how.get("direction", "both") != "both":
+        raise Refused("This kernel can't delay one direction alone.", "Remove `direction`.")
     if how.get("distribution", "uniform") != "uniform" and how.get("jitter"):
         raise Refused("The kernel varies a delay uniformly only.", "Leave the distribution out.")
     if shaped and "htb" not in shaping.kinds():
@@ -270,16 +290,8 @@ def _addresses(peer: Node, pids: list[int], shared: int) -> list[str]:
     """The addresses from which the peer sends: all of its own network namespace, else that of its address."""
     with contextlib.suppress(EngineError):  # the peer has just ended: use its address
         if pids and networks.number(pids[0]) not in (networks.number(), shared):
-            return networks.addresses(f"/proc/{pids[0]}/ns/net") or _resolved(peer)
-    return _resolved(peer)
-
-
-def _resolved(node: Node) -> list[str]:
-    host, _ = split_address(node.upstream or node.address)
-    try:
-        return sorted({str(info[4][0]) for info in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)})
-    except OSError as error:
-        raise Unreachable(f"The address of {node.name}, {host}, is not known: {error.strerror}.") from None
+            return networks.addresses(f"/proc/{pids[0]}/ns/net") or resolved(peer)
+    return resolved(peer)
 
 
 def _alike(own: list[str], peers: dict[str, list[str]]) -> list[str]:
@@ -328,6 +340,8 @@ def _place(captured: Captured, how: PacketDisturbance) -> Place:
     known = sorted({*captured.get("theirs", ()), *captured["ports"]})
     if asked:
         ports, known = [p for p in asked if p in (captured["port"], *captured["bound"])], list(asked)
+    if alike or between == "clients":  # clients may know another of its addresses, as ::1 for localhost
+        own = sorted({*own, *captured.get("served", ())})
     return Place(
         peers=peers,
         own=tuple(own),

@@ -12,9 +12,9 @@ from engine.drivers._calls_in_kernel import InKernel, why_no_kernel
 from engine.drivers._calls_on_links import OnLinks
 from engine.drivers._calls_under_exec import UnderExec, place_of
 from engine.drivers._pids import callers_of, pids_of
-from engine.errors import EngineError, Refused, Unreachable
-from engine.host import seccomp
-from engine.installation import ENGINE
+from engine.errors import EngineError, Fix, Refused, Unreachable
+from engine.host import networks, packet_queue, seccomp
+from engine.installation import ENGINE, exec_prefix
 from engine.json_object import Json
 from engine.target import Node
 from engine.target.capabilities import Calls, Captured, Effect, ReadBack
@@ -72,12 +72,17 @@ class Outgoing(Driver):
         for name, way in WAYS.items():
             if (captured := way.capture(node, pids, to, hows)) is not None:
                 return {**captured, "way": name, "name": node.name, "to": to.name}
-        kernel = "Or run chaosboard as root." if os.geteuid() else f"As root: {why_no_kernel()}"
-        raise Refused(
-            f"Can't reach the calls from {node.name} to {to.name}: they pass no link.",
-            f"Start {node.name} with `{ENGINE} exec -- COMMAND`, or point it at a link: "
-            f"a node of {to.name} with an upstream address. {kernel}",
-        )
+        problem = f"Can't reach the calls from {node.name} to {to.name}"
+        takes_exec = node.control in ("process", "systemd", "linked") and not networks.elsewhere(pids[0])
+        needs_kernel = any(how.keys() & {"answer", "fail_lookups", "duplicate", "reorder"} for how in hows)
+        if takes_exec and not needs_kernel and not seccomp.why_not_available():
+            raise Refused(
+                f"{problem}{' without root' if os.geteuid() else ''}.",
+                f"Restart {node.name} with `{ENGINE} exec --` in front of its command.",
+                fix=Fix("exec", exec_prefix(), to=to.name),
+            )
+        of_host = packet_queue.refusal() or Refused("")
+        raise Refused(f"{problem}. {of_host.message}", of_host.remedy, fix=of_host.fix)
 
     def ways_here(self) -> dict[str, str]:
         """The nodes whose calls can be reached, each with why not on this host, or ""."""

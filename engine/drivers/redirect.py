@@ -1,13 +1,15 @@
 """Connections to a container, led through a link proxy of their own by the kernel, in the container's network."""
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import ClassVar, TypeVar
 
 from engine import proxy, state
-from engine.drivers import Driver, control
+from engine.drivers import control
+from engine.drivers._queued_packets import QUEUED, QueuedPackets
+from engine.drivers.kernel import Kernel
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import actor, networks, nft, packet_queue, processes
 from engine.target import Node, split_address
@@ -19,27 +21,27 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True)
-class Redirect(Driver):
+class Redirect(QueuedPackets):
     """A link proxy in the network of a container. Included with containers that run on this host."""
 
     chosen: ClassVar[bool] = False
     shows_effect: ClassVar[bool] = True
     beside: ClassVar[tuple[str, ...]] = ("docker", "pod")
 
-    def why_not_offered(self, capability: type) -> str:
-        return networks.why_not_change() or nft.why_not_available()
-
     def why_not_inject(self, node: Node) -> str:
         own = control(node)
         if own is None or (why := own.why_not_inject(node)):
             return why if own else "Nothing controls it."
         try:
-            self.capture_redirect(node)
+            if not _is_in_host_network(node):  # there it depends on the fault
+                self.capture_redirect(node)
         except EngineError as error:
             return str(error)
         return ""
 
     def why_not_disturb(self, node: Node, how: LinkDisturbance) -> str:
+        if QUEUED.isdisjoint(how) and _is_in_host_network(node):
+            return str(_sharing(node))
         return "" if node.protocol == "tcp" else f"{node.name} is reached by UDP; only TCP can be redirected."
 
     def victim(self, node: Node) -> str:
@@ -54,10 +56,7 @@ class Redirect(Driver):
             )
         namespace = networks.number(pids[0])
         if networks.is_hosts(namespace):
-            raise Refused(
-                f"{node.name} shares the network of its host, so its connections can't be redirected.",
-                "Give it an upstream address for the link proxy.",
-            )
+            raise _sharing(node)
         networks.inside(f"/proc/{pids[0]}/ns/net", nft.refuse_unreadable)
         port = _port(node, networks.listening(pids, pids[0]))
         if port in networks.lifelines(pids[0]):
@@ -74,6 +73,11 @@ class Redirect(Driver):
             "port": port,
             "upstream": f"[{inside}]:{port}" if ":" in inside else f"{inside}:{port}",
         }
+
+    def capture_queue(
+        self, node: Node, peers: Sequence[Node], between: str, how: LinkDisturbance
+    ) -> Captured | None:
+        return Kernel().capture_queue(node, peers, between, how) if _is_in_host_network(node) else None
 
     def standing(self, captured: Captured) -> str:
         """The mark of the redirect that stands in front of this port for a whole run; "" where none does."""
@@ -116,15 +120,12 @@ class Redirect(Driver):
         _call(captured["through"], {"do": "disturb", "mark": mark, "how": how, "until": until})
 
     def redirect_effect(self, captured: Captured, mark: str) -> Effect:
-        through = captured.get("through")
+        if not (through := captured.get("through")):
+            return self.queue_effect(captured, mark)
         try:
-            answer = _call(through or mark, {"do": "read", "count": True})
+            return proxy.effect(_call(through, {"do": "read", "count": True}), mark)
         except proxy.Gone:
             return Effect(False)
-        effect = proxy.effect(answer, mark)
-        if through or networks.path(captured["namespace"], but=[answer["pid"]]):
-            return effect
-        return replace(effect, holds=False)  # the container has ended, and only the actor keeps its network
 
     def unredirect(self, captured: Captured, mark: str) -> None:
         from engine.proxy import in_container
@@ -189,6 +190,19 @@ def _call(mark: str, order: proxy.Order) -> proxy.Answer:
 def _pids(node: Node) -> list[int]:
     own = control(node)
     return own.pids(node) if isinstance(own, Pids) else []
+
+
+def _is_in_host_network(node: Node) -> bool:
+    with suppress(EngineError):  # `capture_redirect` tells of a node that is down
+        return any(networks.is_hosts(networks.number(pid)) for pid in _pids(node)[:1])
+    return False
+
+
+def _sharing(node: Node) -> Refused:
+    return Refused(
+        f"{node.name} shares the network of its host, so its connections can't be redirected.",
+        "Inject the fault into another service's calls to it.",
+    )
 
 
 def _place(captured: Captured) -> str:

@@ -55,6 +55,7 @@ class Fault(ABC):
     outlasts: ClassVar[bool] = (
         False  # with `during`: captured before the outer fault, and rolled back after it
     )
+    keeps_duration: ClassVar[bool] = False  # after an injection that is Delayed, it ends that much later
     setup: ClassVar[float] = 0.0  # seconds that an injection may take, which are no part of the duration
 
     @classmethod

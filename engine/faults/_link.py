@@ -8,6 +8,7 @@ With `to`, the fault is on the calls that the node makes, and `captured["calls"]
 """
 
 import os
+import time
 from abc import abstractmethod
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -25,11 +26,13 @@ from engine.target.capabilities import (
     Captured,
     CountsLink,
     CountsPackets,
+    Delayed,
     Effect,
     Either,
     Needs,
     Network,
     Packets,
+    Queueing,
     ReadBack,
     Redirect,
     Shaping,
@@ -40,6 +43,7 @@ from engine.target.disturbances import LinkDisturbance, PacketDisturbance
 from engine.text import join
 
 BETWEEN = ("clients", "peers", "all")
+_TURNED = {"to-node": "from-node", "from-node": "to-node"}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -77,6 +81,12 @@ class _LinkFault(Fault):
         """Where the affected traffic goes: `to n1`, or `from n1 to db`."""
         to = self.destination
         return f"from {join(nodes)} to {to.name}" if to else f"to {join(nodes)}"
+
+    def _directed(self, how: LinkDisturbance, direction: str) -> LinkDisturbance:
+        """The node of a link is the one that is called, so `to` turns the direction."""
+        return (
+            how if direction == "both" else {**how, "direction": _TURNED[direction] if self.to else direction}
+        )
 
     @abstractmethod
     def how(self) -> LinkDisturbance:
@@ -183,7 +193,7 @@ class _PacketFault(_LinkFault):
 
     between: str = param(
         "clients",
-        help="Affected traffic: clients, peers (other nodes of the service) or all. Peers need packet faults (kernel or lab).",
+        help="Affected traffic: clients, peers (other nodes of the service) or all.",
         choices=BETWEEN,
     )
     needs: ClassVar[Needs] = Either((Network, Packets))
@@ -272,9 +282,66 @@ class _PacketFault(_LinkFault):
 
 @dataclass(frozen=True)
 class _ShapingFault(_PacketFault):
-    needs: ClassVar[Needs] = Either((Network, Shaping))
+    """A fault that a packet queue can inject where netem can't: `captured["queue"]` is there in that case."""
 
+    needs: ClassVar[Needs] = Either((Network, Shaping, Queueing))
+    keeps_duration: ClassVar[bool] = True
 
-@dataclass(frozen=True)
-class _RedirectableFault(_ShapingFault):
-    needs: ClassVar[Needs] = Either((Network, Shaping, Redirect))
+    def required(self) -> Needs:
+        return super().required() if self.between == "clients" else Either((Shaping, (Packets, Queueing)))
+
+    def announced(self, target: Target) -> str:
+        is_partial = any(not (node.control or node.upstream) for node in self.candidates(target))
+        return super().announced(target) + ", for calls from this host" * (is_partial and not self.to)
+
+    def rehearse(self, target: Target) -> None:
+        super().rehearse(target)
+        for node in self.candidates(target) if self.between != "peers" else ():
+            self._capture_queue(driver_for(node, self.required())[1], node, ())
+
+    def _capture_queue(self, driver: Driver, node: Node, peers: Sequence[Node]) -> Captured | None:
+        return (
+            driver.capture_queue(node, peers, self.between, self.how())
+            if isinstance(driver, Queueing)
+            else None
+        )
+
+    def capture_among(self, driver: Any, node: Node, peers: Sequence[Node]) -> Captured:
+        queue = self._capture_queue(driver, node, peers)
+        return {"queue": queue} if queue else super().capture_among(driver, node, peers)
+
+    def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> str | None:
+        if "queue" not in captured:
+            return super().inject(driver, node, captured, mark, until)
+        began = time.monotonic()
+        actor.start(mark)
+        return Delayed.by(time.monotonic() - began)
+
+    def act(self, driver: Any, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
+        if "queue" not in captured:
+            return super().act(driver, node, captured, alive)
+        driver.queue_packets(captured["queue"], self.how(), alive)
+
+    def measures_effect(self, driver: Driver, node: Node) -> bool:
+        return driver.offers(Queueing) or super().measures_effect(driver, node)
+
+    def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
+        if "queue" not in captured:
+            return super().effect(driver, node, captured, mark)
+        effect: Effect = driver.queue_effect(captured["queue"], mark)
+        return effect
+
+    def prolong(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
+        if "queue" not in captured:  # else its actor reads the new end from the undo record
+            super().prolong(driver, node, captured, mark, until)
+
+    def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
+        if "queue" not in captured:
+            return super().heal(driver, node, captured, mark)
+        driver.unqueue(captured["queue"], mark)
+
+    def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
+        if "queue" not in captured:
+            return super().read_back(driver, node, captured, mark)
+        answer: ReadBack = driver.unqueued(captured["queue"], mark)
+        return answer

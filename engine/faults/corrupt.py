@@ -1,20 +1,24 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
 from engine import units
-from engine.faults._link import _RedirectableFault
+from engine.faults._link import _PacketFault
 from engine.parameters import param
+from engine.target.capabilities import Either, Needs, Network, Redirect, Shaping
 from engine.target.disturbances import LinkDisturbance, PacketDisturbance
 from engine.text import join
 
 
 @dataclass(frozen=True)
-class Corrupt(_RedirectableFault):
+class Corrupt(_PacketFault):
     """Flip bits in the traffic between clients and the node."""
 
     title = "Corrupted traffic"
 
     share: float = param(0.01, unit="share", help="Share of corrupted chunks.", most=1.0)
+
+    needs: ClassVar[Needs] = Either((Network, Shaping, Redirect))
 
     def line(self, nodes: Sequence[str]) -> str:
         if self.to or self.between != "clients":

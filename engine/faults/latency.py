@@ -1,18 +1,20 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
 from engine import units
-from engine.faults._link import _RedirectableFault
+from engine.faults._link import _ShapingFault
 from engine.parameters import param
+from engine.target.capabilities import Either, Needs, Network, Queueing, Redirect, Shaping
 from engine.target.disturbances import LinkDisturbance, PacketDisturbance
 from engine.text import join
 
 
 @dataclass(frozen=True)
-class Latency(_RedirectableFault):
+class Latency(_ShapingFault):
     """Add network latency between a node and its clients or peers."""
 
-    delay: float = param(0.1, unit="duration", help="Delay added in each direction.", most=60.0)
+    delay: float = param(0.1, unit="duration", help="Delay added in each delayed direction.", most=60.0)
     jitter: float = param(0.0, unit="duration", help="Jitter (±).", most=60.0)
 
     distribution: str = param(
@@ -20,18 +22,39 @@ class Latency(_RedirectableFault):
         help="Distribution of the jitter: uniform, normal or pareto (long tail).",
         choices=("uniform", "normal", "pareto"),
     )
+    direction: str = param(
+        "both",
+        help="Delayed direction. With both, a round trip gets the delay twice.",
+        choices=("both", "to-node", "from-node"),
+    )
+
+    needs: ClassVar[Needs] = Either((Network, Shaping, Redirect, Queueing))
 
     def line(self, nodes: Sequence[str]) -> str:
         shape = "" if self.distribution == "uniform" else f" ({self.distribution})"
         jitter = f" ± {units.show(self.jitter, 'duration')}{shape}" if self.jitter else ""
-        whom = join(nodes) if self.between == "clients" else f"what passes {self.whose(join(nodes))}"
+        twice = " each way" if self.direction == "both" else ""
+        return f"delay {self._traffic(nodes)} by {units.show(self.delay, 'duration')}{jitter}{twice}"
+
+    def _traffic(self, nodes: Sequence[str]) -> str:
+        names = join(nodes)
         if self.to:
-            whom = f"calls {self.whom(nodes)}"
-        return f"delay {whom} by {units.show(self.delay, 'duration')}{jitter} each way"
+            return f"calls {self.whom(nodes)}"
+        if self.direction == "both":
+            return names if self.between == "clients" else f"what passes {self.whose(names)}"
+        if self.between == "clients":
+            return f"requests to {names}" if self.direction == "to-node" else f"responses of {names}"
+        kind = "peer traffic" if self.between == "peers" else "all traffic"
+        return f"{kind} {self.direction.removesuffix('-node')} {names}"
 
     def how(self) -> LinkDisturbance:
-        how: LinkDisturbance = {"delay": self.delay, "jitter": self.jitter}
+        how = self._directed({"delay": self.delay, "jitter": self.jitter}, self.direction)
         return how if self.distribution == "uniform" else {**how, "distribution": self.distribution}
 
     def packets(self) -> PacketDisturbance:
-        return {"latency": self.delay, "jitter": self.jitter, "distribution": self.distribution}
+        how: PacketDisturbance = {
+            "latency": self.delay,
+            "jitter": self.jitter,
+            "distribution": self.distribution,
+        }
+        return how if self.direction == "both" else {**how, "direction": self.direction}

@@ -38,7 +38,6 @@ _CALL_LINES = {
     "from-node": "block traffic from {} to {}",
 }
 _WHOM = {"clients": "clients", "peers": "the other nodes", "all": "all others"}
-_TURNED = {"to-node": "from-node", "from-node": "to-node"}
 ANSWERS = {"silence": "", "reset": ", answered by a reset", "unreachable": ", answered as unreachable"}
 MAX_EXACT = 12  # nodes up to which the largest whole group is found by trying all groups
 
@@ -110,9 +109,7 @@ class Partition(_PacketFault):
         return _LINES[self.direction].format(node.name, whom) + self.narrowed()
 
     def how(self) -> LinkDisturbance:
-        how: LinkDisturbance = {"cut": True}
-        if self.direction != "both":  # the node of a link is the one that is called
-            how["direction"] = _TURNED[self.direction] if self.to else self.direction
+        how = self._directed({"cut": True}, self.direction)
         return {**how, "answer": self.answer} if self.to and self.filters else how
 
     def packets(self) -> PacketDisturbance:

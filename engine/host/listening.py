@@ -87,6 +87,15 @@ def address_of(endpoint: str) -> str:
     return reached(host, port)
 
 
+def addresses_at(port: int, pids: list[int], devices: list[str]) -> list[str]:
+    """The addresses at which the processes listen on `port`. `devices` are the addresses of their network."""
+    endpoints = map(_decoded, ports.held_by(pids, ports.endpoints(pids[0], ports.TCP)))
+    hosts = {host.removeprefix("::ffff:") for own, host in endpoints if own == port}
+    if hosts & EVERYWHERE.keys():  # a socket on :: takes IPv4 too
+        hosts |= {host for host in ("127.0.0.1", "::1", *devices) if "::" in hosts or ":" not in host}
+    return sorted(hosts - EVERYWHERE.keys())
+
+
 def _decoded(endpoint: str) -> tuple[int, str]:
     """Port and host of `tcp 0100007F:1F90`: the kernel writes an address as words of the host's byte order."""
     table, _, address = endpoint.partition(" ")

@@ -3,6 +3,7 @@
 import contextlib
 import ipaddress
 import os
+import shutil
 import socket
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -10,8 +11,9 @@ from typing import TypeVar
 
 import psutil
 
-from engine.errors import EngineError, Refused, Unreachable
-from engine.host import _snapshot, container_flags, ports, processes, standing
+from engine import installation, state
+from engine.errors import EngineError, Fix, Refused, Unreachable
+from engine.host import _snapshot, container_flags, nft, ports, processes, standing
 from engine.host.namespaces import enter_network, in_thread
 from engine.state import CONTAINER, PART
 
@@ -111,13 +113,30 @@ def inside(place: str, work: Callable[[], T]) -> T:
 
 def why_not_change() -> str:
     """Why nothing can be changed in the networks of this host; "" where it can be tried."""
+    return str(_missing_rights() or "")
+
+
+def refusal() -> Refused | None:
+    """What this host lacks for rules in the kernel, with the one remedy; None for nothing."""
+    if missing := _missing_rights():
+        return missing
+    if nft.why_not_available():
+        fix = Fix("install", "apt-get install libnftables1") if shutil.which("apt-get") else None
+        return Refused("Network faults need libnftables.", "Install the package of nftables.", fix=fix)
+    return None
+
+
+def _missing_rights() -> Refused | None:
     if not Path("/proc/self/ns/net").exists():
-        return "this host has no network namespaces to work in: it is not Linux."
+        return Refused("This fault needs Linux.", "Put chaosboard's link proxy in front of the node instead.")
     if remedy := container_flags.remedy(container_flags.NETWORK):
-        return f"network faults need more rights. {remedy}"
-    if not standing.holds(_NET_ADMIN):
-        return f"chaosboard may not change the network here (CAP_NET_ADMIN). {REMEDY}"
-    return ""
+        return Refused("Network faults need more rights.", remedy)
+    if standing.holds(_NET_ADMIN):
+        return None
+    if os.geteuid() == 0:
+        return Refused("Network faults need more rights.", "Give chaosboard the capability NET_ADMIN.")
+    fix = Fix("root", installation.up_as_root(state.root()))
+    return Refused("Network faults need root.", "Run chaosboard as root.", fix=fix)
 
 
 @_snapshot.once

@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterator
 from functools import cache
 from typing import NamedTuple
 
-from engine.errors import EngineError
-from engine.host import namespaces, netlink, nft
+from engine.errors import EngineError, Fix, Refused
+from engine.host import namespaces, netlink, networks, nft
 from engine.host.netlink import ACK, NESTED, attribute, message
 
 CHAIN = "queued"  # an empty chain of a table, which `Queue.attach` connects to the queue
@@ -134,6 +134,17 @@ def received(kernel: socket.socket, wanted: int, most: int) -> Iterator[dict[int
 
 def about(family: int, resource: int) -> bytes:
     return struct.pack("!BxH", family, resource)
+
+
+def refusal() -> Refused | None:
+    """As `networks.refusal`, for rules with a queue."""
+    if (refused := networks.refusal()) or available():
+        return refused
+    return Refused(
+        "This kernel has no packet queues.",
+        "Load the module nft_queue, and restart chaosboard.",
+        fix=Fix("install", "modprobe -a nfnetlink_queue nft_queue"),
+    )
 
 
 @cache

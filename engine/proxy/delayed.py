@@ -1,18 +1,21 @@
-"""Delays the TCP packets of one port of a container where the kernel has no netem. No connection is reset."""
+"""Delays, duplicates or reorders the packets that rules send to a queue. It needs no netem, and resets no connection."""
 
+import random
 import zlib
 from collections.abc import Callable
 
 from engine.clock import NS
-from engine.host import nft, packet_queue
+from engine.host import nft, packet_queue, segments
 from engine.host.namespaces import enter_network
 from engine.host.packet_queue import CHAIN, Packet
+from engine.host.segments import Ends
+from engine.host.watchdog import Watchdog
 from engine.proxy import Answer, Order, distributions, in_container
 from engine.proxy.held import MAX_HELD as MAX_HELD
 from engine.proxy.held import RANKS as RANKS
 from engine.proxy.held import RESENT as RESENT
 from engine.proxy.held import Held, leaving
-from engine.proxy.in_container import LEASE
+from engine.proxy.in_container import LEASE, MAX_HANG
 from engine.proxy.loop import Loop
 from engine.target.disturbances import LinkDisturbance
 
@@ -29,57 +32,88 @@ def serve(
     ready: Callable[[], None],
 ) -> None:
     """Moves this process into the network namespace at `place`, and delays the packets of `port` while `alive()`."""
+    serve_table(place, rules(port, rank(mark), how.get("direction", "both")), mark, how, alive, ready)
+
+
+def serve_table(
+    place: str,
+    table: str,
+    mark: str,
+    how: LinkDisturbance,
+    alive: Callable[[], bool],
+    ready: Callable[[], None],
+    *,
+    includes: Callable[[Ends], bool] | None = None,
+) -> None:
+    """As `serve`, for the packets that the rules of `table` queue. `includes` chooses among those of TCP."""
     enter_network(place)
     loop = Loop()
-    delay = _Delay(loop, mark, how)
-    nft.make(mark, {"inet": rules(port, _rank(mark))})
+    delay = _Delay(loop, mark, how, includes)
+    nft.make(mark, {"inet": table})
     delay.queue.attach(mark)
     loop.priority.update(delay, True)
     in_container.run(loop, mark, delay, alive, ready)
 
 
-def _rank(mark: str) -> int:
+def rank(mark: str) -> int:
     return zlib.crc32(mark.encode()) % RANKS
 
 
-def rules(port: int, rank: int) -> str:
+def rules(port: int, rank: int, direction: str = "both") -> str:
     """The body of the nftables table. As through a link proxy, connecting takes no longer."""
     meant = f"{nft.LEASED} tcp flags & syn == 0"
+    requests = [f'  iifname != "lo" {meant} tcp dport {port} goto {CHAIN};'] * (direction != "from-node")
+    responses = [f'oifname != "lo" {meant} tcp sport {port} goto {CHAIN}'] * (direction != "to-node")
     return "\n".join(
         (
             nft.lease(LEASE),
             f" chain {CHAIN} {{ }}",
             " chain arrives { type filter hook prerouting priority -310;",
-            f'  iifname != "lo" {meant} tcp dport {port} goto {CHAIN};',
+            *requests,
             " }",
-            *leaving(rank, [f'oifname != "lo" {meant} tcp sport {port} goto {CHAIN}']),
+            *leaving(rank, responses),
         )
     )
 
 
 class _Delay:
-    def __init__(self, loop: Loop, mark: str, how: LinkDisturbance) -> None:
+    def __init__(
+        self, loop: Loop, mark: str, how: LinkDisturbance, includes: Callable[[Ends], bool] | None
+    ) -> None:
         self.queue = packet_queue.Queue()
-        self._loop = loop
-        self._mark = mark
-        self._delay, self._jitter = how["delay"], how.get("jitter", 0.0)
+        self._loop, self._mark, self._how, self._includes = loop, mark, how, includes
+        self._delay, self._jitter = how.get("delay", 0.0), how.get("jitter", 0.0)
         self._draw = distributions.DISTRIBUTIONS[how.get("distribution", "uniform")]
-        self._held = Held(loop, self.queue, _rank(mark))
+        self._held = Held(loop, self.queue, rank(mark))
+        self._session = nft.Session()  # closing one waits for the kernel, and packets would wait meanwhile
+        self._watchdog = Watchdog()
+        self._watchdog.feed(MAX_HANG)
         self._hits = 0
         self._active = True
         loop.watch(self.queue.socket.fileno(), self._receive, _READABLE)
 
     def _receive(self, mask: int) -> None:
         for packet in self.queue.receive(MAX_BATCH):
-            if self._active:
-                self._hold(packet)
-            else:
+            segment = segments.read(packet.data)
+            if not self._active or (segment and self._includes and not self._includes(segment.ends)):
                 self.queue.accept(packet)
+            elif segment:
+                self._disturb(packet, segment.ends)
+            else:  # a datagram waits in the kernel, since a raw socket would not fragment it
+                self._disturb(packet._replace(leaves=False), packet.id)
 
-    def _hold(self, packet: Packet) -> None:
+    def _disturb(self, packet: Packet, flow: object) -> None:
         delay = max(0.0, self._draw(self._delay, self._jitter)) if self._jitter else self._delay
-        self._hits += delay > 0
-        self._held.hold(packet, self._loop.now + int(delay * NS), _flow(packet.data))
+        if random.random() < self._how.get("reorder", 0.0):
+            delay, flow = self._how["behind"], packet.id
+        if random.random() < self._how.get("duplicate", 0.0) and len(packet.data) < packet_queue.MAX_COPY:
+            self._hits += 1
+            self._held.sender.send(packet.data)
+        if delay or self._jitter:
+            self._hits += delay > 0
+            self._held.hold(packet, self._loop.now + int(delay * NS), flow)
+        else:
+            self.queue.accept(packet)
 
     def answer(self, order: Order) -> Answer:
         if order["do"] == "clear":
@@ -88,21 +122,14 @@ class _Delay:
         return {"marks": marks, "hits": dict.fromkeys(marks, (self._hits, "packet"))}
 
     def renew(self) -> None:
+        self._watchdog.feed(MAX_HANG)
         if self._active:
-            nft.renew(self._mark, LEASE)
+            self._session.order(nft.renewal(self._mark, LEASE))
 
     def stop(self) -> None:
         """Passes on what is held: it would be lost with this process."""
         self._active = False
+        self._held.release()  # first, so that no later packet overtakes them
         self.queue.detach(self._mark)
-        self._held.release()
         for packet in self.queue.receive(packet_queue.MAX_PACKETS):
             self.queue.accept(packet)
-
-
-def _flow(data: bytes) -> bytes:
-    """The addresses and ports of a packet."""
-    if data[0] >> 4 == 6:
-        return data[8:44]
-    start = (data[0] & 0xF) * 4
-    return data[12:20] + data[start : start + 4]

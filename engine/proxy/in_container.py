@@ -22,6 +22,9 @@ from engine.wire import json_line
 
 LEASE = 5  # seconds for which the rules in the kernel work without a renewal
 RENEW_INTERVAL = 0.5  # seconds
+# Seconds after which a process that hangs is killed: only then does the kernel let go of the packets in its queue.
+# It is longer than the lease, so that a run outlives a stall of the machine.
+MAX_HANG = 20
 
 
 class Work(Protocol):

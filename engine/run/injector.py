@@ -28,6 +28,7 @@ from engine.undo import Healed, UndoRecord, warden
 
 UNFINISHED = ("injecting", "active", "healing")
 LOOK_INTERVAL = 0.5  # seconds between two checks of the undo records and the warden
+MAX_MADE_UP = undo.LEASE / 2  # seconds; an undo record outlasts its fault by one lease
 LEADER_TIMEOUT = 30.0  # seconds for the election that an earlier fault has caused
 
 
@@ -462,7 +463,9 @@ class Injector:
             return
         errors = [e for f in window.work if (e := f.exception())]
         if not errors:
-            window.begin_later(_delay(window.work))
+            window.begin_later(delay := _delay(window.work))
+            if window.step.fault.keeps_duration and not window.step.rhythm:
+                window.ends += int(min(delay, MAX_MADE_UP) * 1e9)
             if window.step.fault.setup and not window.step.fault.sequential:
                 window.records = [f.result() for f in window.work]
                 window.ends = now_ns() + int(window.seconds * 1e9)

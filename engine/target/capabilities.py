@@ -274,6 +274,23 @@ class Shaping(Protocol):
 
 
 @runtime_checkable
+class Queueing(Protocol):
+    """Delay, duplicate or reorder the packets of a node in a queue. `between` is as in PacketDisturbance.
+
+    `capture_queue` returns None where the driver has a better way. `queue_packets` works as long as `alive()`, in a
+    process of its own that may be killed.
+    """
+
+    def capture_queue(
+        self, node: Node, peers: Sequence[Node], between: str, how: LinkDisturbance
+    ) -> Captured | None: ...
+    def queue_packets(self, captured: Captured, how: LinkDisturbance, alive: Callable[[], bool]) -> None: ...
+    def queue_effect(self, captured: Captured, mark: str) -> Effect: ...
+    def unqueue(self, captured: Captured, mark: str) -> None: ...
+    def unqueued(self, captured: Captured, mark: str) -> ReadBack: ...
+
+
+@runtime_checkable
 class Filter(Protocol):
     """As Packets, and a cut may be of single ports, or answer the sender: {"cut": True, "ports": [2380], "answer": "reset"}.
 

@@ -16,6 +16,7 @@ from engine.host import host_names, networks, processes
 from engine.host.segments import packed
 from engine.host.watchdog import Watchdog
 from engine.proxy import in_container
+from engine.proxy.in_container import MAX_HANG as MAX_HANG
 from engine.proxy.outgoing.addresses import Addresses
 from engine.proxy.outgoing.caller import Caller
 from engine.proxy.outgoing.work import Work
@@ -28,9 +29,6 @@ LOOKUP_INTERVAL = 5.0  # seconds between two lookups of the host names
 RESET_TIMEOUT = 5.0  # seconds for open connections to be reset
 ENTER_TRIES = 10  # to begin in the new network of a node
 ENTER_INTERVAL = 0.5  # seconds between them
-# Seconds after which a process that hangs is killed: only then does the kernel let go of the packets in its queue.
-# It is longer than the lease, so that a run outlives a stall of the machine.
-MAX_HANG = 20
 SWITCH_INTERVAL = 0.0005  # seconds for which another thread may keep packets waiting
 
 

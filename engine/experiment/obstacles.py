@@ -1,0 +1,83 @@
+"""Whether a fault would work on a service now, and if not, the one remedy that works on this host."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from engine.drivers import driver_for
+from engine.errors import BadInput, EngineError, Fix, Refused
+from engine.experiment import Step
+from engine.faults import REGISTRY as FAULTS
+from engine.faults._link import _LinkFault
+from engine.host import _snapshot
+from engine.json_object import Json
+from engine.parameters import build
+from engine.target import Target, blast_radius
+
+
+@dataclass(frozen=True)
+class Obstacle:
+    message: str
+    remedy: str = ""
+    fix: Fix | None = None
+
+
+def find(
+    fault: str, parameters: Json, service: Target, others: Sequence[Target] = (), *, look: bool = True
+) -> Obstacle | None:
+    """Makes the checks of a run's preflight, and changes nothing. Without `look`, it asks no node.
+
+    `others` are the services that call this one, and those that it calls.
+    """
+    try:
+        step = Step(kind=fault, fault=build(FAULTS.get(fault), parameters, fault), at=0.0, duration=0.0)
+    except BadInput as error:
+        return Obstacle(error.problems[0].message)
+    if (to := step.fault.destination) and to.is_service:
+        step = replace(step, destination=next((s for s in (service, *others) if s.name == to.name), None))
+    with _snapshot.taken():
+        obstacle = _check(step, service, look=look)
+        if obstacle and look and step.fault.why_not_supported(service):
+            return _through_caller(obstacle, step, service, others)
+    return obstacle
+
+
+def _check(step: Step, service: Target, *, look: bool) -> Obstacle | None:
+    try:
+        if not service.nodes:
+            raise Refused(f"No node of {service.name} was found.", "Start the service.")
+        for node in step.fault.candidates(service):
+            driver_for(node, step.fault.required())
+        if why := blast_radius.why_not_at_once(step.fault.max_nodes(service), service):
+            raise Refused(why, "Choose fewer nodes.")
+        if look:
+            step.rehearse(service)
+    except EngineError as error:
+        fix = error.fix and replace(error.fix, service=service.name)
+        remedy = _restart(service) + "." if fix and fix.kind == "exec" else error.remedy
+        return Obstacle(error.message, remedy, fix)
+    return None
+
+
+def _through_caller(obstacle: Obstacle, step: Step, service: Target, others: Sequence[Target]) -> Obstacle:
+    """Offers the same fault on the calls to the service, where that works now or needs only `exec`."""
+    fault = step.fault
+    if not isinstance(fault, _LinkFault) or fault.to:
+        return obstacle
+    try:
+        on_calls = replace(step, fault=replace(fault, nodes=["all"], to=service.name), destination=service)
+    except ValueError:  # it is on the traffic between nodes
+        return obstacle
+    offers = []
+    for caller in (other for other in others if service.name in other.depends_on):
+        if (found := _check(on_calls, caller, look=True)) is None:
+            remedy = f"Choose the calls from {caller.name} to {service.name} instead."
+            return Obstacle(obstacle.message, remedy, Fix("calls", service=caller.name, to=service.name))
+        if found.fix and found.fix.kind == "exec":
+            remedy = f"{_restart(caller)}, then choose its calls to {service.name}."
+            offers.append(Obstacle(obstacle.message, remedy, found.fix))
+    return offers[0] if offers else obstacle
+
+
+def _restart(service: Target) -> str:
+    nodes = f"each node of {service.name}" if len(service.nodes) > 1 else service.name
+    return f"Restart {nodes} with chaosboard exec in front of its command"
