@@ -175,6 +175,9 @@ def _bar(story: Story, op: StoryOperation, row: int, scale: _Scale, anchors: dic
 def times(op: StoryOperation) -> str:
     """From when to when an operation lasted, in words."""
     digits = 6 if op.end is None or op.end - op.start < 0.001 else 4
+    if op.start < 0:  # the clients of a run begin before its second 0
+        took = ", never answered" if op.end is None else f" ({seconds(op.end - op.start)})"
+        return f"{-op.start:.{digits}f} s before the start{took}"
     start = f"{op.start:.{digits}f}"
     if op.end is None:
         return f"from {start} s, never answered"
@@ -215,4 +218,4 @@ def tick(time: float, step: float) -> str:
     else:
         unit, factor = "s", 1.0
     digits = next((d for d in range(7) if step * factor >= 0.999 * 10.0**-d), 7)
-    return f"{time * factor:,.{digits}f} {unit}"
+    return f"{abs(time) * factor:,.{digits}f} {unit}{' before' if time < -step / 2 else ''}"

@@ -38,7 +38,7 @@ def figures(result: Result) -> list[Figure]:
         *_users(result),
         *_judged(result),
         *_evidence(result),
-        *_recovery(result.user_recovery),
+        *_recovery(result.recovery, "recovery", _slowest(result)),
         *_alert(result.time_to_alert),
         *_services(result),
         *_journeys(result.journeys),
@@ -72,6 +72,7 @@ def _users(result: Result) -> Iterator[Figure]:
     if not result.impact or not (users := result.users):
         return
     yield Figure("impact", "Impact on users", result.impact, shown(result.impact))
+    yield from _recovery(users.recovery, "users.recovery", "Users: ")
     for key, name, show in (
         ("requests", "Requests during faults", count),
         ("failed", "Failed requests during faults", count),
@@ -95,14 +96,19 @@ def _evidence(result: Result) -> Iterator[Figure]:
         yield Figure(f"evidence.{row.name}.measured", f"{row.label}: measured", row.measured, row.measured)
 
 
-def _recovery(recovery: Recovery) -> Iterator[Figure]:
+def _slowest(result: Result) -> str:
+    """Begins the names of `result.recovery` where it is not that of users."""
+    return "" if result.recovery.probe == result.user_recovery.probe else "Slowest service: "
+
+
+def _recovery(recovery: Recovery, path: str, whose: str) -> Iterator[Figure]:
     for key in TIMES:
         value = getattr(recovery, key)
-        yield Figure(f"recovery.{key}", label(key), value, seconds(value))
+        yield Figure(f"{path}.{key}", whose + label(key), value, seconds(value))
     share = recovery.availability
-    yield Figure("recovery.availability", "Availability", share, percent(share))
+    yield Figure(f"{path}.availability", f"{whose}Availability", share, percent(share))
     outages = len(recovery.outages)
-    yield Figure("recovery.outages", "Outages", outages, count(outages))
+    yield Figure(f"{path}.outages", f"{whose}Outages", outages, count(outages))
 
 
 def _services(result: Result) -> Iterator[Figure]:

@@ -5,6 +5,8 @@ from dataclasses import dataclass
 
 from engine import kinds, text
 from engine.experiment.compatibility import why_not_compatible
+from engine.judge._users import LIMITS as USER_LIMITS
+from engine.judge._users import slow_above
 from engine.judge.cluster_limits import NEW_LEADER
 from engine.judge.headline import only_lost
 from engine.judge.result import Load, Result
@@ -14,6 +16,7 @@ from engine.verdict import Verdict
 from engine.workloads import REGISTRY as WORKLOADS
 
 SHOWN = 5
+LONG_WAIT = 0.9  # seconds: just below the usual timeout of a check
 MAX_ENTRY_LAG = 2.0  # seconds
 WANTED = ("kill", "pause", "partition", "latency")  # what every service should be tested with
 TRIES = {
@@ -64,7 +67,8 @@ def advice(
     tips = [
         *_ending(result),
         *_effects(result),
-        *_writes(result, kind, single=single),
+        *_writes(result, kind, alone=alone),
+        *_users(result, kind, single=single),
         *_recovery(result, kind, single=single, alone=alone),
         *_entry(result),
         *_load(result.load),
@@ -137,11 +141,11 @@ def _counts_lost_writes(result: Result, kind: str) -> bool:
     )
 
 
-def _writes(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
+def _writes(result: Result, kind: str, *, alone: bool) -> Iterator[Advice]:
     operations = result.operations
     if operations is None or not operations.acknowledged:
         pass  # nothing was written
-    elif operations.lost and (single or (result.leadership and not result.leader_changes)):
+    elif operations.lost and (alone or (result.leadership and not _failed_over(result))):
         yield Advice(*_remedy(result, kind, "crash"))
     elif operations.lost:
         yield Advice(*_remedy(result, kind, "failover"))
@@ -157,6 +161,54 @@ def _writes(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
         yield Advice(*_remedy(result, kind, "anomaly"))
 
 
+def _failed_over(result: Result) -> bool:
+    return any(change.to not in (None, change.from_) for change in result.leader_changes)
+
+
+def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
+    """Says how to keep from users the fault that affected them most."""
+    if not (users := result.users) or not users.faults:
+        return
+    if users.source == "target" and not any(
+        judgement.name in USER_LIMITS for judgement in result.expectations
+    ):
+        return  # `_recovery` has the advice for the target's own limits
+    fault = next(fault for fault in result.faults if fault.id == users.faults[0])
+    called = next((calls.to for calls in result.calls if calls.fault == fault.id), fault.service)
+    service = called or result.target
+    is_behind = bool(called or users.recovery.service)
+    if users.recovery.broken and users.recovery.time_to_recover_from_injected is None:
+        return
+    if result.impact == "slower" and is_behind:
+        yield Advice(
+            f"Requests wait for {service}. Call it less often, or set a timeout and answer without it."
+        )
+    elif result.impact == "slower":
+        yield Advice(f"Users call {service} directly. Put a balancer in front that avoids slow nodes.")
+    elif is_behind and users.p99 and users.p99 >= max(LONG_WAIT, slow_above(users.usual_p99 or 0.0)):
+        yield Advice(
+            f"Requests waited up to {text.seconds(users.p99)} for {service}. "
+            "Set a shorter timeout on these calls, then use another node or answer without it."
+        )
+    elif called:
+        yield Advice(
+            f"Requests fail without {service}. Handle its errors, and answer without it where you can."
+        )
+    elif single:
+        yield Advice(
+            f"Requests fail without {service}, which has one node. Add a second node that takes over."
+        )
+    elif _failed_over(result):
+        words, setting = _remedy(result, kind, "slow-failover")
+        yield Advice(f"Requests failed during the failover of {service}. {words}", setting)
+    elif result.leadership:
+        yield Advice(
+            f"No other node of {service} took over. Set up automatic failover, or answer without it."
+        )
+    else:
+        yield Advice(f"Requests to {service} failed. Let its callers retry on another node.")
+
+
 def _recovery(result: Result, kind: str, *, single: bool, alone: bool) -> Iterator[Advice]:
     recovery = result.recovery
     subject = recovery.probe if recovery.journey else recovery.service
@@ -164,18 +216,20 @@ def _recovery(result: Result, kind: str, *, single: bool, alone: bool) -> Iterat
     replaced = not alone and bool(result.leader_changes)
     violated = {e.name.removeprefix(own) for e in result.expectations if e.verdict is Verdict.VIOLATED}
     detect, took = recovery.time_to_detect, recovery.time_to_recover_from_injected
+    is_other = recovery.probe != result.user_recovery.probe  # then the run has another recovery time
+    slow = f"Recovery {f'of {subject or result.target} ' if is_other else ''}took {text.seconds(took)}"
     if "recovers" in violated and took is None and recovery.journey:
         yield Advice(f"Journey {subject} did not recover. Check that its clients replace broken connections.")
     elif "recovers" in violated and took is None:
         words, setting = _remedy(result, kind, "no-recovery")
         yield Advice(f"The service did not recover on its own. {words}", setting)
     elif "recovers" in violated and single:
-        yield Advice(f"Recovery took {text.seconds(took)}. Speed up the restart, or add a node for failover.")
+        yield Advice(f"{slow}. Speed up the restart, or add a node for failover.")
     elif "recovers" in violated and replaced:
         words, setting = _remedy(result, kind, "slow-failover")
-        yield Advice(f"Recovery took {text.seconds(took)}. {words}", setting)
+        yield Advice(f"{slow}. {words}", setting)
     elif "recovers" in violated:
-        yield Advice(f"Recovery took {text.seconds(took)}, and no other node took over.")
+        yield Advice(f"{slow}, and no other node took over.")
     elif NEW_LEADER in violated and not alone:
         words, setting = _remedy(result, kind, "slow-failover")
         yield Advice(f"No new leader took over in time. {words}", setting)

@@ -11,7 +11,7 @@ from engine.text import count
 from engine.verdict import Finding, Judgement, Verdict
 
 NAME = "set"
-EXPECTED = "every acknowledged element is in the last read"
+EXPECTED = "every acknowledged write is in the last read"
 MAX_FINDINGS = 10_000
 WHYS = {
     "stale": "it was acknowledged before this read, which lacks it",
@@ -42,7 +42,7 @@ class Set(Checker):
             return _unknown("the set could not be read at the end")
         if unread := sum(len(result.unread) for result in sets):
             return _unknown(f"{count(unread, 'element')} acknowledged after the last read began")
-        headline = f"none of {count(acknowledged, 'acknowledged element')} is lost"
+        headline = f"none of {count(acknowledged, 'acknowledged write')} is lost"
         if unanswered := sum(len(result.unknown) for result in sets):
             present = sum(len(result.unknown & result.values) for result in sets)
             headline += f"; of {unanswered:,} without an answer {present:,} are there"
@@ -88,7 +88,7 @@ def _violated(findings: list[Finding], lost: int, acknowledged: int) -> str:
     kinds = Counter(finding["kind"] for finding in findings)
     parts = []
     if lost:
-        parts.append(f"{lost:,} of {count(acknowledged, 'acknowledged element')} lost")
+        parts.append(f"{lost:,} of {count(acknowledged, 'acknowledged write')} lost")
     for kind in ("unexpected", "duplicated", *WHYS):
         if kinds[kind]:
             parts.append(count(kinds[kind], f"{kind} element"))

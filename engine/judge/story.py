@@ -10,7 +10,7 @@ from engine.judge import operation_text
 from engine.judge.anomalies import anomaly
 from engine.judge.counterexample import Counterexample, witness
 from engine.judge.operation_text import clause, client, ended_at, is_read, value
-from engine.text import count, join
+from engine.text import capitalize, count, join
 from engine.verdict import CycleEdge, Finding, ShownOperation, Story, StoryOperation
 
 MAX_STORIES = 8
@@ -102,21 +102,37 @@ def _operation(op: ShownOperation, finding: Finding, zero: int) -> StoryOperatio
 
 
 def _element_in_words(op: ShownOperation, finding: Finding) -> tuple[str, str] | None:
-    """Label and clause for a read of all elements, where the finding is about one of them."""
-    if "element" not in finding or not isinstance(op["result"], list | tuple) or op["type"] != "ok":
+    """Label and clause for the write that a finding about a set names, or for a read of the whole set."""
+    if "element" not in finding or op["type"] != "ok":
         return None
-    element, times = value(finding["element"]), sum(item == finding["element"] for item in op["result"])
-    which = f"no {element}" if not times else f"with {element}" if times == 1 else f"{element} {times} times"
-    elements = count(len(op["result"]), "element")
-    return f"read → {elements}, {which}", f"read {elements}, {which}"
+    write = _write(finding)
+    if op["f"] == "add" and op["value"] == finding["element"]:
+        return f"{write} → ok", f"got the acknowledgment for {write}"
+    if not isinstance(op["result"], list | tuple):
+        return None
+    times = sum(item == finding["element"] for item in op["result"])
+    state = "missing" if not times else "present" if times == 1 else f"present {times} times"
+    return f"read → {write} {state}", f"read all data, and {write} was {state}"
+
+
+def _write(finding: Finding) -> str:
+    """`write #7`: the workload numbers the elements that it adds."""
+    element = finding["element"]
+    return f"write {'#' if isinstance(element, int) else ''}{value(element)}"
 
 
 def _moments(zero: int, start: int, end: int) -> Moment:
-    """Writes ns as seconds or ms, with enough digits to tell `start` from `end`."""
-    if abs(end - zero) < 1e9:
-        return lambda ns: "never" if ns is None else f"{(ns - zero) / 1e6:.6g} ms"
+    """Writes ns as seconds or ms, with enough digits to tell `start` from `end`. Clients begin before second 0."""
     digits = 3 if end - start >= 1e9 else 4 if end - start >= 1e7 else 6
-    return lambda ns: "never" if ns is None else f"{(ns - zero) / 1e9:,.{digits}f} s"
+
+    def moment(ns: int | None) -> str:
+        if ns is None:
+            return "never"
+        apart = abs(ns - zero)
+        time = f"{apart / 1e6:.6g} ms" if abs(end - zero) < 1e9 else f"{apart / 1e9:,.{digits}f} s"
+        return f"{time} before the start" if ns < zero else time
+
+    return moment
 
 
 # Sentences
@@ -246,25 +262,22 @@ def _leaves(op: ShownOperation) -> Any:
 
 def _element(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:
     """What became of one element of a set."""
-    kind, what = finding["kind"], value(finding["element"])
+    write = _write(finding)
     for op in seen.operations:
-        if not is_read(op):
+        if not (words := _element_in_words(op, finding)):
             yield _sentence(op, moment)
-            continue
-        here = op["result"] if isinstance(op["result"], list | tuple) else []
-        times = sum(item == finding["element"] for item in here)
-        often = "" if times < 2 else f" {times} times"
-        result = f"found {what}{often}" if times else f"did not find {what}"
-        many = count(len(here), "element")
-        yield f"At {moment(op['completed'])} {client(op)} read everything, {many}, and {result}."
+        elif is_read(op):
+            yield f"At {moment(op['completed'])}, {client(op)} {words[1]}."
+        else:
+            yield f"{capitalize(write)} of {client(op)} was acknowledged at {moment(op['completed'])}."
     yield {
-        "lost": f"No client removed {what}, so the write is lost.",
-        "stale": f"{what} was stored before and is present later, so the read was stale.",
-        "resurrected": f"No client removed {what} or added it again.",
-        "vanished": f"No client removed {what}.",
-        "unexpected": f"{what} must not be there: {finding.get('why', 'no client added it')}.",
-        "duplicated": f"A set holds {what} once.",
-    }[kind]
+        "lost": f"No client deleted {write}, so it is lost.",
+        "stale": f"{capitalize(write)} was stored before and is present later, so the read was stale.",
+        "resurrected": f"No client deleted or repeated {write}.",
+        "vanished": f"No client deleted {write}.",
+        "unexpected": f"{capitalize(write)} must not be there: {finding.get('why', 'no client added it')}.",
+        "duplicated": f"{capitalize(write)} must be there only once.",
+    }[finding["kind"]]
 
 
 def _session(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:

@@ -124,7 +124,7 @@ class Sampler:
 
 
 def ended_early(lasted: float, planned: float) -> str:
-    return f"ended after {_part(lasted, planned)}"
+    return f"ended after {seconds(lasted)} instead of {limit(planned, 'duration')}"
 
 
 def _part(part: float, planned: float) -> str:

@@ -99,13 +99,13 @@ def test_a_lost_element_is_told_with_the_last_read_that_had_it(tmp_path: Path) -
     (story,) = stories(history, own_checker("set").check(history).findings)
     assert [op.process for op in story.operations] == [4, 5, 7]
     assert story.culprits == (4,)
-    assert story.sentences[0] == "At 1 ms client 4 was told that 8814 was added."
+    assert story.sentences[0] == "Write #8814 of client 4 was acknowledged at 1 ms."
     assert [op.label for op in story.operations] == [
-        "add 8814 → ok",
-        "read → 1 element, with 8814",
-        "read → 0 elements, no 8814",
+        "write #8814 → ok",
+        "read → write #8814 present",
+        "read → write #8814 missing",
     ]
-    assert story.sentences[-1] == "No client removed 8814, so the write is lost."
+    assert story.sentences[-1] == "No client deleted write #8814, so it is lost."
 
 
 def test_sessions_are_told_by_what_the_client_knew(tmp_path: Path) -> None:
