@@ -6,7 +6,8 @@ from apps.targets.services import named
 from engine.errors import EngineError
 from engine.experiment.compatibility import why_not_compatible
 from engine.faults import REGISTRY as FAULTS
-from engine.inspection.catalogue import NODES_PARAMETER
+from engine.inspection import catalogue
+from engine.inspection.catalogue import NODES_PARAMETER, Entry
 from engine.probes import REGISTRY as PROBES
 from engine.target import Target
 from engine.target.blast_radius import ROLES, WORDS
@@ -14,6 +15,7 @@ from engine.target.topology import BY_HAND, KINDS, Topology
 from engine.workloads import REGISTRY as WORKLOADS
 
 Choices = list[tuple[str, str]]
+COMMON_FAULTS = ("kill", "latency", "partition")
 
 
 def faults_offered(target: Target, *, outgoing: bool = False) -> dict[str, str]:
@@ -40,6 +42,20 @@ def service_of_step(name: str, target: Target) -> Target:
 
 def takes_destination(fault: str) -> bool:
     return fault in FAULTS and hasattr(FAULTS.get(fault), "why_not_outgoing")
+
+
+def default_destination(fault: str, target: Target) -> str:
+    """The first dependency, if the fault works only on the outgoing calls of the service; else ""."""
+    if takes_destination(fault) and all(map(FAULTS.get(fault).why_not_available, target.nodes)):
+        return next(iter(target.depends_on), "")
+    return ""
+
+
+def faults_by_group() -> dict[str, list[Entry]]:
+    """The groups of the fault library, after one with the faults that most experiments need."""
+    entries = catalogue.entries("faults")
+    others = catalogue.by_part(entry for entry in entries if entry.name not in COMMON_FAULTS)
+    return {"Common": [entry for entry in entries if entry.name in COMMON_FAULTS], **others}
 
 
 def probes_offered() -> Choices:
@@ -82,7 +98,7 @@ def topologies_offered(target: Target, now: str) -> tuple[Choices, dict[str, str
     tags = sorted({tag for node in target.nodes for tag in node.tags})
     texts += [f"zone-from-zone {tag}" for tag in tags]
     topologies = [(text, Topology.read(text)) for text in texts]
-    choices = [("", "Clients from the nodes, or selected links")]
+    choices = [("", "The nodes or links selected below")]
     choices += [(text, f"{KINDS[topology.kind].title}: {topology.line()}") for text, topology in topologies]
     if now and now not in dict(choices):
         choices.append((now, now))

@@ -16,6 +16,7 @@ from django.http import QueryDict
 from apps import parameters
 from apps.experiments import abort_conditions, watched_draft
 from apps.experiments.choices import (
+    default_destination,
     default_nodes,
     faults_offered,
     nodes_offered,
@@ -29,7 +30,7 @@ from engine.experiment import DEPENDENTS
 from engine.experiment import STEP_KEYS as STEP_KEYS
 from engine.experiment.documents import ExperimentDocument, SteadyStateDocument
 from engine.experiment.load import LoadCommand
-from engine.experiment.parts import TARGET_LIMITS, WATCHED_LIMITS
+from engine.experiment.parts import TARGET_LIMITS, USER_LIMITS, WATCHED_LIMITS
 from engine.experiment.sizes import MAX_ENTRIES
 from engine.faults import REGISTRY as FAULTS
 from engine.json_object import Json
@@ -53,7 +54,10 @@ PATHS = {
     "recovery_timeout": "recovery.timeout",
     "recovery_stable": "recovery.stable",
     "abort_when": "abort_when",
-    **{f"expect_{key}": f"expect.{key}" for key in (*WATCHED_LIMITS, "lost_writes", *TARGET_LIMITS)},
+    **{
+        f"expect_{key}": f"expect.{key}"
+        for key in (*USER_LIMITS, *WATCHED_LIMITS, "lost_writes", *TARGET_LIMITS)
+    },
 }
 SECTION_FIELDS = {  # a problem of a whole section is shown at its first field
     "steady_state": "probe",
@@ -69,7 +73,7 @@ DEFAULTS = {
     "baseline": "10s",
     "recovery_timeout": "60s",
     "recovery_stable": "5s",
-    "expect_recover_within": "30s",
+    "expect_users_recover_within": "5s",  # shorter than a new fault, so that an outage fails it
 }
 STEP_DEFAULTS = {"at": "0s", "for": "10s"}  # of a new step
 PAUSE = 10.0  # seconds between two steps, unless a person changes it
@@ -194,7 +198,9 @@ class Draft:
             if is_moved and self.values[nodes] not in dict(nodes_offered(service, "")):
                 self.values[nodes] = default_nodes(service)
             if takes_destination(kind):
-                self.values.setdefault(f"step-{step}-{kind}-to", self._before(step, "to"))
+                self.values.setdefault(
+                    f"step-{step}-{kind}-to", self._before(step, "to") or default_destination(kind, service)
+                )
         workload, drawn = self.values.get("workload", ""), self.values.get("drawn_workload", "")
         if _counts_lost_writes(workload) != _counts_lost_writes(drawn):
             self.values["expect_lost_writes"] = "0" if _counts_lost_writes(workload) else ""
@@ -232,6 +238,8 @@ class Draft:
         self.values[f"step-{step}-fault"] = fault
         if target:
             self.values[f"step-{step}-{fault}-nodes"] = default_nodes(target)
+            if to := default_destination(fault, target):
+                self.values[f"step-{step}-{fault}-to"] = to
 
     def aim_at_calls(self, to: str, target: Target) -> None:
         """Puts the first step on the calls of all nodes to `to`, with a delay unless its fault takes `to`."""
@@ -244,6 +252,12 @@ class Draft:
     def begun(self) -> list[tuple[str, str]]:
         """The fields of the steps, for a page that does not show them yet."""
         return [(name, value) for name, value in self.values.items() if name.startswith("step-")]
+
+    def seconds(self, name: str) -> float:
+        """The duration in a field; 0 while it is invalid."""
+        with suppress(ValueError):
+            return units.parse(self.values.get(name, ""), "duration")
+        return 0.0
 
     def _next_start(self) -> str:
         """When a new step begins: after the others, with a pause."""

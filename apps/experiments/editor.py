@@ -8,12 +8,13 @@ from typing import Any
 from django.http import QueryDict
 
 from apps.experiments import abort_conditions, foreign, services
+from apps.experiments._warnings import warnings
 from apps.experiments.draft import MAX_STEPS, Draft
 from apps.experiments.forms import EditorForm
 from apps.experiments.link_preview import LinkPreview, preview_links
 from apps.experiments.models import Experiment
 from apps.experiments.summaries import summaries
-from apps.experiments.timeline import Drawing, draw
+from apps.experiments.timeline import Drawing, draw, sketch
 from apps.experiments.watched_form import watched_kinds
 from apps.rights import By
 from apps.targets.models import Target
@@ -178,13 +179,25 @@ class Editor:
     def _plan(self) -> dict[str, object]:
         try:
             if self.mode == "yaml":
-                return {"drawing": drawing_of(*services.check(*load(self.text)))}
+                if self.problems:
+                    raise BadInput(self.problems)
+                return _planned(*services.check(*load(self.text)))
             if not self.draft.values.get("target"):
                 return {"unbegun": True}  # a new form, still empty
             document, problems = self.draft.document()
             return _drawn(document, problems)
         except BadInput as error:
-            return {"problems": self._at_their_fields(error.problems)}
+            return {"problems": self._at_their_fields(_once(error.problems)), "drawing": self._sketch()}
+
+    def _sketch(self) -> Drawing | None:
+        if self.mode == "yaml":
+            return None
+        values, seconds = self.draft.values, self.draft.seconds
+        faults = [
+            (values.get(f"step-{step}-fault", ""), seconds(f"step-{step}-at"), seconds(f"step-{step}-for"))
+            for step in self.draft.steps
+        ]
+        return sketch(seconds("baseline"), faults, seconds("recovery_timeout"))
 
     def _at_their_fields(self, problems: Iterable[Problem]) -> list["ProblemOfField"]:
         form = EditorForm(self.draft) if self.mode == "form" else None
@@ -212,7 +225,19 @@ def _drawn(document: ExperimentDocument, problems: list[Problem]) -> dict[str, o
         raise BadInput([*problems, *error.problems]) from None
     if problems:
         raise BadInput(problems)
-    return {"drawing": drawing_of(*definition), "unnamed": not document["name"], "editable": True}
+    return {**_planned(*definition), "unnamed": not document["name"], "editable": True}
+
+
+def _planned(definition: Definition, target: Target) -> dict[str, object]:
+    return {"drawing": drawing_of(definition, target), "warnings": warnings(definition)}
+
+
+def _once(problems: Iterable[Problem]) -> Iterable[Problem]:
+    """Keeps the first problem at each place in a fault: all of its nodes tend to have the same one."""
+    first: dict[object, Problem] = {}
+    for problem in problems:
+        first.setdefault(problem.where if problem.where.startswith("faults.") else problem, problem)
+    return first.values()
 
 
 def _shortest(document: ExperimentDocument) -> ExperimentDocument:

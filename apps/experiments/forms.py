@@ -11,6 +11,7 @@ from django.urls import reverse_lazy
 from apps import parameters
 from apps.experiments import services
 from apps.experiments.choices import (
+    faults_by_group,
     faults_offered,
     nodes_offered,
     probes_offered,
@@ -20,14 +21,14 @@ from apps.experiments.choices import (
     workloads_offered,
 )
 from apps.experiments.draft import NODE_PARAMETERS, Draft
-from apps.experiments.summaries import section_of
+from apps.experiments.summaries import IMPACT_LIMITS, section_of
 from apps.experiments.watched_form import LIMIT_TEXTS, WatchedForm, WatchedService, text_field
 from apps.targets.models import Target
 from apps.targets.services import named
 from engine.errors import BadInput, Problem
 from engine.experiment.documents import ExperimentDocument
 from engine.experiment.load import LoadCommand
-from engine.experiment.parts import TARGET_LIMITS
+from engine.experiment.parts import TARGET_LIMITS, USER_LIMITS
 from engine.faults import REGISTRY as FAULTS
 from engine.inspection import catalogue
 from engine.probes import REGISTRY as PROBES
@@ -43,16 +44,19 @@ REDRAW = {
     "hx-include": "#editor",
 }
 TEXTS = {  # name: label, help, placeholder
-    "every": ("check interval", "For each node, from 1ms.", "100ms"),
+    "every": ("check interval", "Time between two checks of a node.", "100ms"),
     "timeout": ("check timeout", "Leave empty for the timeout of the service, or 1s.", "1s"),
-    "availability": ("min availability", "Minimum share of successful checks.", ">= 99%"),
-    "p99": ("max p99", "Maximum p99 latency. Leave empty for no limit.", "<= 200ms"),
-    "baseline": ("baseline", "Measured before the first fault.", "10s"),
-    "seed": ("random seed", "Repeats the random nodes, links and times of the run with this seed.", ""),
+    "availability": ("min availability", "Share of successful checks, outside faults.", ">= 99%"),
+    "p99": ("max p99", "Latency outside faults. Leave empty for no limit.", "<= 200ms"),
+    "baseline": ("baseline", "How long to measure before the first fault.", "10s"),
+    "seed": ("random seed", "Runs with the same seed pick the same nodes, links and times.", ""),
     "recovery_timeout": ("recovery timeout", "Longest wait for steady state after the last fault.", "60s"),
     "recovery_stable": ("recovered after", "Time in steady state that counts as recovered.", "5s"),
-    "expect_recover_within": ("max recovery time", "From fault injection.", "30s"),
-    "expect_detect_within": ("max time to detect", "Leave empty to skip.", "1s"),
+    "expect_users_recover_within": ("users recover within", "From the start of a fault.", "5s"),
+    "expect_users_recover_after_rollback": ("recovery after rollback", "From the end of a fault.", "5s"),
+    "expect_users_p99": ("max p99 for users", "While a fault is active.", "<= 2s"),
+    "expect_recover_within": ("max recovery time", "From the start of a fault.", "30s"),
+    "expect_detect_within": ("max time to detect", "Until the first check fails.", "1s"),
     "expect_availability": ("availability", "During the whole run.", ">= 95%"),
     "expect_p99": ("p99 latency", "During the whole run.", "<= 500ms"),
     "expect_availability_during_faults": LIMIT_TEXTS["availability_during_faults"],
@@ -69,13 +73,15 @@ TEXTS = {  # name: label, help, placeholder
     "expect_leader_changes": ("leader changes", "Maximum number in the run.", "2"),
     "expect_catch_up_within": ("replica catch-up time", "From the last rollback.", "10s"),
     "expect_calls_per_pass": (
-        "calls per pass",
-        "Maximum calls to the destination for each pass of a journey.",
+        "calls per request",
+        "Maximum calls to the dependency each time a journey is sent.",
         "4",
     ),
-    "expect_call_factor": ("call factor", "Maximum multiple of the usual calls for each pass.", "5"),
-    "expect_gives_up_within": ("gives up within", "Longest wait for one answer of the destination.", "3s"),
+    "expect_call_factor": ("call factor", "How many times the usual number of calls is allowed.", "5"),
+    "expect_gives_up_within": ("gives up within", "Longest wait for one answer of the dependency.", "3s"),
 }
+_USER_FIELDS = tuple(f"expect_{key}" for key in USER_LIMITS)
+_CALL_VERBS = {"latency": "Delay", "http-delay": "Delay", "partition": "Cut off"}
 CALL_LIMITS = ("expect_calls_per_pass", "expect_call_factor", "expect_gives_up_within")
 NODE_LIMITS = tuple(name for key in TARGET_LIMITS if (name := f"expect_{key}") not in CALL_LIMITS)
 MAX_OPTIONS = 4  # parameters of a fault that are shown; the others are folded
@@ -95,9 +101,24 @@ class OfferSelect(forms.Select):
 
     def create_option(self, name: str, value: Any, label: Any, selected: bool, *args: Any, **kw: Any) -> Any:
         option = super().create_option(name, value, label, selected, *args, **kw)
-        if why := self.reasons.get(str(value), ""):
-            option["attrs"] |= {} if selected else {"disabled": True}
+        if not selected and (why := self.reasons.get(str(value), "")):
+            option["attrs"]["disabled"] = True
             option["label"] = f"{label} – {why.partition('. ')[0].rstrip('.')}"
+        return option
+
+
+class _FaultSelect(OfferSelect):
+    """Each option carries what `fault-search.js` searches and shows."""
+
+    def create_option(self, name: str, value: Any, label: Any, *args: Any, **kw: Any) -> Any:
+        option = super().create_option(name, value, label, *args, **kw)
+        fault = FAULTS.get(value)
+        option["attrs"] |= {
+            "data-title": label,
+            "data-group": fault.breaks,
+            "data-about": catalogue.first(fault),
+            "data-why": self.reasons[value] or False,
+        }
         return option
 
 
@@ -120,6 +141,12 @@ class EditorForm(forms.Form):
             choices=[("", "Select a service"), *((name, name) for name in self._environments)],
             required=False,
             widget=forms.Select(attrs=REDRAW),
+        )
+        self.fields["expect_impact"] = forms.ChoiceField(
+            label="allowed impact",
+            choices=[("", "No limit"), *IMPACT_LIMITS.items()],
+            required=False,
+            help_text="The worst that users may notice.",
         )
         for name, (label, help_text, example) in TEXTS.items():
             self.fields[name] = text_field(label, help_text, example)
@@ -146,15 +173,14 @@ class EditorForm(forms.Form):
             widget=forms.Select(attrs=REDRAW),
             help_text="How the service is checked.",
         )
-        offered = workloads_offered(target)
+        self._workloads = offered = workloads_offered(target)
         self.fields["workload"] = forms.ChoiceField(
-            choices=[("", "None"), *((name, name) for name in offered)],
+            choices=[("", "None"), *((name, catalogue.title("workloads", name)) for name in offered)],
             required=False,
             widget=OfferSelect(offered, attrs=REDRAW),
-            help_text=next(
-                filter(None, offered.values()),
-                "Clients that read and write during the run to detect lost data.",
-            ),
+            help_text=f"No workload supports {target.kind} services. Select a database, cache or queue to check data."
+            if all(offered.values())
+            else "Writes test data during the run, and looks for lost and stale writes.",
         )
         self._family("probe", PROBES)
         self._family("workload", WORKLOADS)
@@ -163,6 +189,8 @@ class EditorForm(forms.Form):
         for name, label in {"load-cwd": "directory", "load-env": "variables"}.items():
             self.fields[name].label = label
         service = cache(partial(service_of_step, target=target))
+        self._service = service
+        self._groups = cache(faults_by_group)
         self._reasons = cache(lambda name: faults_offered(service(name), outgoing=True))
         self._nodes = cache(lambda name, now: nodes_offered(service(name), now))
         self._topologies = cache(lambda name, now: topologies_offered(service(name), now))
@@ -199,13 +227,13 @@ class EditorForm(forms.Form):
         kind = self.draft.values.get(f"step-{step}-fault", "")
         self.fields[f"step-{step}-fault"] = forms.ChoiceField(
             label="fault",
-            choices=[(name, name) for name in reasons],
+            choices=partial(self._fault_choices, service),
             required=False,
-            widget=OfferSelect(reasons, attrs=REDRAW),
+            widget=_FaultSelect(reasons, attrs=REDRAW),
             help_text=catalogue.first(FAULTS.get(kind)) if kind in FAULTS else "",
         )
-        self.fields[f"step-{step}-at"] = text_field("at", "After the baseline.", "0s")
-        self.fields[f"step-{step}-for"] = text_field("for", "Duration; then rolled back.", "10s")
+        self.fields[f"step-{step}-at"] = text_field("at", "Time after the baseline.", "0s")
+        self.fields[f"step-{step}-for"] = text_field("for", "Time until the rollback.", "10s")
         self.fields[f"step-{step}-pulse"] = text_field(
             "pulse", "Switch the fault on and off, for example 2s on, 3s off.", "2s on, 3s off"
         )
@@ -214,7 +242,7 @@ class EditorForm(forms.Form):
         )
         self.fields[f"step-{step}-until"] = text_field(
             "until",
-            "End once all hold: 2s, 5 calls, 10 passes, 3 timeouts, detected, steady, new leader.",
+            "Ends the fault early. Combine any of: 2s, 5 calls, 10 passes, 3 timeouts, detected, steady, new leader.",
             "2s, 10 passes",
         )
         if kind in FAULTS:
@@ -226,17 +254,31 @@ class EditorForm(forms.Form):
                 choices=partial(self._nodes, service, now),
                 initial=now or "one",
                 required=False,
-                help_text="Nodes are chosen when the fault starts.",
+                help_text="Picked at injection.",
             )
             if takes_destination(kind):
                 to = self.fields[f"{prefix}-to"]
                 to.label, to.help_text = (
                     "calls to",
-                    "A service or host:port. Leave empty for incoming traffic.",
+                    "Leave empty to affect incoming traffic.",
                 )
-                to.widget.attrs |= {"list": "destinations", "placeholder": "pay.example.test:443"}
+                to.widget.attrs |= {"list": "destinations", "placeholder": "service or host:port"}
             if f"{prefix}-topology" in self.fields:
                 self._draw_topology(prefix, service)
+
+    def _fault_choices(self, service: str) -> list[tuple[str, list[tuple[str, str]]]]:
+        """The faults by group, with the available ones first in each."""
+        reasons = self._reasons(service)
+        return [
+            (
+                group,
+                [
+                    (f.name, f.title)
+                    for f in sorted(faults, key=lambda f: (bool(reasons[f.name]), f.title.lower()))
+                ],
+            )
+            for group, faults in self._groups().items()
+        ]
 
     def _draw_topology(self, prefix: str, service: str) -> None:
         choices, reasons = self._topologies(service, self.draft.values.get(f"{prefix}-topology", ""))
@@ -245,7 +287,7 @@ class EditorForm(forms.Form):
             choices=choices,
             required=False,
             widget=OfferSelect(reasons, attrs=REDRAW),
-            help_text="Blocked links, as on the map.",
+            help_text="Which links to block.",
         )
         self.fields[f"{prefix}-links"] = text_field(
             "links",
@@ -307,7 +349,14 @@ class EditorForm(forms.Form):
         return self._fields("load-")
 
     def expectations(self) -> list[BoundField]:
-        return self._fields("expect_", but=(*NODE_LIMITS, *CALL_LIMITS))
+        return self._fields("expect_", but=(*_USER_FIELDS, *NODE_LIMITS, *CALL_LIMITS))
+
+    def user_limits(self) -> list[BoundField]:
+        return [self[name] for name in self.fields if name in _USER_FIELDS]
+
+    def workloads(self) -> list[catalogue.Entry]:
+        """The workloads that the service supports."""
+        return [entry for entry in catalogue.entries("workloads") if not self._workloads[entry.name]]
 
     def node_limits(self) -> dict[str, object]:
         """The folded limits on nodes, leaders and replicas; `unfolded` where one is set."""
@@ -330,6 +379,7 @@ class EditorForm(forms.Form):
         steps = self.draft.steps if self.aimed else []
         size = len(steps) * max(len(self.aimed.nodes), len(self._services) // 10, 3) if self.aimed else 0
         drawn = steps if size <= MAX_DRAWN else [self.chosen()]
+        kinds = {step: self.draft.values.get(f"step-{step}-fault", "") for step in steps}
         values = defaultdict(list)
         nodes = {name: field.initial for name, field in self.fields.items() if name.endswith("-nodes")}
         for name, value in (nodes | self.draft.values).items():
@@ -337,7 +387,12 @@ class EditorForm(forms.Form):
                 continue
             values[name.split("-")[1]].append((name, value))
         return [
-            {"id": step, "number": number, "kind": self.draft.values.get(f"step-{step}-fault", "")}
+            {
+                "id": step,
+                "number": number,
+                "kind": kinds[step],
+                "title": catalogue.title("faults", kinds[step]),
+            }
             | (self._step(step) if step in drawn else {"hidden": values[step]})
             for number, step in enumerate(steps, 1)
         ]
@@ -360,6 +415,11 @@ class EditorForm(forms.Form):
         has_choice = len(self._services) > 1 and len(self.draft.steps) > 1
         return {
             "fault": self[main[0]],
+            "to": next((field for field in options if field.name == f"step-{step}-{kind}-to"), None)
+            if takes_destination(kind)
+            else None,
+            "verb": _CALL_VERBS.get(kind, "Affect"),
+            "dependencies": self._service(service.value() or "").depends_on,
             "service": service if service.value() or has_choice else None,
             "times": [self[name] for name in main[1:]],
             "parameters": [field for field in options if field in shown],

@@ -23,11 +23,12 @@ class Library:
     @classmethod
     def of(cls, query: QueryDict) -> "Library":
         q, target = query.get("q", "").strip(), named(query.get("service", ""))
-        reasons = faults_offered(target.to_engine()) if target else {}
+        reasons = faults_offered(target.to_engine(), outgoing=True) if target else {}
         fitting, unavailable = [], {}
         for fault in catalogue.entries("faults"):
             if all(
-                word in f"{fault.name} {fault.breaks} {fault.about}".lower() for word in q.lower().split()
+                word in f"{fault.name} {fault.title} {fault.breaks} {fault.about}".lower()
+                for word in q.lower().split()
             ):
                 if why := reasons.get(fault.name):
                     unavailable.setdefault(why, []).append(fault)

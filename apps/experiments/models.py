@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from django.apps import apps
+from django.conf import settings
 from django.db import models
 from django.urls import reverse
 from django.utils.functional import cached_property
@@ -154,6 +155,23 @@ class FaultService(models.Model):
 
     def __str__(self) -> str:
         return self.name
+
+
+class KeptDraft(models.Model):
+    """What a user has entered at one address of the editor, and not saved."""
+
+    MAX_ADDRESS = 1000
+
+    user = models.ForeignKey(settings.AUTH_USER_MODEL, models.CASCADE, related_name="+")
+    address = models.CharField(max_length=MAX_ADDRESS)
+    sealed = models.TextField(blank=True, help_text="the form's fields; empty once saved or discarded")
+    edited_at = models.DateTimeField()
+
+    class Meta:
+        constraints = [models.UniqueConstraint(fields=["user", "address"], name="one_draft_an_address")]
+
+    def __str__(self) -> str:
+        return self.address
 
 
 def last_runs(experiments: Iterable[int]) -> dict[int, Any]:

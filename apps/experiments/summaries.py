@@ -3,8 +3,11 @@
 from collections.abc import Iterable, Mapping
 
 from apps.experiments.draft import Draft
+from apps.experiments.timeline import IMPACT_CONDITIONS
 from apps.experiments.watched_draft import compared
-from engine.text import bound
+from engine.inspection import catalogue
+from engine.text import bound, uncapitalize
+from engine.workloads import REGISTRY as WORKLOADS
 
 SECTIONS = {  # the fields of each section begin with
     "steady": ("probe", "every", "timeout", "availability", "p99"),
@@ -15,7 +18,16 @@ SECTIONS = {  # the fields of each section begin with
     "expect": ("expect_",),
     "abort": ("abort_when",),
 }
+IMPACT_LIMITS = {
+    "unaffected": "None",
+    "slower": "Slower, no errors",
+    "errors": "Errors, no outage",
+    "down": "An outage",
+}
 EXPECTATIONS = {
+    "expect_users_recover_within": "users recover within ",
+    "expect_users_recover_after_rollback": "recovery of users after rollback ≤ ",
+    "expect_users_p99": "p99 for users ",
     "expect_recover_within": "recovery time ≤ ",
     "expect_detect_within": "time to detect ≤ ",
     "expect_availability": "availability ",
@@ -29,7 +41,7 @@ EXPECTATIONS = {
     "expect_new_leader_within": "new leader ≤ ",
     "expect_leader_changes": "leader changes ≤ ",
     "expect_catch_up_within": "replica catch-up ≤ ",
-    "expect_calls_per_pass": "calls per pass ≤ ",
+    "expect_calls_per_pass": "calls per request ≤ ",
     "expect_call_factor": "call factor ≤ ",
     "expect_gives_up_within": "wait for a call ≤ ",
 }
@@ -55,30 +67,35 @@ def summaries(draft: Draft, watched: Iterable[str]) -> dict[str, str]:
         "workload": _workload(values),
         "load": values.get("load-command", "").strip() or "None",
         "phases": _joined(f"{text}{value}" for name, text in PHASES.items() if (value := values.get(name))),
-        "expect": _joined(
-            f"{text}{compared(name.removeprefix('expect_'), value)}"
-            for name, text in EXPECTATIONS.items()
-            if (value := values.get(name, "").strip())
-        ),
+        "expect": _expectations(values),
         "abort": _joined(line.strip() for line in conditions),
     }
 
 
-def _steady_state(values: Mapping[str, str]) -> str:
+def _expectations(values: Mapping[str, str]) -> str:
     limits = (
+        f"{text}{compared(name.removeprefix('expect_'), value)}"
+        for name, text in EXPECTATIONS.items()
+        if (value := values.get(name, "").strip())
+    )
+    return _joined([IMPACT_CONDITIONS.get(values.get("expect_impact", ""), ""), *limits])
+
+
+def _steady_state(values: Mapping[str, str]) -> str:
+    limits = " and ".join(
         f"{name} {compared(name, value)}"
         for name in ("availability", "p99")
         if (value := values.get(name, "").strip())
     )
-    return _joined([f"{values.get('probe', '')} every {values.get('every', '')}", *limits])
+    check = f"{values.get('probe', '')} check every {values.get('every', '')}"
+    return _joined([limits and f"{limits} outside faults", check])
 
 
 def _workload(values: Mapping[str, str]) -> str:
-    start = f"workload-{values.get('workload')}-"
-    given = (
-        f"{name.removeprefix(start)} {value}" for name, value in values.items() if name.startswith(start)
-    )
-    return _joined([values.get("workload", ""), *given])
+    name = values.get("workload", "")
+    if name not in WORKLOADS:
+        return "None: data is not checked"
+    return f"{catalogue.title('workloads', name)}: {uncapitalize(catalogue.first(WORKLOADS.get(name))).rstrip('.')}"
 
 
 def _joined(parts: Iterable[str]) -> str:

@@ -1,16 +1,23 @@
 """The drawing of a plan, and the plan in words. Pure."""
 
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
-from itertools import groupby
+from itertools import groupby, starmap
 from typing import Any
 
 from apps.axis import Tick, anchor, percent
 from engine.experiment import Expect, Experiment, SteadyState
 from engine.experiment.plan import Plan, PlannedPhase, PlannedStep
+from engine.inspection import catalogue
 from engine.text import bound, capitalize, count, join, limit, seconds
 
 TICK_STEPS = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14400)
-MAX_TICKS = 8
+MAX_TICKS = 6
+IMPACT_CONDITIONS = {
+    "unaffected": "users notice nothing",
+    "slower": "users get no errors",
+    "errors": "users have no outage",
+}
 NARROW = 0.2  # share of the drawing below which a phase has no room for its name on a phone
 
 
@@ -32,6 +39,7 @@ class Bar:
 class Lane:
     name: str
     bars: tuple[Bar, ...]
+    title: str = ""  # shown in place of the name
 
 
 @dataclass(frozen=True)
@@ -51,10 +59,36 @@ def draw(experiment: Experiment, plan: Plan) -> Drawing:
     for journey in experiment.journeys:
         lanes.append(Lane(journey.name, (_bar("load", 0.0, whole, journey.line, whole),)))
     for service in ("", *experiment.watched):
-        text = _steady_state(experiment, service)
-        lanes.append(Lane(service or "probe", (_bar("watch", 0.0, whole, text, whole),)))
-    phases = [_bar(_phase(p, whole), p.start, p.end, capitalize(p.name), whole) for p in plan.phases]
-    return Drawing(tuple(phases), tuple(lanes), _ticks(whole), _words(experiment, plan), whole)
+        label = _steady_state(experiment, service)
+        lanes.append(
+            Lane(service or "probe", _outside_faults(label, plan, whole), service or experiment.target)
+        )
+    return Drawing(_phases(plan.phases, whole), tuple(lanes), _ticks(whole), _words(experiment, plan), whole)
+
+
+def sketch(baseline: float, faults: Sequence[tuple[str, float, float]], recovery: float) -> Drawing:
+    """Only the faults, for an experiment that can't be planned yet. Each is (name, at, duration)."""
+    end = baseline + max((at + duration for _, at, duration in faults), default=0.0)
+    whole = max(end + recovery, 0.001)
+    lanes = []
+    for i, (name, at, duration) in enumerate(faults):
+        title, start = catalogue.title("faults", name), baseline + at
+        lanes.append(
+            Lane(name, (replace(_bar("fault", start, start + duration, title, whole), step=i),), title)
+        )
+    phases = (("baseline", 0.0, baseline), ("fault", baseline, end), ("recovery", end, whole))
+    return Drawing(_phases(starmap(PlannedPhase, phases), whole), tuple(lanes), _ticks(whole), (), whole)
+
+
+def _outside_faults(label: str, plan: Plan, whole: float) -> tuple[Bar, ...]:
+    """A bar for the baseline and one for the recovery. The longer one has the label."""
+    phases = sorted((p for p in plan.phases if p.name != "fault"), key=lambda p: p.end - p.start)
+    *others, longest = (_bar("watch", p.start, p.end, label, whole) for p in phases)
+    return (*(replace(bar, label="") for bar in others), longest)
+
+
+def _phases(phases: Iterable[PlannedPhase], whole: float) -> tuple[Bar, ...]:
+    return tuple(_bar(_phase(p, whole), p.start, p.end, capitalize(p.name), whole) for p in phases)
 
 
 def _phase(phase: PlannedPhase, whole: float) -> str:
@@ -79,8 +113,8 @@ def _lane(times: list[PlannedStep], whole: float) -> Lane:
         bars[-1] = replace(
             bars[-1], label=end.label, label_x=percent(label_x / whole * 100), anchor=at, kind="fault"
         )
-    step = int(_step_of(times[0]).removeprefix("f"))
-    return Lane(times[0].fault, tuple(replace(bar, step=step) for bar in bars))
+    fault, step = times[0].fault, int(_step_of(times[0]).removeprefix("f"))
+    return Lane(fault, tuple(replace(bar, step=step) for bar in bars), catalogue.title("faults", fault))
 
 
 def _bar(kind: str, start: float, end: float, label: str, whole: float) -> Bar:
@@ -111,13 +145,15 @@ def _ticks(whole: float) -> tuple[Tick, ...]:
 
 
 def _time(value: float) -> str:
+    if value >= 7200 and value % 3600 == 0:
+        return f"{value / 3600:g} h"
     return f"{value / 60:g} min" if value and value % 60 == 0 else limit(round(value, 3), "duration")
 
 
 def _steady_state(experiment: Experiment, service: str = "") -> str:
     """The probes of a watched service with their tolerance; those of the target for ""."""
     return "; ".join(
-        f"{_probe(state)} every {seconds(state.every)} · {bound(' · '.join(state.tolerance.texts()))}"
+        f"{bound(join(state.tolerance.texts()))} outside faults · {_probe(state)} every {seconds(state.every)}"
         for state in experiment.steady_state
         if state.service == service
     )
@@ -202,6 +238,8 @@ def expectations(experiment: Experiment) -> str:
 
 def _conditions(expect: Expect) -> list[str]:
     times = {
+        "recovery time for users": expect.users_recover_within,
+        "recovery of users after rollback": expect.users_recover_after_rollback,
         "recovery time": expect.recover_within,
         "recovery after rollback": expect.recover_after_rollback,
         "time to detect": expect.detect_within,
@@ -210,16 +248,18 @@ def _conditions(expect: Expect) -> list[str]:
         "wait for a call": expect.gives_up_within,
     }
     compared = {
+        " for users": (expect.users_p99,),
         "": (expect.availability, expect.p99),
         " during faults": (expect.availability_during_faults, expect.p99_during_faults),
         " on faulty nodes": (expect.faulty_node_availability,),
     }
     texts = [
+        IMPACT_CONDITIONS.get(expect.impact or "", ""),
         *(f"{name} ≤ {_time(limit)}" for name, limit in times.items() if limit is not None),
         *(bound(f"{limit}{when}") for when, limits in compared.items() for limit in limits if limit),
         "" if expect.leader_changes is None else f"leader changes ≤ {expect.leader_changes}",
         "" if expect.crashes is None else f"crashes ≤ {expect.crashes}" if expect.crashes else "no crash",
-        "" if expect.calls_per_pass is None else f"calls per pass ≤ {expect.calls_per_pass}",
+        "" if expect.calls_per_pass is None else f"calls per request ≤ {expect.calls_per_pass}",
         "" if expect.call_factor is None else f"call factor ≤ {expect.call_factor}",
         _lost(expect.lost_writes),
         "linearizable" if expect.linearizable else "",

@@ -1,12 +1,16 @@
+import secrets
+import time
+
 from django.contrib import messages
 from django.db.models import QuerySet
 from django.http import Http404, HttpRequest, HttpResponse, JsonResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.urls import reverse
+from django.views.decorators.cache import never_cache
 from django.views.decorators.http import require_http_methods, require_POST, require_safe
 
 from apps import deletions, paging
-from apps.experiments import offers, outgoing, services
+from apps.experiments import _kept_drafts, offers, outgoing, services
 from apps.experiments.editor import Editor, current_document, drawing_of
 from apps.experiments.foreign import ImportForm, to_chaos_toolkit
 from apps.experiments.library import Library
@@ -122,9 +126,7 @@ def add(request: HttpRequest) -> HttpResponse:
 @remembered()
 def open_editor(request: HttpRequest, document: ExperimentDocument) -> HttpResponse:
     """The editor with an unsaved document, as the answer of another page."""
-    editor = Editor.filled(document)
-    context = {"editor": editor.drawn(), "any_target": True, "action": reverse("experiments:add")}
-    return render(request, "experiments/edit.html", context | editor.preview())
+    return _unsaved(request, Editor.filled(document))
 
 
 @page
@@ -140,8 +142,7 @@ def import_(request: HttpRequest) -> HttpResponse:
     imported = form.cleaned_data["imported"]
     editor = Editor(mode="yaml", text=imported.to_yaml() if imported else form.cleaned_data["text"])
     editor.to_form()
-    context = {"editor": editor.drawn(), "any_target": True, "imported": imported, **editor.preview()}
-    return render(request, "experiments/edit.html", context)
+    return _unsaved(request, editor, imported=imported)
 
 
 @page
@@ -149,22 +150,59 @@ def edit(request: HttpRequest, pk: int) -> HttpResponse:
     return _edit(request, get_object_or_404(_experiments(), pk=pk))
 
 
+@never_cache  # Back must ask for the draft
 @remembered()
 def _edit(request: HttpRequest, instance: Experiment | None) -> HttpResponse:
-    if request.method == "POST":
-        editor = Editor.posted(request.POST, instance)
-        if saved := editor.save(request.user):
-            if instance is None and "template" in request.GET:
-                offers.remember(saved, request.GET["template"])
-            if "start" in request.POST:
-                return redirect("runs:start", saved.pk, preserve_request=True)
-            messages.success(request, f"{saved.name} saved as version {saved.current.number}.")
-            return redirect("experiments:detail", saved.pk)
-    else:
-        editor = _opened(request, instance)
-    context = {"editor": editor.drawn(), "experiment": instance, **editor.preview()}
-    context["any_target"] = Target.objects.exists()
-    return render(request, "experiments/edit.html", context, status=400 if request.method == "POST" else 200)
+    asked, address = request.POST.get("draft"), request.get_full_path()
+    if asked == "keep":
+        _kept_drafts.keep(request)
+        return HttpResponse(status=204)
+    if asked == "discard":
+        _kept_drafts.drop(request)
+        return redirect(f"{request.path}?{request.POST.get('query', '')}".rstrip("?"))
+    if request.method == "POST" and not asked:
+        return _save(request, instance)
+    kept = _kept_drafts.find(request, instance, address)
+    if kept and (asked or kept.opens_by_itself):
+        editor = Editor.posted(kept.fields, instance)
+        return _editor_page(request, editor, address, kept=kept, is_restored=True)
+    return _editor_page(request, _opened(request, instance), address, kept=kept)
+
+
+def _save(request: HttpRequest, instance: Experiment | None) -> HttpResponse:
+    editor = Editor.posted(request.POST, instance)
+    if not (saved := editor.save(request.user)):
+        _kept_drafts.keep(request)
+        return _editor_page(request, editor, request.get_full_path(), status=400)
+    _kept_drafts.drop(request)
+    if instance is None and "template" in request.GET:
+        offers.remember(saved, request.GET["template"])
+    if "start" in request.POST:
+        return redirect("runs:start", saved.pk, preserve_request=True)
+    messages.success(request, f"{saved.name} saved as version {saved.current.number}.")
+    return redirect("experiments:detail", saved.pk)
+
+
+def _unsaved(request: HttpRequest, editor: Editor, **context: object) -> HttpResponse:
+    """An editor that another page has filled. Its draft gets an address of its own."""
+    address = f"{reverse('experiments:add')}?new={secrets.token_hex(4)}"
+    kept = _kept_drafts.find(request, None, address)
+    return _editor_page(request, editor, address, kept=kept, is_unsaved=True, **context)
+
+
+def _editor_page(
+    request: HttpRequest, editor: Editor, address: str, status: int = 200, **context: object
+) -> HttpResponse:
+    context |= {
+        "editor": editor.drawn(),
+        "experiment": editor.instance,
+        "any_target": "imported" in context or Target.objects.exists(),
+        "address": address,
+        "query": address.partition("?")[2],
+        **editor.preview(),
+        "now": f"{time.time():.3f}",
+    }
+    return render(request, "experiments/edit.html", context, status=status)
 
 
 def _opened(request: HttpRequest, instance: Experiment | None) -> Editor:

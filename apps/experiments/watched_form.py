@@ -18,14 +18,14 @@ from engine.probes import REGISTRY as PROBES
 
 MAX_OTHERS = 50  # services with a box to tick; the names of others are typed
 STATE_TEXTS = {  # name: label, help, placeholder
-    "availability": ("min availability", "Minimum share of successful checks.", ">= 99%"),
-    "p99": ("max p99", "Leave empty for no limit.", "<= 200ms"),
-    "every": ("check interval", "For each node.", "100ms"),
+    "availability": ("min availability", "Share of successful checks, outside faults.", ">= 99%"),
+    "p99": ("max p99", "Latency outside faults. Leave empty for no limit.", "<= 200ms"),
+    "every": ("check interval", "Time between two checks of a node.", "100ms"),
     "timeout": ("check timeout", "Leave empty for the timeout of the service, or 1s.", "1s"),
 }
 LIMIT_TEXTS = {
-    "recover_within": ("recovery time", "From fault injection.", "30s"),
-    "detect_within": ("time to detect", "From fault injection.", "1s"),
+    "recover_within": ("recovery time", "From the start of a fault.", "30s"),
+    "detect_within": ("time to detect", "From the start of a fault.", "1s"),
     "availability": ("availability", "During the whole run.", ">= 95%"),
     "p99": ("p99 latency", "During the whole run.", "<= 500ms"),
     "availability_during_faults": ("availability in faults", "While a fault is active.", ">= 99%"),

@@ -10,7 +10,7 @@ from engine.checkers import REGISTRY as CHECKERS
 from engine.faults import Fault, Part
 from engine.parameters import Parameter, parameters
 from engine.registry import Registry
-from engine.text import join
+from engine.text import capitalize, join
 
 FAMILIES: dict[str, Registry[Any]] = {
     "faults": faults.REGISTRY,
@@ -36,6 +36,7 @@ class Entry:
     breaks: str = ""  # by a fault
     measures: str = ""  # as the effect of a fault
     package: str = ""  # with its version, unless it is built in
+    title: str = ""
 
     @property
     def summary(self) -> str:
@@ -60,9 +61,20 @@ def entry(name: str, cls: type, without: Collection[Parameter] = (NODES_PARAMETE
     about = re.sub(r"\s+", " ", (cls.__doc__ or "").strip())
     own = tuple(p for p in parameters(cls) if p not in without)
     if not issubclass(cls, Fault):
-        return Entry(name, about, own)
+        return Entry(name, about, own, title=_title(name, cls))
     carried = (each for each in drivers.offering(cls.needs) if cls.accepted_by(drivers.REGISTRY.get(each)))
-    return Entry(name, about, own, tuple(carried), cls.breaks, cls.measures)
+    return Entry(name, about, own, tuple(carried), cls.breaks, cls.measures, title=_title(name, cls))
+
+
+def title(family: str, name: str) -> str:
+    """What pages call a plug-in: `Packet loss` for the fault `loss`. An unknown one keeps its name."""
+    return _title(name, FAMILIES[family].get(name)) if name in FAMILIES[family] else name
+
+
+def _title(name: str, cls: type) -> str:
+    """A title is not inherited, and a parameter of that name is none."""
+    is_parameter = "title" in {parameter.name for parameter in parameters(cls)}
+    return (not is_parameter and vars(cls).get("title")) or capitalize(name.replace("-", " "))
 
 
 def by_part(faults: Iterable[Entry]) -> dict[str, list[Entry]]:

@@ -38,6 +38,7 @@ class Workload(ABC):
     )
     client: Json = param({}, help="Client options, for example {isolation: serializable} or {wait: 1}.")
 
+    title: ClassVar[str] = ""  # on pages; by default its name with spaces and a capital letter
     keeps: ClassVar[str]  # the kind of data that a client of the service must support
     checkers: ClassVar[tuple[str, ...]]  # their names, the most important one first
     tells_lost: ClassVar[bool] = False  # do its counts include lost writes?

@@ -14,6 +14,7 @@ from engine.workloads import Counts, Workload
 class Bank(Workload):
     """Transfer money between accounts and check that the total stays the same."""
 
+    title = "Bank transfers"
     keeps: ClassVar[str] = "bank"
     checkers: ClassVar[tuple[str, ...]] = ("bank",)
 

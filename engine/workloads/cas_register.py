@@ -14,6 +14,7 @@ from engine.workloads._keyed import Keyed
 class CasRegister(Keyed):
     """Write, read and compare-and-set registers, and check that they are linearizable."""
 
+    title = "Compare-and-set"
     keeps: ClassVar[str] = "cas-register"
     checkers: ClassVar[tuple[str, ...]] = ("linearizable", "sessions", "staleness", "versions")
     tells_lost: ClassVar[bool] = True

@@ -14,6 +14,7 @@ from engine.workloads._keyed import Keyed
 class Counter(Keyed):
     """Add to counters and check that every read is possible."""
 
+    title = "Counters"
     keeps: ClassVar[str] = "counter"
     checkers: ClassVar[tuple[str, ...]] = ("counter",)
 

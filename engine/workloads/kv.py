@@ -14,6 +14,7 @@ from engine.workloads._keyed import Keyed
 class Kv(Keyed):
     """Put, append and get text values, and check that they are linearizable."""
 
+    title = "Text appends"
     keeps: ClassVar[str] = "kv"
     checkers: ClassVar[tuple[str, ...]] = ("linearizable", "sessions", "staleness", "versions")
     tells_lost: ClassVar[bool] = True

@@ -16,6 +16,7 @@ AT_LEAST_ONCE = "at-least-once"
 class Queue(Workload):
     """Enqueue and dequeue numbers, and check order, duplicates and losses."""
 
+    title = "Queue delivery"
     keeps: ClassVar[str] = "queue"
     checkers: ClassVar[tuple[str, ...]] = ("queue",)
 

@@ -13,6 +13,7 @@ from engine.workloads._keyed import Keyed
 class Register(Keyed):
     """Write and read registers, and check that they are linearizable."""
 
+    title = "Reads and writes"
     keeps: ClassVar[str] = "register"
     checkers: ClassVar[tuple[str, ...]] = ("linearizable", "sessions", "staleness", "versions")
     tells_lost: ClassVar[bool] = True

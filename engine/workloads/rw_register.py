@@ -8,6 +8,7 @@ from engine.workloads._transactions import Transactions
 class RwRegister(Transactions):
     """Write and read registers in transactions, and detect isolation anomalies."""
 
+    title = "Transactions on keys"
     keeps: ClassVar[str] = "rw-register"
     checkers: ClassVar[tuple[str, ...]] = ("rw-register",)
     WRITE: ClassVar[str] = "w"

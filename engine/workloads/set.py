@@ -14,6 +14,7 @@ from engine.workloads import Counts, Workload
 class Set(Workload):
     """Add numbers to a set and check at the end that no acknowledged one is missing."""
 
+    title = "Lost writes"
     keeps: ClassVar[str] = "set"
     checkers: ClassVar[tuple[str, ...]] = ("set",)
     tells_lost: ClassVar[bool] = True

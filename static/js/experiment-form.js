@@ -7,8 +7,11 @@ export class ExperimentForm {
       const { choose, to } = event.target.closest('[data-choose], [data-to]')?.dataset ?? {}
       if (choose) this.choose(choose)
       else if (to) this.goTo(to)
+      else if (event.target.dataset.fills) this.fill(event.target)
     })
+    form.addEventListener('toggle', () => this.showProblems(), { capture: true })
     document.addEventListener('htmx:after:swap', () => {
+      for (const outdated of form.querySelectorAll('.field > ul.errors')) this.removeError(outdated)
       this.refresh()
       const field = this.awaited && document.getElementById(this.awaited)
       if (!field) return
@@ -45,23 +48,42 @@ export class ExperimentForm {
     const number = this.steps.findIndex((step) => step.id === `step-${chosen}`)
     for (const bar of this.form.querySelectorAll('.bar[data-step]')) bar.classList.toggle('chosen', Number(bar.dataset.step) === number)
     for (const tab of this.form.querySelectorAll('[data-choose]')) tab.setAttribute('aria-pressed', String(tab.dataset.choose === chosen))
+    for (const button of this.form.querySelectorAll('[data-fills]')) {
+      button.setAttribute('aria-pressed', String(document.getElementById(button.dataset.fills).value === button.value))
+    }
     this.showProblems()
   }
 
+  /** Puts the value of a button into its field. A second click empties the field. */
+  fill(button) {
+    const field = document.getElementById(button.dataset.fills)
+    field.value = field.value === button.value ? '' : button.value
+    field.dispatchEvent(new Event('input', { bubbles: true }))
+    this.refresh()
+  }
+
+  /** Shows each problem once: at its field, or above the timeline while that field is folded away. */
   showProblems() {
-    for (const old of this.form.querySelectorAll('.errors.live')) {
-      old.parentElement.querySelector('[aria-invalid]')?.removeAttribute('aria-invalid')
-      old.remove()
-    }
+    for (const old of this.form.querySelectorAll('.errors.live')) this.removeError(old)
+    const placed = new Set()
     for (const problem of this.form.querySelectorAll('.problems [data-field]')) {
       const field = document.getElementById(problem.dataset.field)
-      if (!field || field.parentElement.querySelector('.errors')) continue
-      const text = document.createElement('p')
-      text.className = 'errors live'
-      text.textContent = problem.querySelector('span').textContent
+      if (!field || placed.has(field)) continue
+      placed.add(field)
+      const message = problem.querySelector('span')
+      message.hidden = !field.closest('[hidden], details:not([open])')
+      if (field.closest('.field').querySelector('.errors')) continue
+      const text = Object.assign(document.createElement('p'), { id: `${field.id}_error`, className: 'errors live' })
+      text.textContent = message.textContent
       field.setAttribute('aria-invalid', 'true')
-      field.after(text)
+      field.setAttribute('aria-describedby', `${text.id} ${field.id}_helptext`)
+      field.closest('.field > *').after(text)
     }
+  }
+
+  removeError(error) {
+    error.parentElement.querySelector('[aria-invalid]')?.removeAttribute('aria-invalid')
+    error.remove()
   }
 
   /** Unfolds what hides a field, scrolls to the field and focuses it. */

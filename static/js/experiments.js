@@ -1,5 +1,7 @@
 // The experiment editor: line numbers of problems link to the YAML; starts the form, the link picker and the timeline.
 import { ExperimentForm } from './experiment-form.js'
+import { keepDraft } from './experiment-draft.js'
+import { searchFaults } from './fault-search.js'
 import { Dragging } from './plan-dragging.js'
 import { LinkPicker } from './link-picker.js'
 
@@ -22,6 +24,8 @@ document.addEventListener('click', (event) => {
 const form = document.getElementById('editor')
 if (form) {
   const fields = new ExperimentForm(form)
+  keepDraft(form)
+  searchFaults(form)
   new LinkPicker(document.getElementById('map-card'), form)
   new Dragging(document.getElementById('preview'), form, (step) => fields.goTo(`id_${step.id}-fault`))
 }

@@ -10,7 +10,6 @@ from playwright.sync_api import Locator, Page, expect
 
 from engine.faults import REGISTRY as FAULTS
 from tests.support.board import Board
-from tests.support.deadline import until
 from tests.whole.conftest import Server, log_in
 
 pytestmark = pytest.mark.browser
@@ -141,7 +140,31 @@ def test_links_are_picked_on_the_map_and_beside_it(
     page.locator("[data-choose]").first.click()
     page.get_by_role("button", name="Remove fault 1").click()
     expect(page.locator(".tabs")).to_have_count(0)
-    until(lambda: page.evaluate("document.documentElement.scrollHeight") <= 900)  # the map with one fault
+    widths = [page.locator(card).evaluate("card => card.offsetWidth") for card in ("#preview", ".lines")]
+    assert widths[0] == widths[1]  # the map takes no room from the settings
+
+
+def test_a_fault_is_found_by_keyboard_and_the_draft_survives_leaving(
+    board: Board, page: Page, three: list[dict[str, Any]]
+) -> None:
+    board.api("POST", "services", {"name": "called", "kind": "tcp", "nodes": three[:1]})
+    board.api(
+        "POST", "services", {"name": "drafted", "kind": "tcp", "nodes": three[1:], "depends_on": ["called"]}
+    )
+    log_in(page, board)
+    page.goto(f"{board.url}/experiments/add/?target=drafted")
+    page.get_by_label("Search faults").fill("latency")
+    page.keyboard.press("Enter")
+    expect(page.locator(".plan")).to_contain_text("Latency")
+    page.get_by_role("group", name="Delay its calls to:").get_by_role("button", name="called").click()
+    page.locator("#id_step-0-for").fill("7")
+    expect(page.get_by_text("Add a unit").locator("visible=true")).to_have_count(1)
+    page.get_by_role("link", name="Runs", exact=True).click()
+    page.go_back()
+    expect(page.locator("#id_step-0-for")).to_have_value("7")
+    expect(page.locator("#id_step-0-latency-to")).to_have_value("called")
+    page.get_by_role("button", name="Discard draft").click()
+    expect(page.locator("#id_step-0-fault")).to_have_value("kill")
 
 
 def test_the_form_of_every_fault_fits_a_screen(board: Board, page: Page, three: list[dict[str, Any]]) -> None:
@@ -173,7 +196,7 @@ def test_the_fields_of_one_of_many_faults_come_when_it_is_chosen(
     log_in(page, board)
     page.goto(f"{board.url}/experiments/{experiment}/edit/")
     page.locator("#id_step-0-for").fill("1")
-    page.get_by_role("button", name="7 pause", exact=True).click()
+    page.get_by_role("button", name="7 Pause", exact=True).click()
     page.locator("#id_step-6-for").fill("3s")
     page.get_by_role("button", name="Fault 1, for").click()
     expect(page.locator("#id_step-0-for")).to_be_focused()

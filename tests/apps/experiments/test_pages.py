@@ -51,7 +51,7 @@ def test_name_and_service_are_enough(ada: Client) -> None:
     assert answer.url == experiment.get_absolute_url()
     document = experiment.current.document
     assert document["faults"][0]["for"] == "10s"
-    assert document["expect"] == {"recover_within": "30s"}
+    assert document["expect"] == {"users_recover_within": "5s"}
     assert "kill" in document["faults"][0]
 
 
@@ -173,7 +173,7 @@ def test_the_fault_and_the_section_of_an_error_are_open(ada: Client) -> None:
 
 def test_faults_that_the_service_cannot_suffer_are_shown_disabled_with_the_reason(ada: Client, db) -> None:
     make_target("web", kind="http", control="", control_params={})
-    html = ada.get(ADD).content.decode()
+    html = ada.get(f"{ADD}?fault=kill").content.decode()
     selected, other = (re.search(rf'<option value="{name}"[^>]*>[^<]*', html)[0] for name in ("kill", "stop"))
     assert "Nothing controls" in selected
     assert "disabled" not in selected  # a browser would not send it
@@ -298,11 +298,11 @@ def test_the_fault_library_is_searched_and_tells_what_a_service_supports(ada: Cl
     make_target("web", kind="http", control="", control_params={})
     page = ada.get("/experiments/faults/").content.decode()
     assert (
-        page.index("Processes") < page.index(">kill</a>") < page.index("Network") < page.index(">latency</a>")
+        page.index("Processes") < page.index(">Kill</a>") < page.index("Network") < page.index(">Latency</a>")
     )
     page = ada.get("/experiments/faults/?q=packet network").content.decode()
-    assert ">loss</a>" in page
-    assert ">kill</a>" not in page
+    assert ">Packet loss</a>" in page
+    assert ">Kill</a>" not in page
     page = ada.get("/experiments/faults/?q=kill&service=web").content.decode()
     assert "No faults match “kill” for web" in page
     assert "Nothing controls n0" in page

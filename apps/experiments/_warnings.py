@@ -1,0 +1,55 @@
+"""Warnings about a valid experiment: very long faults, and limits that let any outage pass."""
+
+from collections.abc import Iterator
+
+from engine.experiment import Expect, Experiment
+from engine.experiment.parts import COMPARED_LIMITS, IMPACTS
+from engine.inspection import catalogue
+from engine.text import limit
+
+LONG_FAULT = 600.0  # seconds
+REMEDY = "limit the impact on users under Expectations"
+
+
+def warnings(experiment: Experiment) -> list[str]:
+    if not experiment.faults:
+        return []
+    return [*_long_fault(experiment), *_lax_limits(experiment)]
+
+
+def _long_fault(experiment: Experiment) -> Iterator[str]:
+    step = max(experiment.faults, key=lambda step: step.duration)
+    if step.duration >= LONG_FAULT:
+        title, duration = catalogue.title("faults", step.kind), limit(step.duration, "duration")
+        yield (
+            f"This is a long fault: {title} lasts {'up to ' if step.until else ''}{duration}. "
+            "Users may be affected for all that time."
+        )
+
+
+def _lax_limits(experiment: Experiment) -> Iterator[str]:
+    own = (part.expect for part in experiment.watch or ())
+    expects = [expect for expect in (experiment.expect, *own) if expect]
+    if any(map(_limits_outage, expects)) or any(journey.expect for journey in experiment.journeys):
+        return
+    longest = max(step.duration for step in experiment.faults)
+    times = [t for e in expects for t in (e.users_recover_within, e.recover_within) if t is not None]
+    if times and min(times) >= longest:
+        yield (
+            f"An outage during the whole {limit(longest, 'duration')} fault can't fail the recovery limit of "
+            f"{limit(min(times), 'duration')}. Lower it, or {REMEDY}."
+        )
+    elif not times and not experiment.workload and not any(map(_expects_outage, expects)):
+        yield f"An outage during the fault can't fail this experiment. Set a recovery time, or {REMEDY}."
+
+
+def _limits_outage(expect: Expect) -> bool:
+    """Whether requests that fail during a fault can fail the run."""
+    floors = (getattr(expect, key) for key, measure in COMPARED_LIMITS.items() if measure == "availability")
+    return expect.impact in IMPACTS[:-1] or any(floor and not floor.holds(0.0) for floor in floors)
+
+
+def _expects_outage(expect: Expect) -> bool:
+    """Whether the experiment accepts an outage, and tests how it ends."""
+    ends = (expect.users_recover_after_rollback, expect.recover_after_rollback, expect.new_leader_within)
+    return any(end is not None for end in ends)
