@@ -23,9 +23,9 @@ PAGES = {  # title: the name of its address
     "Status pages": "status:list",
     "Notifications": "notifications:list",
     "Add service": "targets:add",
-    "Start from an address": "add_address",
+    "New assessment from an address": "add_address",
     "Experiments": "experiments:list",
-    "New experiment": "experiments:add",
+    "New experiment": "experiments:start",
     "Import experiment": "experiments:import",
     "Templates": "experiments:templates",
     "Assessments": "assessments:list",
@@ -48,7 +48,7 @@ PAGES = {  # title: the name of its address
 FOR_OWNERS = {
     "targets:add",
     "add_address",
-    "experiments:add",
+    "experiments:start",
     "experiments:import",
     "schedules:add",
     "histories:add",
@@ -105,10 +105,12 @@ def _runs(q: str) -> Iterator[Hit]:
 
 
 def _faults(q: str) -> Iterator[Hit]:
-    entries = [entry for entry in catalogue.entries("faults") if _has(q, (entry.name, entry.about))]
+    entries = [
+        entry for entry in catalogue.entries("faults") if _has(q, (entry.name, entry.title, entry.about))
+    ]
     entries.sort(key=lambda entry: (not entry.name.startswith(q.lower()), not _has(q, (entry.name,))))
     for entry in entries[:MAX_HITS]:
-        yield Hit("Fault", entry.name, reverse("experiments:fault", args=[entry.name]), entry.about)
+        yield Hit("Fault", entry.title, reverse("experiments:fault", args=[entry.name]), entry.about)
 
 
 def _pages(q: str, edits: bool) -> Iterator[Hit]:

@@ -43,6 +43,11 @@ function onClick(event) {
 
 document.addEventListener('click', onClick)
 document.addEventListener('keydown', (event) => {
+  const menu = event.key === 'Escape' && event.target.closest('details.menu[open]')
+  if (menu) {
+    menu.open = false
+    menu.querySelector('summary').focus()
+  }
   if (event.key === ' ' && event.target.matches('a[role=button]')) {
     event.preventDefault()
     event.target.click()

@@ -42,7 +42,7 @@ def finding(running_board: Board) -> Iterator[int]:
 def test_it_is_accessible_and_fits_each_width(board: Board, finding: int, looked_at: Page) -> None:
     log_in(looked_at, board)
     looked_at.goto(f"{board.url}/findings/{finding}/")
-    expect(looked_at.locator(".nav [aria-current]")).to_have_text("Assessments")
+    expect(looked_at.locator(".nav [aria-current]")).to_have_text("Findings")
     assert serious(looked_at) == []
     for width in (1241, 1121, 761, 541, 390, 320):
         looked_at.set_viewport_size({"width": width, "height": 800})
