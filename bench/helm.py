@@ -34,7 +34,7 @@ def set_up(board: Board) -> int:
     page = board.submit("/services/address/add/", url=ADDRESS)
     found = re.search(r"/services/(\d+)/setup/", str(page.url))
     assert found, page.text
-    until(lambda: "Open plan" in board.get(page.url).text)
+    until(lambda: "Next: review the faults" in board.get(page.url).text)
     return int(found[1])
 
 

@@ -51,7 +51,7 @@ def limited(planned: Planned, agreed: Collection[str], remedy: str) -> Planned:
             if token not in agreed:
                 new.setdefault(kill.question, []).append(f"{kill.verb} {kill.service}")
         for question, actions in new.items():
-            reason = f"This question {join(actions)}, which needs consent."
+            reason = f"This test {join(actions)}, which needs consent."
             not_tested.append(NotTested(step.service, step.dependency, question, reason, remedy))
         if kept := set(step.asked) - new.keys():
             steps.append(step.only(kept))

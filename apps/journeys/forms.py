@@ -76,10 +76,12 @@ class YamlForm(forms.Form):
 
 
 class JourneyForm(forms.Form):
-    name = forms.CharField(label="Name", help_text="What one pass is, for example order.", required=False)
-    rate = _text("Rate", "Passes during a run.", "5/s")
+    name = forms.CharField(
+        label="Name", help_text="What the journey makes, for example order.", required=False
+    )
+    rate = _text("Rate", "How often a run sends the journey.", "5/s")
     timeout = _text("Timeout", "For each request.", "5s")
-    monitor = _text("Monitoring interval", "From 5s to 24h. Empty: only in runs.", "Off")
+    monitor = _text("Monitoring interval", "From 5s to 24h. Leave empty to send it only during runs.", "Off")
     rest = _rest()
 
     @classmethod
@@ -102,15 +104,15 @@ class RequestForm(forms.Form):
     headers = _text("Headers", "One on each line, as in Authorization: Bearer {token}.", rows=3)
     keep = _text("Keep from the answer", "One on each line, as in token: data.token.", rows=3)
     kind = _choice("Body format", KINDS)
-    body = _text("Body", "Write {mark} for a word that is unique in each pass.", rows=5, strip=False)
+    body = _text("Body", "Write {mark} to insert a test ID that is new each time.", rows=5, strip=False)
     redirects_to = _text("Redirects to", "A path such as /orders/*.")
     poll = _text("Poll for", "Repeats the request until its answer is good, for example 30s.")
-    by = _text("Kept id", "Stands for the mark, for example id.")
-    name = _text("Effect name", "What happened to a pass, for example charged.")
+    by = _text("Kept id", "A kept value to look for instead of the test ID, for example id.")
+    name = _text("Effect name", "The outcome that this checks, for example charged.")
     times = _choice("Each mark arrives", TIMES)
     find = _text("Entries in the answer", "JMESPath, for example items[].ref.", "The whole list")
     within = _text("Arrives within", example="10s")
-    requires = _text("Requires effect", "Must list each mark of this one, for example stored.")
+    requires = _text("Requires effect", "Another effect that must also have happened, for example stored.")
     rest = _rest()
 
     def __init__(self, *args: Any, services: dict[str, str], **kwargs: Any) -> None:
@@ -203,5 +205,7 @@ def _facts(request: Json) -> list[str]:
     facts += [f"Keeps {{{name}}}" for name in request.get("keep", ())]
     facts += [f"Polls for {request['poll']}"] if request.get("poll") else []
     if request.get("name"):
-        facts.append(f"Each pass is {request['name']} {TIMES.get(request.get('times', 'once'), '').lower()}")
+        facts.append(
+            f"Each request is {request['name']} {TIMES.get(request.get('times', 'once'), '').lower()}"
+        )
     return facts + ([f"On {request['service']}"] if request.get("service") else [])

@@ -122,7 +122,7 @@ def _act(request: HttpRequest, target: Target, row: Journey | None) -> HttpRespo
         if action == "save":
             saved = services.save(data, target, request.user, row, editor.lines)
             messages.success(request, f"Journey {saved.name} {'saved' if row else 'added'}.")
-            return redirect("targets:detail", target.pk)
+            return redirect(saved)
         if action != "try" and not editor.as_yaml:  # a form is of the right shape, whatever it lacks
             data |= {"steps": [*data.get("steps", ()), {"get": ""}]} if action == "add" else {}
             return _show(request, target, row, Editor(target, data, as_yaml=action == "yaml"))
@@ -196,4 +196,4 @@ def delete(request: HttpRequest, pk: int) -> HttpResponse:
     if request.method != "POST":
         return render(request, "journeys/delete.html", {"journey": row})
     messages.success(request, services.delete(row))
-    return redirect("targets:detail", row.target_id)
+    return redirect(row)

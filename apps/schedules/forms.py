@@ -22,7 +22,7 @@ class ScheduleForm(forms.Form):
         Target.objects.none(),
         empty_label="Select a service",
         required=False,
-        help_text="Selecting a service allows the kills, stops and restarts of its present plan.",
+        help_text="The assessment may kill, stop and restart nodes, as its current plan shows.",
     )
     restart = forms.BooleanField(label="Restart a service that stays broken", required=False)
     tipping_point = forms.BooleanField(label="Find the tipping point", required=False)
@@ -56,7 +56,7 @@ class ScheduleForm(forms.Form):
         label="Allowed hours",
         max_length=100,
         required=False,
-        help_text=f"Runs start only then, for example {hours.EXAMPLE}.",
+        help_text=f"Runs start only in these hours, for example {hours.EXAMPLE}.",
         widget=forms.TextInput(attrs={"autocomplete": "off"}),
     )
     catch_up = forms.ChoiceField(

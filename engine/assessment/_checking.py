@@ -54,7 +54,7 @@ def check(observation: Observation, history: History, *kinds: str) -> Checked:
             gaps.append(NotMeasured(reason, "Update or uninstall that package.", is_inconclusive=True))
     if observation.calls and observation.is_hardly_hit and not signs:
         calls, name = observation.calls, observation.dependency
-        remedy = f"Add a journey that calls {name} in each pass, past any cache."
+        remedy = f"Add a journey that calls {name} every time, bypassing any cache."
         gaps.append(NotMeasured(f"The fault hit fewer than {MIN_CALLS} calls", remedy))
         # One call that was given up does show a timeout.
         clear = {scope: [NO_TIMEOUT] for scope, own in clear.items() if NO_TIMEOUT in own and calls.gave_up}

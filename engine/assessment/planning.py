@@ -118,7 +118,9 @@ def _lacking(scope: Scope, *, has_calls: bool) -> list[NotTested]:
         found.append(NotTested(name, name, "", reason, "Add a journey: a few requests that a user makes."))
     elif not scope.has_effects:
         found.append(
-            NotTested(name, name, "", "No journey has an effect, so lost data stays unseen.", NO_EFFECTS)
+            NotTested(
+                name, name, "", "No journey checks what it saves, so lost data won't be noticed.", NO_EFFECTS
+            )
         )
     if not (scope.entry.depends_on or has_calls):
         found.append(

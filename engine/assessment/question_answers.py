@@ -54,7 +54,7 @@ def _why_spoiled(pulses: Sequence[Fault], result: Result) -> str:
         return f"{text.capitalize(text.join(failing))} failed before the fault."
     ids = {fault.id for fault in pulses}
     impacts = [under.impact for journey in result.journeys for under in journey.faults if under.fault in ids]
-    return "No pass of a journey met the fault." if set(impacts) == {UNTESTED} else ""
+    return "No request was sent while the fault was active." if set(impacts) == {UNTESTED} else ""
 
 
 def _failing_before(injected: float, result: Result) -> list[str]:

@@ -73,7 +73,7 @@ def test_one_paste_finds_the_orders_that_were_charged_twice(
     both = page.locator("form", has_text=f":{PAYMENTS}").get_by_role("button", name="Add all 2")
     until(connected, 240)
     click(both)
-    expect(page.get_by_text("is tested by its health page alone")).to_be_visible()
+    expect(page.get_by_text("is checked. Add a journey")).to_be_visible()
 
     click(page.get_by_role("link", name="Add journey"))
     expect(page.get_by_label("curl commands")).to_be_focused()
@@ -86,7 +86,7 @@ def test_one_paste_finds_the_orders_that_were_charged_twice(
     click(page.get_by_label("Timeout"))
     page.keyboard.type("20s")  # for a busy machine
     click(page.get_by_role("button", name="Try"))
-    expect(page.locator("#tried")).to_contain_text("The mark arrived once")
+    expect(page.locator("#tried")).to_contain_text("The test ID was found once")
     assert password not in page.content()
     assert token not in page.content()
     click(page.get_by_role("button", name="Save"))

@@ -67,10 +67,10 @@ def test_six_clicks_lead_to_a_running_assessment(
     click(page.get_by_role("button", name="Play requests"))
     expect(page.locator("#result, #setup .error").first).to_be_visible()
     result = page.locator("#setup").inner_text()
-    assert all(word in result for word in ("Proved", "stored in redis")), result
+    assert all(word in result for word in ("Works", "stored in redis")), result
     expect(page.locator("#seen-calls")).to_contain_text(notes.provider)
     look("result")
-    click(page.get_by_role("link", name="Open plan"))
+    click(page.get_by_role("link", name="Next: review the faults"))
     expect(page.locator("#choices")).to_contain_text(f"{notes.provider}, which is not among")
     look("plan")
     plan = page.url

@@ -6,6 +6,7 @@ from apps.journeys.models import Journey
 from apps.targets.models import Target
 from engine.exchange.journeys.calls import parsed
 from engine.journeys import Journey as Definition
+from engine.probes import REGISTRY as PROBES
 from engine.text import limit
 
 register = template.Library()
@@ -14,6 +15,13 @@ register = template.Library()
 @register.simple_tag
 def journeys_of(target: Target) -> list[tuple[Journey, Definition]]:
     return [(row, services.definition_of(row.document)) for row in target.journeys.all()]
+
+
+@register.filter
+def health_check(target: Target) -> str:
+    """What is checked of a web service that has no journey: `GET /health`."""
+    connection = target.to_engine().connection
+    return "the port" if connection.port_only else PROBES.get(target.kind)().line(connection)
 
 
 @register.filter

@@ -28,7 +28,7 @@ class Deploy(Question):
         service = subject.service
         if service.kind == WORKER:
             if not subject.has_effects:
-                raise Refused(f"Only an effect shows the jobs that {service.name} loses.", NO_EFFECTS)
+                raise Refused(f"No journey checks whether {service.name} loses jobs.", NO_EFFECTS)
         elif not _serves_users(subject) or subject.timing.rate == math.inf:
             return []
         slowed = _to_slow(subject)

@@ -29,7 +29,7 @@ class LeaderCutOff(Question):
     def scenarios(self, subject: Subject) -> list[Scenario]:
         kills = [kill._replace(during=True) for (kill,) in LeaderKilled().scenarios(subject)]
         if kills and not subject.has_effects:
-            raise Refused(f"Only an effect shows the writes that {subject.service.name} loses.", NO_EFFECTS)
+            raise Refused(f"No journey checks whether {subject.service.name} loses writes.", NO_EFFECTS)
         # The kill waits for a time and not for passes, since a sound store answers no write meanwhile.
         alone = max(LEAST, math.ceil(MIN_PASSES / subject.timing.rate))
         cut = {"nodes": "leader", "between": "peers", "coordinator": "keep"}

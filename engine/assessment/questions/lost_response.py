@@ -14,7 +14,7 @@ class LostResponse(Question):
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
         if not subject.has_effects:
-            raise Refused("Only an effect shows work that was done twice.", NO_EFFECTS)
+            raise Refused("No journey checks whether a request is processed twice.", NO_EFFECTS)
         share, passes = lost_responses(subject.service.kind)
         passes = int(min(passes, LONGEST_LOSS * subject.timing.rate))
         parameters = {**subject.calls, "share": share, "reset": True}

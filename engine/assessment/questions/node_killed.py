@@ -18,7 +18,7 @@ class NodeKilled(Question):
         service, shape = subject.service, shape_of(subject.service)
         if service.kind == WORKER:
             if not subject.has_effects:
-                raise Refused(f"Only an effect shows the jobs that {service.name} loses.", NO_EFFECTS)
+                raise Refused(f"No journey checks whether {service.name} loses jobs.", NO_EFFECTS)
             # A crash must hit a job in progress. Jobs pile up while the worker is down, so it is busy after each start.
             return [[Asking("kill", {"nodes": "one"}, 10, 10, pulse="2s on, 2s off")]]
         if shape == SINGLE:

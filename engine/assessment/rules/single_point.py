@@ -87,8 +87,8 @@ def _frozen_node(observation: Observation, hit: list[Seen]) -> Outcome:
             f"The frozen node was back after {lasted}, too soon for a failover", "Allow longer faults."
         )
     if not (journeys := list(filter(observation.is_lasting, hit))):
-        reason = f"Few passes failed, but the journeys were not steady after {lasted} with a frozen node"
-        return NotMeasured(reason, "If passes were still waiting, lower the `timeout` of the journeys.")
+        reason = f"Few requests failed, but the journeys were not steady after {lasted} with a frozen node"
+        return NotMeasured(reason, "If requests were still waiting, lower the `timeout` of the journeys.")
     caller = observation.caller(journeys[0])
     fix = (
         f"Make {'the balancer' if caller == name else caller} stop waiting for a node of {name} that gives no answer: "

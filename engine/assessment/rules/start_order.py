@@ -59,7 +59,7 @@ class StartOrder(Rule):
             j.effects for j in observation.plan.journeys
         ):
             yield Clear()
-            yield NotMeasured(f"Start: only an effect shows whether {name} works", "Add one to a journey.")
+            yield NotMeasured(f"Start: no journey checks whether {name} works", "Add an effect to a journey.")
         else:
             yield Clear()
             yield from _effects.counted(observation, LOST, blamed_elsewhere=True)

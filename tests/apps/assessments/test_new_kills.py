@@ -51,7 +51,7 @@ def test_a_schedule_leaves_it_out_until_a_person_allows_it(
     assert admin_client.post(address, form).status_code == 302
     assert killing(fire().assessment) == {"node-killed"}
     gap = services.plan_of(Assessment.objects.get()).not_tested[-1]
-    assert (gap.question, gap.reason) == ("down", "This question kills shop, which needs consent.")
+    assert (gap.question, gap.reason) == ("down", "This test kills shop, which needs consent.")
 
     (new,) = (kill for kill in admin_client.get(address).context["kills"] if not kill.is_agreed)
     assert new.label == "Kills shop (down)"

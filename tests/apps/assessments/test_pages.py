@@ -45,7 +45,7 @@ def test_the_plan_says_what_it_kills_and_starts_only_the_selected_steps(admin_cl
     assert f'href="{address}">Assess<' in text(admin_client, f"/services/{entry.pk}/")
     shown = admin_client.get(address)
     assert "db" in shown.context["killed"]
-    assert "Only an effect shows" in shown.content.decode()
+    assert "No journey checks whether" in shown.content.decode()
     form = {"offered": [choice.value for choice in shown.context["choices"]], "step": [CACHE]}
 
     changed = admin_client.post(address, form, headers={"HX-Request": "true"})

@@ -69,7 +69,7 @@ def test_the_chosen_requests_become_a_journey_and_the_store_a_service_of_the_tea
     assert "does not remove the data" in client.get(page).text
     assert not notes.store.exists("notes")
     assert PASSWORD not in str(Setup.objects.values().get())
-    assert "Proved" in play(client, page, 0, 1, 2)
+    assert ">Works<" in play(client, page, 0, 1, 2)
     journey = Journey.objects.get()
     assert "delete" not in str(journey.document)
     (store,) = journey.target.depends_on.all()
@@ -89,7 +89,7 @@ def test_the_chosen_requests_become_a_journey_and_the_store_a_service_of_the_tea
 
 def test_without_a_recording_only_the_address_is_got(application: Application) -> None:
     client, application.pages = member("blue"), {"/shop": {}}
-    assert "Proved" in play(client, find(client, f"{application.address}/shop").url)
+    assert ">Works<" in play(client, find(client, f"{application.address}/shop").url)
     assert set(application.asked) == {"GET /shop"}
 
 

@@ -63,7 +63,7 @@ def editor(client: Client, row: Journey) -> Page:
 def test_a_paste_is_tried_corrected_and_saved(
     admin_client: Client, shop: Target, application: Application
 ) -> None:
-    assert "tested by its health page alone" in admin_client.get(f"/services/{shop.pk}/").text
+    assert "Only GET / is checked" in admin_client.get(f"/services/{shop.pk}/").text
     url = f"http://{application.address}"
     paste = f"""curl {url}/login --json '{{"password": "{PASSWORD}"}}'
         curl {url}/orders -H 'Authorization: Bearer old' --json '{{"ref": "a"}}'
@@ -74,12 +74,12 @@ def test_a_paste_is_tried_corrected_and_saved(
     tried = proposed.press("try", {"timeout": "30s"})
     assert application.asked[:3] == ["POST /login", "POST /login", "POST /orders"]
     assert len({order["ref"] for order in application.orders}) == len(application.orders) >= 2
-    for said in ("is now kept from session.jwt", "The mark arrived once", application.orders[-1]["ref"]):
+    for said in ("is now kept from session.jwt", "The test ID was found once", application.orders[-1]["ref"]):
         assert said in tried.text
 
     saved = tried.press("save")
     assert "Journey order added." in saved.text
-    assert "health page alone" not in saved.text
+    assert "Only GET / is checked" not in saved.text
     logged = json.dumps(Entry.objects.get(kind="journey", name="shop/order").changes)
     for text in (proposed.text, tried.text, saved.text, logged, json.dumps(Journey.objects.get().document)):
         assert PASSWORD not in text

@@ -44,7 +44,7 @@ def test_try_offers_the_calls_and_finds_the_effect_in_a_store_once_it_is_added(
     admin_client: Client, web: Target, notes: Notes
 ) -> None:
     proposed = added(admin_client, web, text=notes.paste())
-    assert "Try sends the requests several times" in proposed.text
+    assert "“Try” sends the requests several times" in proposed.text
     assert not notes.store.exists("notes")
 
     tried = proposed.press("try", {"timeout": "30s"})
