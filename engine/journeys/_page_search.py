@@ -154,16 +154,10 @@ class PageSearch:
 
 def _own_pages(journey: Journey, traces: Sequence[Trace]) -> Iterator[Request]:
     """The journey's GETs, the list at the URL of each change, and the page below it for each id."""
-    yield from (
-        step for step in journey.steps if step.method == "GET" and not _ACTION.search(words(step.url))
-    )
+    yield from (step for step in journey.steps if step.method == "GET" and not names_action(step.url))
     for step in journey.steps:
         path = step.url.partition("?")[0]
-        if (
-            step.changes_data
-            and not _ACTION.search(words(path))
-            and not templates.PLACEHOLDER.fullmatch(path)
-        ):
+        if step.changes_data and not names_action(path) and not templates.PLACEHOLDER.fullmatch(path):
             paths = [re.sub(r"/[^/]*\{[\w-]+}[^/]*/?$", "", path) or "/", path]
             stem, slash = path.rstrip("/"), "/" * path.endswith("/")
             paths += [f"{stem}/{{{trace.by}}}{slash}" for trace in traces if trace.by in step.keep]
@@ -183,3 +177,7 @@ def _place(request: Request, keys: Json, name: str = "listed") -> Place:
     is_own = request.url.startswith("/") and not request.service
     name = name if is_own else words(path.rstrip("/").rpartition("/")[2])
     return Place(name, request.line, request.to_dict() | keys)
+
+
+def names_action(text: str) -> bool:
+    return bool(_ACTION.search(words(text)))

@@ -5,7 +5,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -34,9 +34,9 @@ http {{
 
 
 @contextmanager
-def running(*, fixed: bool = False) -> Iterator[dict[str, int]]:
+def running(*, fixed: bool = False, at: Sequence[int] = ()) -> Iterator[dict[str, int]]:
     """Yields the port of each server."""
-    port = dict(zip(NAMES, ports.choose(len(NAMES)), strict=True))
+    port = dict(zip(NAMES, at or ports.choose(len(NAMES)), strict=True))
     with tempfile.TemporaryDirectory(prefix="web-shop-", dir="/tmp") as name:
         folder = Path(name)
         folder.chmod(0o755)  # PostgreSQL does not run as root
