@@ -1,10 +1,10 @@
 // The service map: a box with the nodes of each service, and arrows to its dependencies.
 import cytoscape from '../vendor/cytoscape/cytoscape.esm.min.mjs'
 import { colors } from './colors.js'
+import { arrange } from './graph-layout.js'
 import { CLIENTS, edges, label, NAMES, node, percent, state, styles } from './node-map.js'
 
 const PAD = 24 // pixels between a box and its nodes; the name is between them, where no arrow crosses it
-const GAP = { x: 84, y: 34 }
 const CHOSEN = 'node, edge[url]' // what a click opens
 const STRENGTHS = { hard: 'hard', optional: 'optional', 'marked optional': 'optional', 'hard, marked optional': 'hard wrong' }
 const root = document.getElementById('world')
@@ -25,43 +25,8 @@ function box(service, across) {
   })
   const rows = Math.ceil(drawn.length / columns)
   return {
-    service, drawn, width: columns * step.x - 18 + 2 * PAD, height: rows * step.y - 18 + 2 * PAD,
+    id: String(service.id), service, drawn, width: columns * step.x - 18 + 2 * PAD, height: rows * step.y - 18 + 2 * PAD,
   }
-}
-
-/** The position of each box: a column for each dependency level, or a row if there is not enough room. */
-function places(boxes, width) {
-  const linked = new Set(boxes.flatMap(({ service }) => (service.needs.length ? [service.id, ...service.needs] : [])))
-  const columns = []
-  for (const box of boxes.filter(({ service }) => linked.has(service.id))) (columns[box.service.level] ??= []).push(box)
-  const levels = columns.filter(Boolean)
-  const wide = levels.reduce((sum, level) => sum + Math.max(...level.map((box) => box.width)) + GAP.x, -GAP.x) <= width
-  let bottom = 8
-  if (wide && levels.length) {
-    const tall = Math.max(...levels.map((level) => level.reduce((sum, box) => sum + box.height + GAP.y, -GAP.y)))
-    const spare = width - 16 - levels.reduce((sum, level) => sum + Math.max(...level.map((box) => box.width)), 0)
-    const gap = Math.min(spare / Math.max(levels.length - 1, 1), 220)
-    let x = 8 + Math.max(0, (spare - gap * (levels.length - 1)) / 2)
-    for (const level of levels) {
-      let y = 8 + (tall - level.reduce((sum, box) => sum + box.height + GAP.y, -GAP.y)) / 2
-      for (const box of level) { Object.assign(box, { x, y }); y += box.height + GAP.y }
-      x += Math.max(...level.map((box) => box.width)) + gap
-    }
-    bottom += tall + GAP.y
-  } else for (const level of levels) bottom = flow(level, bottom, width)
-  return flow(boxes.filter(({ service }) => !linked.has(service.id)), bottom, width)
-}
-
-/** Places boxes side by side in rows, and returns the position of the next row. */
-function flow(boxes, top, width) {
-  let [x, y, tallest] = [8, top, 0]
-  for (const box of boxes) {
-    if (x > 8 && x + box.width > width - 8) { x = 8; y += tallest + GAP.y; tallest = 0 }
-    Object.assign(box, { x, y })
-    x += box.width + 28
-    tallest = Math.max(tallest, box.height)
-  }
-  return boxes.length ? y + tallest + GAP.y : top
 }
 
 /** The blocked links and, for services with a leader, all links among the nodes. */
@@ -74,11 +39,21 @@ function links({ service }) {
     } }))
 }
 
-/** An arrow to each dependency, which leads to a new experiment on these calls. */
-function needs(service, services) {
-  return services.filter((other) => service.needs.includes(other.id)).map((other) => ({
-    group: 'edges', classes: `needs ${STRENGTHS[service.strengths[other.id]] ?? ''}`, data: { id: `needs ${service.id} ${other.id}`, source: `service ${service.id}`, target: `service ${other.id}`, url: service.calls[other.id] },
-  }))
+/** An arrow to a dependency, which opens a new experiment on these calls. */
+function need({ caller, called, points }) {
+  const { service } = caller
+  const [dx, dy] = [called.x - caller.x, called.y - caller.y]
+  const length = Math.hypot(dx, dy)
+  // Cytoscape takes each bend as its position along the line between the two centers, and its distance from that line.
+  const bends = points.slice(1, -1).map(({ x, y }) => [x - caller.x, y - caller.y])
+  return {
+    group: 'edges',
+    classes: `needs ${STRENGTHS[service.strengths[called.id]] ?? ''}`,
+    data: {
+      id: `needs ${caller.id} ${called.id}`, source: `service ${caller.id}`, target: `service ${called.id}`, url: service.calls[called.id],
+      weights: bends.map(([x, y]) => (x * dx + y * dy) / length ** 2), distances: bends.map(([x, y]) => (y * dx - x * dy) / length),
+    },
+  }
 }
 
 /** What a node shows below its name: its share of the answers during a run, and whether clients reach it. */
@@ -101,7 +76,8 @@ function more(c) {
     { selector: 'node.service.bad', style: { 'border-color': c.red, 'border-style': 'dashed' } },
     { selector: 'node.service.cutting', style: { 'border-color': c.violet } },
     { selector: 'edge.needs', style: {
-      'curve-style': 'bezier', width: 2, 'line-color': c.muted, 'target-arrow-color': c.muted, 'target-arrow-shape': 'triangle', 'arrow-scale': 1.2,
+      'curve-style': 'round-segments', 'edge-distances': 'node-position', 'segment-weights': 'data(weights)', 'segment-distances': 'data(distances)',
+      'source-endpoint': 'outside-to-node', 'target-endpoint': 'outside-to-node', width: 2, 'line-color': c.muted, 'target-arrow-color': c.muted, 'target-arrow-shape': 'triangle', 'arrow-scale': 1.2,
     } },
     { selector: 'edge.needs.hard', style: { width: 3.5, 'line-color': c.ink, 'target-arrow-color': c.ink, 'arrow-scale': 1 } },
     { selector: 'edge.needs.optional', style: { 'line-style': 'dashed', 'line-dash-pattern': [3, 4], 'target-arrow-fill': 'hollow' } },
@@ -129,19 +105,20 @@ function draw(again = false) {
   for (const service of services) for (const row of service.nodes) row.note = note(service, row, services)
   const width = root.clientWidth
   const boxes = services.map((service) => box(service, width < 600 ? 2 : 3))
-  const bottom = places(boxes, width)
-  root.style.height = `${bottom}px`
+  const arrows = boxes.flatMap((caller) => boxes.filter(({ service }) => caller.service.needs.includes(service.id))
+    .map((called) => ({ caller, called, from: caller.id, to: called.id })))
+  const size = arrange(boxes, arrows, width)
+  const zoom = Math.min(1, width / size.width)
+  root.style.height = `${size.height * zoom}px`
   cy.batch(() => {
     cy.elements().remove()
     cy.add(boxes.map(({ service }) => ({ group: 'nodes', data: { id: `service ${service.id}`, label: service.name, url: service.url, width: 1, height: 1 }, classes: `service ${service.state}${service.cuts.length ? ' cutting' : ''}` })))
-    for (const box of boxes) cy.add(box.drawn.map(({ offset, ...drawn }) => ({ ...drawn, position: { x: box.x + offset.x, y: box.y + offset.y } })))
+    for (const box of boxes) cy.add(box.drawn.map(({ offset, ...drawn }) => ({ ...drawn, position: { x: box.x - box.width / 2 + offset.x, y: box.y - box.height / 2 + offset.y } })))
     cy.add(boxes.flatMap(links))
-    cy.add(services.flatMap((service) => needs(service, services)))
+    cy.add(arrows.map(need))
   })
   cy.resize()
-  cy.reset()
-  const extent = cy.elements().boundingBox()
-  if (extent.x2 > width) cy.fit(cy.elements(), 8)
+  cy.viewport({ zoom, pan: { x: (width - size.width * zoom) / 2, y: 0 } })
   root.dataset.drawn = String(services.length)
 }
 
