@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
-from apps.experiments import services
+from apps.experiments import _risk, services
 from apps.experiments.models import Experiment, SavedTemplate, last_runs
 from apps.experiments.surroundings import Surroundings
 from apps.experiments.timeline import expectations
@@ -36,6 +36,8 @@ class Offer:
     lacks: str = ""  # a value that a person must enter before it starts
     last_run: Any = None  # of the experiment that was made from it
     good: str = ""  # what the template promises of this service
+    faults: str = ""  # what it does, and to which nodes
+    risks: tuple[_risk.Risk, ...] = ()
 
     @property
     def saved(self) -> str:
@@ -62,13 +64,17 @@ def _tried(offer: Offer, surroundings: Surroundings, *, rehearse: bool) -> Offer
     """The offer with what its template promises, or with why it does not fit."""
     template, engine = offer.template, surroundings.engine
     try:
-        good = _fitted(template, surroundings, rehearse=rehearse).good
+        fit = _fitted(template, surroundings, rehearse=rehearse)
     except EngineError as error:
         return replace(offer, why_not=str(error), good=template.good_for(engine))
     if lacks_data_directory(template.parts, engine):
         why = f"No open file shows the data directory of {engine.name}."
-        return replace(offer, why_not=why, lacks="data directory", good=good)
-    return replace(offer, good=good)
+        return replace(offer, why_not=why, lacks="data directory", good=fit.good)
+    definition = Definition.from_dict(fit.document)
+    hit = surroundings.rows[definition.target].to_engine()
+    faults = join(list(dict.fromkeys(step.announced(hit) for step in definition.faults)))
+    faults += f" in {hit.name}" if hit.name != engine.name else ""
+    return replace(offer, good=fit.good, faults=capitalize(faults), risks=tuple(_risk.risks(definition, hit)))
 
 
 def _fitted(template: Template, surroundings: Surroundings, *, rehearse: bool) -> aims.Fit:

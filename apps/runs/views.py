@@ -10,7 +10,7 @@ from django.utils.http import url_has_allowed_host_and_scheme, urlencode
 from django.views.decorators.cache import never_cache
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
-from apps.experiments import offers
+from apps.experiments import _risk, offers
 from apps.experiments.models import Experiment
 from apps.live import events as live
 from apps.runs import _logs, active_faults, interventions, services
@@ -89,6 +89,11 @@ def dashboard(request: HttpRequest, pk: int) -> HttpResponse:
 def start(request: HttpRequest, pk: int) -> HttpResponse:
     experiment = get_object_or_404(Experiment, pk=pk)
     try:
+        is_new = not Run.objects.filter(version=experiment.current).exists()
+        if is_new and (
+            question := _risk.confirmation_of_saved(request, experiment, experiment.get_absolute_url())
+        ):
+            return question
         run = services.request_run(experiment, by=request.user.get_username())
     except ApprovalNeeded as error:
         return redirect(error.approval)
@@ -103,9 +108,11 @@ def start_template(request: HttpRequest, pk: int, name: str) -> HttpResponse:
     """Starts a run of a template on a service. If it lacks a value, the editor asks for it."""
     target = get_object_or_404(Target, pk=pk)
     try:
-        run = services.request_run(
-            offers.experiment_from(name, target, request.user), by=request.user.get_username()
-        )
+        experiment = offers.experiment_from(name, target, request.user)
+        back = reverse("targets:detail", args=[pk], fragment="templates")
+        if question := _risk.confirmation_of_saved(request, experiment, back):
+            return question
+        run = services.request_run(experiment, by=request.user.get_username())
     except BadInput:
         return redirect(f"{reverse('experiments:add')}?{urlencode({'target': pk, 'template': name})}")
     except ApprovalNeeded as error:

@@ -1,0 +1,89 @@
+"""What an experiment can do to stored data, and the confirmation before it ends all nodes of a store."""
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import render
+
+from apps.experiments import models, outgoing
+from engine import kinds
+from engine.clients import REGISTRY as CLIENTS
+from engine.drivers import driver_for
+from engine.errors import EngineError
+from engine.experiment import Experiment, Step
+from engine.faults import ends_node
+from engine.target import Target
+from engine.text import join
+
+CONFIRMED = "confirmed"  # the field that the confirmation adds to the form
+
+
+@dataclass(frozen=True)
+class Risk:
+    """An experiment ends nodes of `store`."""
+
+    store: Target
+    ends_all: bool
+
+    @property
+    def nodes(self) -> str:
+        names = [node.name for node in self.store.nodes]
+        which = "the only node" if len(names) == 1 else "all nodes"
+        return f"{which} of {self.store.name}" + (f" ({join(names)})" if names != [self.store.name] else "")
+
+    def __str__(self) -> str:
+        name = self.store.name
+        if kinds.of(self.store.kind).durable:
+            return f"{name} can lose the latest writes if it does not sync them to disk."
+        if self.ends_all:
+            return f"{name} loses all data that it has not saved to disk."
+        return f"A node of {name} loses what it has not saved to disk. Its replicas can copy that loss."
+
+
+def is_store(service: Target) -> bool:
+    return service.kind in CLIENTS and service.kind != "http"
+
+
+def risks(experiment: Experiment, target: Target) -> list[Risk]:
+    """Returns one for each store of which a fault ends a node. The experiment must be bound to its services."""
+    ending = list(_ending_steps(experiment, target))
+    stores = {store.name: store for store, _ in ending}.values()
+    return [Risk(s, _ends_all(s, [step for hit, step in ending if hit.name == s.name])) for s in stores]
+
+
+def _ending_steps(experiment: Experiment, target: Target) -> Iterator[tuple[Target, Step]]:
+    for step in experiment.faults:
+        with suppress(EngineError):  # the run refuses this fault, and says why
+            service, needs = step.service_in(target), step.fault.required()
+            nodes = step.fault.candidates(service) if is_store(service) and service.nodes else ()
+            if any(ends_node(needs, driver_for(n, needs)[1]) for n in nodes) and step.fault.max_nodes(
+                service
+            ):
+                yield service, step
+
+
+def _ends_all(store: Target, steps: Sequence[Step]) -> bool:
+    def down_at(time: float) -> int:
+        return sum(step.fault.max_nodes(store) for step in steps if step.at <= time < step.at + step.duration)
+
+    return any(down_at(step.at) >= len(store.nodes) for step in steps)
+
+
+def confirmation_of_saved(request: HttpRequest, saved: models.Experiment, back: str) -> HttpResponse | None:
+    if saved.archived or saved.current is None:  # the start is refused
+        return None
+    return confirmation(request, outgoing.bound(saved.current.to_engine()), saved.target.to_engine(), back)
+
+
+def confirmation(
+    request: HttpRequest, experiment: Experiment, target: Target, back: str, verb: str = "Start"
+) -> HttpResponse | None:
+    """Returns a page that sends the same form again, or None where there is nothing left to confirm."""
+    total = [risk for risk in risks(experiment, target) if risk.ends_all]
+    if not total or CONFIRMED in request.POST:
+        return None
+    fields = [(name, value) for name, value in request.POST.items() if name != "csrfmiddlewaretoken"]
+    context = {"name": experiment.name, "risks": total, "fields": fields, "back": back, "verb": verb}
+    return render(request, "experiments/confirm.html", context)
