@@ -33,7 +33,7 @@ RUNS = {  # what operators do: start, approve and stop runs, roll back, halt, ac
     "services/*/assess/watch",
 }  # fmt: skip
 # ends of pages that only owners have a use for
-FORMS = ("/add", "/delete", "/discovery", "/edit", "/import")
+FORMS = ("/add", "/delete", "/discovery", "/edit", "/import", "experiments/start")
 ADMINISTRATION = {"services/collisions", "services/environments/*"}
 OF_THE_BOARD = {  # what belongs to no team: a role in a team does not change it
     "demo",

@@ -15,7 +15,6 @@ from apps import paging
 from apps.accounts.visibility import editable
 from apps.assessments.pages_matrix import strength
 from apps.assessments.services import arrows
-from apps.experiments.outgoing import editor_url
 from apps.runs._fault_places import other_service
 from apps.runs.injections import in_sight
 from apps.runs.models import Event, Injection, Run
@@ -52,7 +51,7 @@ def context(asked: QueryDict) -> dict[str, object]:
             "answered": answered.get(target.pk, {}),
             "needs": [needed.pk for needed in target.depends_on.all()],
             "strengths": _strengths(target, measured),
-            "calls": {needed.pk: editor_url(target, needed.name) for needed in target.depends_on.all()}
+            "calls": {needed.pk: _calls_url(target, needed) for needed in target.depends_on.all()}
             if target.pk in edited
             else {},
         }
@@ -77,21 +76,24 @@ def _needed(target: Target, edited: bool, measured: Measured) -> list[tuple[str,
     """Each dependency, with the address of a new experiment on the calls to it, and its strength."""
     strengths = _strengths(target, measured)
     return [
-        (n.name, editor_url(target, n.name) if edited else "", strengths[n.pk])
-        for n in target.depends_on.all()
+        (n.name, _calls_url(target, n) if edited else "", strengths[n.pk]) for n in target.depends_on.all()
     ]
+
+
+def _calls_url(caller: Target, called: Target) -> str:
+    return reverse("experiments:start", query={"action": "slow", "target": f"{caller.pk}-{called.pk}"})
 
 
 def _node(target: Target, node: Node, hurt: set[tuple[int, str]], edited: bool) -> Json:
     """Leads to a new experiment on the node, or to its service for those who may not add one."""
-    asked = urlencode({"target": target.pk, "node": node.name})
+    asked = urlencode({"target": target.pk, "nodes": "one" if target.selector else node.name})
     return {
         "name": node.name,
         "up": node.up,
         "failing": node.failing,
         "leads": bool(node.up and node.leads),
         "hurt": (target.pk, node.name) in hurt,
-        "url": f"{reverse('experiments:add')}?{asked}"
+        "url": f"{reverse('experiments:start')}?{asked}"
         if edited
         else reverse("targets:detail", args=[target.pk]),
     }

@@ -1,11 +1,12 @@
 from django.urls import path
 
-from apps.experiments import views
+from apps.experiments import _start, views
 
 app_name = "experiments"
 urlpatterns = [
     path("", views.index, name="list"),
-    path("start/", views.add, name="start"),
+    path("start/", _start.page, name="start"),
+    path("start/summary/", _start.summary, name="start_summary"),
     path("add/", views.add, name="add"),
     path("import/", views.import_, name="import"),
     path("faults/", views.faults, name="faults"),

@@ -41,7 +41,7 @@ def test_services_that_need_each_other_are_drawn_all_the_same():
 def test_a_node_leads_to_an_experiment_that_hurts_it(admin_client):
     target = factories.target()
     url = context()["services"][0]["nodes"][1]["url"]
-    assert url == f"/experiments/add/?target={target.pk}&node=orders-n2"
+    assert url == f"/experiments/start/?target={target.pk}&nodes=orders-n2"
     page = admin_client.get(url).content.decode()
     assert '<option value="orders-n2" selected>' in page
 

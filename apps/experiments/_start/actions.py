@@ -1,0 +1,23 @@
+"""The jobs that the page offers."""
+
+from typing import NamedTuple
+
+
+class Action(NamedTuple):
+    key: str
+    title: str
+    text: str
+    hint: str  # what to select on the map
+    allowed: str = ""  # the impact on users that is allowed at first
+    takes_calls: bool = False
+
+
+_SERVICE_OR_CALLS = "Select a service, or the calls from one service to another."
+KILL = Action("kill", "Kill", "End a process or a container.", "Select the service to kill.", "outage")
+SLOW = Action("slow", "Slow down", "Add latency to calls.", _SERVICE_OR_CALLS, "slower", takes_calls=True)
+CUT = Action("cut", "Cut off", "Partition the network.", _SERVICE_OR_CALLS, "outage", takes_calls=True)
+DATA = Action(
+    "data", "Check data", "Look for lost and stale writes.", "Select a database, cache or queue.", "errors"
+)
+ASSESS = Action("assess", "Assess", "Let chaosboard try all faults.", "Select the service that users call.")
+ACTIONS = {action.key: action for action in (KILL, SLOW, CUT, DATA, ASSESS)}

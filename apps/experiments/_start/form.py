@@ -1,0 +1,125 @@
+"""The choices on the page. Each has a default, so a service is all that a person must select."""
+
+import re
+from collections.abc import Mapping
+from typing import Any
+
+from django import forms
+
+from apps.experiments._risk import is_store
+from apps.experiments._start.actions import ACTIONS, DATA, KILL
+from apps.experiments._start.application import Application
+from apps.targets.models import Target
+from engine import kinds, units
+from engine.experiment.compatibility import why_not_compatible
+from engine.target import blast_radius
+from engine.text import limit
+
+DEFAULTS = {"duration": "10 s", "delay": "500 ms", "slower": "2 s", "outage": "5 s"}
+STALE_READS = "register"  # the workload that finds them
+
+
+class DurationField(forms.Field):
+    def __init__(self, label: str, least: float, most: float) -> None:
+        widget = forms.TextInput({"class": "short", "aria-label": label, "autocomplete": "off"})
+        super().__init__(label=label, widget=widget)
+        self._range = least, most
+
+    def to_python(self, value: Any) -> float:
+        least, most = self._range
+        try:
+            if least <= (seconds := units.parse(value, "duration")) <= most:
+                return seconds
+        except ValueError:
+            pass
+        raise forms.ValidationError(
+            f"Enter a time with its unit, from {limit(least, 'duration')} to {most:g} s."
+        )
+
+
+class PathField(forms.RegexField):
+    def __init__(self) -> None:
+        super().__init__(
+            r"^/(?!/)[^\s{}]*$",
+            label="Request",
+            required=False,
+            strip=True,
+            max_length=500,
+            error_messages={"invalid": "Enter a path without spaces or braces, such as /products."},
+        )
+
+
+class StartForm(forms.Form):
+    """`target` is the key of a service, or `caller-called` for the calls between two."""
+
+    nodes = forms.ChoiceField(label="Nodes", widget=forms.Select({"aria-label": "Nodes"}))
+    workload = forms.ChoiceField(label="Look for", widget=forms.Select({"aria-label": "Look for"}))
+    fault = forms.ChoiceField(
+        label="Fault",
+        choices=[("kill", "killed"), ("cut", "cut off")],
+        widget=forms.Select({"aria-label": "Fault"}),
+    )
+    duration = DurationField("Duration", 1, 3600)
+    delay = DurationField("Delay", 0.001, 30)
+    allowed = forms.ChoiceField(choices=[(key, key) for key in ("none", "slower", "outage", "errors")])
+    slower = DurationField("Longest response time", 0.001, 30)
+    outage = DurationField("Longest outage", 0.1, 3600)
+    path = PathField()  # as a person entered it
+    found = PathField()  # as the summary showed it
+
+    def __init__(self, given: Mapping[str, Any]) -> None:
+        self.action = ACTIONS.get(given.get("action", ""), KILL)
+        keys = [int(key) for key in re.findall(r"[0-9]{1,18}", given.get("target", ""))[:2]]
+        self.application = Application(keys)
+        self.service, self.called = self._selected(keys)
+        super().__init__({**DEFAULTS, "fault": "kill", "allowed": self.action.allowed, **given})
+        if self.service:
+            self._offer("nodes", self._nodes(self.service))
+            self._offer("workload", workloads(self.service))
+        unused = {"slower", "outage"} - {self.data["allowed"]}
+        unused |= {"workload", "fault"} if self.action != DATA else set()
+        self._unused = unused | ({"delay"} if self.action.key != "slow" else set())
+
+    def clean(self) -> None:
+        for name in self._unused:
+            self.errors.pop(name, None)
+
+    @property
+    def selection(self) -> str:
+        return "-".join(str(row.pk) for row in (self.service, self.called) if row)
+
+    def accepts(self, service: Target) -> bool:
+        if self.action == DATA:
+            return bool(workloads(service))
+        return not (self.action.takes_calls and all(node.portless for node in service.to_engine().nodes))
+
+    def _selected(self, keys: list[int]) -> tuple[Target | None, Target | None]:
+        services = self.application.services
+        rows = [services[key] for key in keys if key in services]
+        if len(rows) == 2 and self.action.takes_calls and rows[1] in self.application.dependencies(rows[0]):
+            return rows[0], rows[1]
+        fitting = [row for row in (rows[-1:] if keys else services.values()) if self.accepts(row)]
+        return fitting[0] if len(fitting) == 1 else None, None
+
+    def _offer(self, name: str, choices: Mapping[str, str]) -> None:
+        field = self.fields[name]
+        assert isinstance(field, forms.ChoiceField)
+        field.choices = list(choices.items())
+        self.data = {name: next(iter(choices), ""), **self.data}
+
+    def _nodes(self, row: Target) -> dict[str, str]:
+        """The default comes first. The nodes of a selector change their names, so it offers none by name."""
+        service = row.to_engine()
+        single = {"one": "one node"} if row.selector else {node.name: node.name for node in service.nodes}
+        if len(service.nodes) < 2:
+            return single
+        single = ({"leader": f"the leader ({row.leader})"} if row.leader else {}) | single
+        is_whole = self.action.takes_calls and blast_radius.allowed(service) >= len(service.nodes)
+        return {"all": "all nodes"} | single if is_whole else single | {"all": "all nodes"}
+
+
+def workloads(service: Target) -> dict[str, str]:
+    """Returns what each workload that runs on the service looks for."""
+    named = {kinds.of(service.kind).workload: "lost writes", STALE_READS: "stale reads"}
+    fitting = {name: title for name, title in named.items() if not why_not_compatible(name, service.kind)}
+    return fitting if is_store(service.to_engine()) else {}

@@ -1,0 +1,130 @@
+"""From the choices on the page to the document of an experiment."""
+
+from dataclasses import dataclass
+
+from apps.experiments._start.actions import DATA, KILL, SLOW, Action
+from apps.experiments._start.application import Application
+from apps.experiments._start.form import STALE_READS, StartForm
+from apps.targets.models import Target
+from engine import units
+from engine.experiment import DEPENDENTS, templates
+from engine.journeys import TIMEOUT
+from engine.json_object import Json
+from engine.probes import usual_for
+from engine.text import shorten
+
+AFTER_ROLLBACK = 5.0  # seconds in which users must recover where errors are allowed
+ROUND_TRIPS = 10  # that a delayed request may need before it counts as failed
+MAX_TIMEOUT = 60.0  # seconds
+
+
+@dataclass(frozen=True)
+class Recipe:
+    """The fault is on `service`, or on its calls to `called`. `values` are the form's cleaned fields."""
+
+    action: Action
+    application: Application
+    service: Target
+    called: Target | None
+    values: Json
+
+    @classmethod
+    def of(cls, form: StartForm) -> "Recipe | None":
+        if form.service and form.action.allowed and form.is_valid():
+            return cls(form.action, form.application, form.service, form.called, form.cleaned_data)
+        return None
+
+    @property
+    def kills(self) -> bool:
+        return self.action == KILL or (self.action == DATA and self.values["fault"] == "kill")
+
+    @property
+    def name(self) -> str:
+        service, nodes = self.service.name, self.values["nodes"]
+        if self.action == DATA:
+            return f"Check {service} for {'stale reads' if self._seeks_stale_reads else 'lost writes'}"
+        if nodes != "all" and len(self.service.nodes.all()) > 1:
+            service = f"{'the leader' if nodes == 'leader' else 'one node'} of {service}"
+        what = f"calls from {service} to {self.called.name}" if self.called else service
+        return f"{self.action.title} {what}"
+
+    @property
+    def _seeks_stale_reads(self) -> bool:
+        return bool(self.values["workload"] == STALE_READS)
+
+    def document(self, path: str) -> Json:
+        """`path` is that of the request which stands for users, if the stored journeys or checks do not."""
+        dependents, beside = self.application.dependents(self.service), self._beside()
+        document: Json = {
+            "name": shorten(self.name, 90),
+            "target": self.service.name,
+            "steady_state": [self._check(row) for row in (self.service, *dependents, *beside)],
+            "watch": [DEPENDENTS, *(row.name for row in beside)],
+            "baseline": templates.BASELINE,
+            "faults": [{"at": "0s", "for": _time(self.values["duration"]), **self.fault()}],
+            "recovery": templates.RECOVERY,
+            "expect": self._limits(),
+        }
+        if path:
+            document["journeys"] = [self._journey(path)]
+        if self.action == DATA:
+            document["workload"] = {self.values["workload"]: {"clients": 4, "rate": "100/s"}}
+            document["expect"] |= {"linearizable": True} if self._seeks_stale_reads else {"lost_writes": 0}
+        return document
+
+    def fault(self) -> Json:
+        where = {"nodes": [self.values["nodes"]], **({"to": self.called.name} if self.called else {})}
+        if self.kills:
+            return {"kill": where}
+        if self.action == SLOW:
+            direction = "to-node" if self.called else "from-node"  # both would add the delay twice
+            return {"latency": {**where, "delay": _time(self.values["delay"]), "direction": direction}}
+        return {"partition": where}
+
+    def _limits(self) -> Json:
+        match self.values["allowed"]:
+            case "none":
+                return {"impact": "unaffected"}
+            case "slower":
+                return {"impact": "slower", "users_p99": f"<= {_time(self.values['slower'])}"}
+            case "outage":
+                return {"users_recover_within": _time(self.values["outage"])}
+        return {"users_recover_after_rollback": _time(AFTER_ROLLBACK)}
+
+    def _beside(self) -> list[Target]:
+        """The application's other healthy services. One without a driver may be a third party's, and gets no checks."""
+        affected = [self.service, *self.application.dependents(self.service)]
+        others = dict.fromkeys(row for each in affected for row in self.application.dependencies(each))
+        return [
+            row
+            for row in others
+            if row not in affected
+            and row.state == "ok"
+            and row.environment == self.service.environment
+            and all(node.control for node in row.nodes.all())
+        ]
+
+    @property
+    def _timeout(self) -> float:
+        """Long enough that a slow answer is not taken for an error."""
+        delayed = ROUND_TRIPS * self.values["delay"] if self.action == SLOW else 0
+        allowed = 2 * self.values["slower"] if self.values["allowed"] == "slower" else 0
+        return float(min(max(TIMEOUT, delayed, allowed), MAX_TIMEOUT))
+
+    def _check(self, row: Target) -> Json:
+        check: Json = {"probe": {usual_for(row.to_engine().checked_as): {}}, **templates.STEADY_STATE}
+        if self.action == SLOW or self.values["allowed"] == "slower":
+            check["timeout"] = _time(self._timeout)
+        return check if row == self.service else {"service": row.name, **check}
+
+    def _journey(self, path: str) -> Json:
+        return {
+            "name": shorten(f"GET {path.partition('?')[0].replace(':', '-')}", 50),
+            "service": self.application.entry(self.service).name,
+            "timeout": _time(self._timeout),
+            "steps": [{"get": path}],
+        }
+
+
+def _time(seconds: float) -> str:
+    return units.show(seconds, "duration")

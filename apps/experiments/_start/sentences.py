@@ -1,0 +1,83 @@
+"""The summary of a new experiment in plain words."""
+
+from collections.abc import Iterator
+
+from django.utils.html import format_html
+from django.utils.safestring import SafeString
+
+from apps.experiments._start.actions import DATA, SLOW
+from apps.experiments._start.recipe import Recipe
+from engine import drivers
+from engine.text import join, limit
+
+MAX_NAMES = 6
+
+
+def describe(recipe: Recipe) -> Iterator[str]:
+    """Yields what happens, and to which nodes."""
+    subject, lasts = _subject(recipe), limit(recipe.values["duration"], "duration")
+    if recipe.action == DATA:
+        yield format_html("Writes test data to <b>{}</b>, reads it back and removes it.", recipe.service.name)
+    if recipe.kills:
+        verb = "Stops" if _stops_gracefully(recipe) else "Kills"
+        yield format_html("{} {}. After {}, chaosboard restarts what is still down.", verb, subject, lasts)
+    else:
+        calls = format_html("to {}", subject)
+        if recipe.called:
+            calls = format_html("from {} to <b>{}</b>", subject, recipe.called.name)
+        effect = "get no answer"
+        if recipe.action == SLOW:
+            effect = f"take {limit(recipe.values['delay'], 'duration')} longer per round trip"
+        yield format_html("For {}, calls {} {}.", lasts, calls, effect)
+    if (hit := _hit(recipe)) and (
+        spared := [n.name for n in recipe.service.nodes.all() if n.name not in hit]
+    ):
+        yield f"{_listed(spared)} {'is' if len(spared) == 1 else 'are'} left alone."
+
+
+def data_outside_stores(recipe: Recipe) -> str:
+    """What happens to data where no node of a store ends."""
+    if recipe.kills:
+        return "Requests in progress and data in memory are lost, but no file is deleted."
+    if recipe.service.leader and recipe.values["nodes"] != "all" and len(recipe.service.nodes.all()) > 1:
+        return "No process is stopped. If the leader changes, its latest writes can be lost."
+    return "No process is stopped, and no stored data is at risk."
+
+
+def warning(recipe: Recipe) -> str:
+    values = recipe.values
+    if values["allowed"] == "outage" and values["outage"] >= values["duration"]:
+        return (
+            "The allowed outage is no shorter than the fault, so the run can pass with users down throughout."
+        )
+    return ""
+
+
+def _hit(recipe: Recipe) -> list[str]:
+    """Empty where the run picks a node at random."""
+    names, chosen = [node.name for node in recipe.service.nodes.all()], recipe.values["nodes"]
+    if chosen == "all" or len(names) == 1:
+        return names
+    return [name for name in names if name == (recipe.service.leader if chosen == "leader" else chosen)]
+
+
+def _subject(recipe: Recipe) -> SafeString:
+    service, hit, names = recipe.service.name, _hit(recipe), [n.name for n in recipe.service.nodes.all()]
+    if not hit:
+        return format_html("one random node of <b>{}</b> ({})", service, _listed(names))
+    if names == [service]:
+        return format_html("<b>{}</b>", service)
+    if hit == names:
+        return format_html("<b>{}</b> ({})", service, _listed(names))
+    if recipe.values["nodes"] == "leader":
+        return format_html("the leader of <b>{}</b> (now {})", service, hit[0])
+    return format_html("the node <b>{}</b> of {}", hit[0], service)
+
+
+def _listed(names: list[str]) -> str:
+    return join(names if len(names) <= MAX_NAMES else [*names[:MAX_NAMES], f"{len(names) - MAX_NAMES} more"])
+
+
+def _stops_gracefully(recipe: Recipe) -> bool:
+    controls = map(drivers.control, recipe.service.to_engine().nodes)
+    return all(driver and driver.stops_instead("KILL") for driver in controls)

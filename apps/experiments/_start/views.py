@@ -1,0 +1,151 @@
+"""The page, and the parts of it that follow each choice."""
+
+from urllib.parse import urlencode
+
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import redirect, render
+from django.urls import reverse
+from django.views.decorators.http import require_http_methods, require_POST
+
+from apps.experiments import _risk, outgoing, services
+from apps.experiments._start import sentences, users
+from apps.experiments._start.actions import ACTIONS, DATA
+from apps.experiments._start.form import DEFAULTS, StartForm
+from apps.experiments._start.recipe import AFTER_ROLLBACK, Recipe
+from apps.experiments.models import Experiment
+from apps.experiments.views import open_editor
+from apps.rights import By
+from apps.targets import calls
+from apps.targets.services import remembered
+from engine.errors import BadInput, EngineError, Refused
+from engine.experiment import Experiment as Definition
+from engine.experiment import obstacles
+from engine.json_object import Json
+from engine.text import limit
+
+IN_ADDRESS = ("action", "target", "nodes", "workload", "fault", "allowed", *DEFAULTS)  # a path may be secret
+OVERHEAD = 5.0  # seconds that a run takes to begin and to be analyzed
+
+
+@require_http_methods(["GET", "HEAD", "POST"])
+@remembered()
+def page(request: HttpRequest) -> HttpResponse:
+    """A GET sends nothing to any service: the page asks for its summary once it is shown."""
+    form = StartForm((request.POST or request.GET).dict())
+    if request.method != "POST":
+        return render(request, "experiments/start/page.html", _context(form))
+    recipe = Recipe.of(form)
+    if "editor" in request.POST and not recipe:
+        return redirect(
+            reverse("experiments:add", query={"target": form.service.pk} if form.service else None)
+        )
+    try:
+        if recipe:
+            return _submit(request, form, recipe)
+        problem = _summary(form, request.user)
+    except EngineError as error:
+        problem = _refusal(form, error)
+    return render(request, "experiments/start/page.html", _context(form) | problem, status=400)
+
+
+@require_POST
+@remembered()
+def summary(request: HttpRequest) -> HttpResponse:
+    form = StartForm(request.POST.dict())
+    return render(request, "experiments/start/choices.html", _context(form) | _summary(form, request.user))
+
+
+def _submit(request: HttpRequest, form: StartForm, recipe: Recipe) -> HttpResponse:
+    document = recipe.document(recipe.values["path"] or recipe.values["found"])
+    if "editor" in request.POST:
+        return open_editor(request, document | {"name": services.free_name(document["name"])})
+    definition, target = _rehearsed(recipe, document, request.user), recipe.service.to_engine()
+    verb = "Schedule" if "schedule" in request.POST else "Start"
+    if question := _risk.confirmation(request, definition, target, _address(form), verb):
+        return question
+    experiment = _saved(definition, request.user)
+    if "schedule" in request.POST:
+        return redirect(reverse("schedules:add", query={"experiment": experiment.pk}))
+    return redirect("runs:start", experiment.pk, preserve_request=True)
+
+
+def _saved(definition: Definition, by: By) -> Experiment:
+    """The same choices lead to the same experiment, so that its runs can be compared."""
+    document = definition.to_document()
+    for earlier in Experiment.objects.filter(archived=False, name__startswith=definition.name):
+        if earlier.current and earlier.current.document == {**document, "name": earlier.name}:
+            return earlier
+    return services.save_experiment({**document, "name": services.free_name(definition.name)}, by=by)
+
+
+def _rehearsed(recipe: Recipe, document: Json, by: By) -> Definition:
+    """Raises the EngineError with which the run would refuse to start."""
+    service = recipe.service
+    if recipe.action == DATA and service.connection.get("port_only"):
+        raise Refused(f"Can't write to {service.name} without a login.", "Add one to the service.")
+    if (target := calls._watchable(service)).nodes or not service.nodes.all():
+        ((fault, parameters),) = recipe.fault().items()
+        near = [calls._watchable(row) for row in recipe.application.callers(service)]
+        near += [recipe.called.to_engine()] if recipe.called else []
+        if obstacle := obstacles.find(fault, parameters, target, near):
+            raise Refused(obstacle.message, obstacle.remedy, fix=obstacle.fix)
+    return outgoing.bound(services.check(document, by=by)[0])
+
+
+def _summary(form: StartForm, by: By) -> dict[str, object]:
+    if (recipe := Recipe.of(form)) is None:
+        invalid = [field for field in form if field.errors] if form.service and form.action.allowed else []
+        return {"checked": True, "errors": [f"{field.label}: {field.errors[0]}" for field in invalid]}
+    try:
+        definition = _rehearsed(recipe, recipe.document(recipe.values["path"]), by)
+        found = users.find(form.application, recipe.service, recipe.called, recipe.values["path"])
+    except EngineError as error:
+        return _refusal(form, error)
+    takes = definition.baseline + recipe.values["duration"] + definition.recovery.stable + OVERHEAD
+    return {
+        "checked": True,
+        "recipe": recipe,
+        "sentences": list(sentences.describe(recipe)),
+        "data": sentences.data_outside_stores(recipe),
+        "warning": sentences.warning(recipe),
+        "risks": _risk.risks(definition, recipe.service.to_engine()),
+        "users": found,
+        "takes": limit(round(takes), "duration"),
+    }
+
+
+def _refusal(form: StartForm, error: EngineError) -> dict[str, object]:
+    """The first problem, and its remedy as a command or a button."""
+    keys = {name: key for key, name in form.application.names.items()}
+    fix, button = error.fix, None
+    if fix and fix.kind == "calls":
+        chosen = {"action": form.action.key, "target": f"{keys[fix.service]}-{keys[fix.to]}"}
+        button = "Select these calls", reverse("experiments:start", query=chosen)
+    elif form.service and not (fix and fix.command):
+        button = f"Edit {form.service.name}", reverse("targets:edit", args=[form.service.pk])
+    message = error.problems[0].message if isinstance(error, BadInput) else str(error)
+    return {"checked": True, "refusal": message, "command": fix and fix.command, "button": button}
+
+
+def _address(form: StartForm) -> str:
+    chosen = {
+        name: form.data[name]
+        for name in IN_ADDRESS
+        if form.data.get(name) not in (None, "", DEFAULTS.get(name))
+    }
+    return f"{reverse('experiments:start')}?{urlencode(chosen)}"
+
+
+def _context(form: StartForm) -> dict[str, object]:
+    application = form.application
+    rows = application.services.values()
+    return {
+        "form": form,
+        "actions": ACTIONS.values(),
+        "services": [(row, str(row.pk), form.accepts(row)) for row in rows],
+        "calls": [(row, to, f"{row.pk}-{to.pk}") for row in rows for to in application.dependencies(row)],
+        "has_target": any(map(form.accepts, rows)),
+        "entry": form.service and application.entry(form.service),
+        "after_rollback": limit(AFTER_ROLLBACK, "duration"),
+        "address": _address(form),
+    }
