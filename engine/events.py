@@ -143,6 +143,7 @@ class ProbeSummary(TypedDict):
     service: Annotated[NotRequired[str], "the watched service; absent for the target"]
     request: Annotated[NotRequired[str], "what it asks, as in `GET /health`"]
     entry: Annotated[NotRequired[str], "the entry address at which it measures; absent: at the nodes"]
+    users: Annotated[NotRequired[bool], "true if it stands for users"]
 
 
 class WatchedSummary(TypedDict):
@@ -210,6 +211,7 @@ class ProbeInterval(TypedDict):
     p50: float | None
     p99: float | None
     max: float | None
+    failed_after: Annotated[NotRequired[float], "the longest that a failed check took"]
 
 
 class NodeInterval(TypedDict):

@@ -21,6 +21,7 @@ from apps.reports.resilience import Trial
 from apps.runs.models import Figures, Run
 from apps.schedules import permitted
 from apps.schedules.models import Schedule
+from apps.targets.colors import tone
 from apps.targets.models import Target
 from engine.errors import EngineError
 from engine.experiment.plan import plan
@@ -177,6 +178,7 @@ def _trend(targets: list[Target], trials_by_target: dict[int, list[Trial]]) -> l
             lines.append(
                 {
                     "name": target.name,
+                    "tone": tone(target.pk),
                     "x": at,
                     "y": [t.recovered_in for t in known],
                     "runs": [t.run for t in known],

@@ -27,6 +27,7 @@ class Entry:
     level: str = ""
     quoted: bool = False
     trace_id: str = ""
+    peer: str = ""  # the service that threads waited for
 
     @property
     def trace_link(self) -> str:
@@ -121,7 +122,15 @@ def _stacks(rows: list[Json]) -> Iterator[Entry]:
         others = _nodes(other for other in same if other["node"] != row["node"])
         about = _joined(row["service"], others and f"also on {others}")
         location = trace.location if trace else None
-        yield Entry(row["at"], title, about, row["text"], location, row.get("source_line") or "")
+        yield Entry(
+            row["at"],
+            title,
+            about,
+            row["text"],
+            location,
+            row.get("source_line") or "",
+            peer=row.get("peer") or "",
+        )
 
 
 def _lags(rows: list[Json]) -> Iterator[Entry]:

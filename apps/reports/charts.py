@@ -1,6 +1,6 @@
 """The charts of a report as SVG, drawn on the server. Pure: intervals in, text out; every peak is kept."""
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from math import ceil
 
@@ -13,7 +13,7 @@ from apps.reports.traces import POINTS as POINTS
 from apps.reports.traces import SERVICE_KINDS as SERVICE_KINDS
 from apps.reports.traces import Point as Point
 from apps.reports.traces import Trace as Trace
-from apps.reports.traces import availability, calls, latency, operations
+from apps.reports.traces import availability, calls, colored, latency, operations, step_path
 from apps.reports.traces import thinned as thinned
 from engine.assessment import kinds
 from engine.events import Interval
@@ -90,12 +90,15 @@ def charts(
     only: str = "",
     start: float = 0.0,
     width: int = WIDTH,
+    tones: Mapping[str, str] | None = None,
+    users: Collection[str] = (),
 ) -> list[Chart]:
     """Availability, latency, operations and outgoing calls on one axis of time; none where nothing was measured.
 
     `back` is when the service was steady again. Where several services were watched, `services` has the name of each
     by its probe, and the others are left out. `gaps` are times without checks, `marks` those lost or duplicated.
-    `only` is the key of the one chart that is wanted.
+    `only` is the key of the one chart that is wanted. `tones` has the colors of lines by their names.
+    With `users`, the availability is one line for these probes.
     """
     if not intervals:
         return []
@@ -105,7 +108,7 @@ def charts(
     drawn: list[Chart] = []
     quantiles = "p99" if services else "p50 and p99"
     for key, name, unit, traces, top in (
-        (kinds.AVAILABILITY, "Availability", "%", availability(intervals, services), 100.0),
+        (kinds.AVAILABILITY, "Availability", "%", availability(intervals, services, users), 100.0),
         (kinds.LATENCY, f"Latency {quantiles}", "ms", latency(intervals, services), None),
         ("operations", "Operations a second", "/s", operations(intervals), None),
         (kinds.CALLS, "Calls for each pass", "", calls(intervals, "per_pass"), None)
@@ -116,8 +119,9 @@ def charts(
         values = [v for trace in traces for _, v in trace.points if v is not None]
         if values and only in ("", key):
             highest = top or nice(max(values))
-            svg = _draw(name, unit, traces, highest, bands, empty, x, back, first=not drawn)
-            drawn.append(Chart(name, unit, tuple(traces), highest, svg, key))
+            lines = colored(traces, tones or {})
+            svg = _draw(name, unit, lines, highest, bands, empty, x, back, first=not drawn)
+            drawn.append(Chart(name, unit, lines, highest, svg, key))
     if marks and only in ("", kinds.MARKS):
         drawn.insert(1, _marks(marks, bands, x, first=not drawn))
     return drawn
@@ -258,19 +262,11 @@ def _tick(t: float, x: TimeAxis) -> SafeString:
 
 
 def _trace(trace: Trace, x: TimeAxis, y: Callable[[float], float]) -> SafeString:
-    """Steps: a value holds until the next; a gap where nothing was measured."""
-    path, drawing = [], False
-    for t, value in trace.points:
-        if value is None:
-            path += [f"H{x(t)}"] if drawing else []
-            drawing = False
-        elif drawing:
-            path.append(f"H{x(t)}V{y(value)}")
-        else:
-            path.append(f"M{x(t)} {y(value)}")
-            drawing = True
     return format_html(
-        '<path class="trace {}" d="{}"><title>{}</title></path>', trace.kind, "".join(path), trace.name
+        '<path class="trace {}" d="{}"><title>{}</title></path>',
+        trace.kind,
+        step_path(trace.points, x, y),
+        trace.name,
     )
 
 

@@ -2,6 +2,7 @@
 
 from dataclasses import asdict, replace
 from datetime import datetime
+from functools import cache, partial
 from operator import attrgetter
 from statistics import median
 from typing import Literal, TypedDict
@@ -9,14 +10,16 @@ from typing import Literal, TypedDict
 from django.db.models import prefetch_related_objects
 
 from apps.histories import story_page
-from apps.reports import _evidence, figures, journeys
+from apps.reports import _evidence, _page, figures, journeys
 from apps.reports._calls import of_calling_journeys
 from apps.reports.charts import Moment, charts
 from apps.reports.recommendations import TRY_MORE, Advice, advice
 from apps.reports.spread import spread
-from apps.reports.templatetags.figures import seconds
 from apps.runs.models import Run
+from apps.runs.results import complete
+from apps.targets import colors
 from apps.targets.models import Target
+from engine.assessment import library_advice
 from engine.errors import EngineError
 from engine.events import Interval, StoredEvent
 from engine.inspection import faults_for
@@ -24,16 +27,18 @@ from engine.json_object import Json
 from engine.judge.headline import details
 from engine.judge.leadership import leader_changes
 from engine.judge.recording import faults_of
-from engine.judge.result import LeaderView, Result
+from engine.judge.result import LeaderView, Recovery, Result
 from engine.judge.story import story_of
 from engine.text import group_by_text, join, shown
 
-SHOWN = ("interval", "fault", "leader", "phase", "run", "violation", "note", "extension")
+SHOWN = ("interval", "fault", "leader", "phase", "run", "violation", "note", "extension", "fact", "verdict")
+NARROW = 330  # the width of a chart on a telephone
 MAX_EARLIER = 20  # earlier runs
 
 
 def report(run: Run) -> Result:
     """The result of the run; what a run that ended early lacks is taken from its row."""
+    complete([run])
     row = {
         "verdict": run.verdict or "unknown",
         "headline": run.headline or "No results",
@@ -69,6 +74,7 @@ class EarlierRun(TypedDict):
     id: int
     started_at: datetime | None
     verdict: str
+    recovery: str
     time_to_recover: float | None
     availability: float | None
 
@@ -89,24 +95,30 @@ def earlier(run: Run) -> list[EarlierRun]:
     before = Run.objects.filter(
         version__experiment=run.version.experiment_id, state=Run.State.DONE, pk__lt=run.pk
     ).exclude(result=None)
-    rows = before.order_by("-pk").values("pk", "started_at", "verdict", "result__recovery")[:MAX_EARLIER]
-    return [
-        {
-            "id": row["pk"],
-            "started_at": row["started_at"],
-            "verdict": row["verdict"],
-            "time_to_recover": (row["result__recovery"] or {}).get("time_to_recover_from_injected"),
-            "availability": (row["result__recovery"] or {}).get("availability"),
-        }
-        for row in rows
-    ]
+    columns = ("pk", "started_at", "verdict", "result__users__recovery", "result__recovery")
+    rows: list[EarlierRun] = []
+    for pk, started_at, verdict, of_users, worst in before.order_by("-pk").values_list(*columns)[
+        :MAX_EARLIER
+    ]:
+        recovery = Recovery.from_dict(of_users or worst or {})
+        rows.append(
+            {
+                "id": pk,
+                "started_at": started_at,
+                "verdict": verdict,
+                "recovery": recovery.in_words,
+                "time_to_recover": recovery.time_to_recover_from_injected,
+                "availability": recovery.availability,
+            }
+        )
+    return rows
 
 
 def deltas(result: Result, before: list[EarlierRun]) -> list[Delta]:
     """This run against the median of the earlier ones; `better` is None where there is no difference."""
     compared: list[tuple[Literal["time_to_recover", "availability"], float | None, bool]] = [
-        ("time_to_recover", result.recovery.time_to_recover_from_injected, False),
-        ("availability", result.recovery.availability, True),
+        ("time_to_recover", result.user_recovery.time_to_recover_from_injected, False),
+        ("availability", result.user_recovery.availability, True),
     ]
     rows: list[Delta] = []
     for name, now, more_is_better in compared:
@@ -183,6 +195,15 @@ def next_steps(run: Run, result: Result, entry: Target | None = None) -> list[Ad
     return [tip for tip in tips if tip is not TRY_MORE or not run.assessment_id]
 
 
+def _timeout_setting(run: Run, result: Result, excerpt: _evidence.Entry | None) -> str:
+    """How to set a timeout in the library in which threads waited while requests failed."""
+    if not excerpt or excerpt.quoted or result.impact not in ("errors", "down"):
+        return ""
+    called = Target.objects.filter(name=excerpt.peer).first() or run.target
+    found = library_advice("no-timeout", called.kind, [excerpt.whole])
+    return f"In {found.library}: {found.fix}" if found else ""
+
+
 def entry_of(run: Run, result: Result) -> Target | None:
     """The service that users call: that of a journey, or a web service with dependencies."""
     if names := [journey.service or result.target for journey in result.journeys]:
@@ -192,13 +213,24 @@ def entry_of(run: Run, result: Result) -> Target | None:
 
 
 def steady_again(result: Result) -> Moment | None:
-    """When the service was steady again, for its line in the charts. None after several faults: no one moment
-    stands for all."""
-    took = result.recovery.time_to_recover_from_injected
-    if len(result.faults) != 1 or took is None or not result.recovery.broken:
+    """When users had recovered, for a line in the charts. None after several faults: no one moment stands for all."""
+    recovery = result.user_recovery
+    took = recovery.time_to_recover_from_injected
+    if len(result.faults) != 1 or took is None or not recovery.broken:
         return None
-    who = f"{result.recovery.service or result.target} " if result.services else ""
-    return Moment(result.faults[0].injected_at + took, f"{who}recovered +{seconds(took)}")
+    return Moment(
+        recovery.recovered_at or result.faults[0].injected_at + took + recovery.own_wait, "recovered"
+    )
+
+
+def line_tones(result: Result, tones: dict[str, str]) -> dict[str, str]:
+    """The color of each line in the charts, by its name. `tones` are those of the services."""
+    labels = probe_labels(result)
+    lines = {f"to {service}": tone for service, tone in tones.items()}
+    for probe in result.probes or result.services:
+        tone = "ink" if probe.journey else tones.get(probe.service or result.target, "muted")
+        lines |= dict.fromkeys([labels[probe.probe]] if probe.probe in labels else ["p50", "p99"], tone)
+    return lines
 
 
 def probe_labels(result: Result) -> dict[str, str]:
@@ -236,10 +268,27 @@ def context(run: Run) -> dict[str, object]:
     for event, interval in zip(measured, intervals, strict=True):
         event["data"] = interval
     back, marks, entry = steady_again(result), journeys.marks(result), entry_of(run, result)
+    summary = planned(run)
+    collected, timeline = _evidence.evidence(result), _page.timeline(result, summary, intervals)
+    end, users = timeline.end if timeline else 0.0, result.users.probes if result.users else ()
+    tones = colors.tones(
+        [result.target, *(s.service for s in result.services), *(c.to for c in result.calls)]
+    )
+    shapes = (intervals, result.faults, end, back, probe_labels(result), result.unmeasured, marks)
+    draw = partial(charts, *shapes, tones=line_tones(result, tones), users=users)
+    explanation = _page.explanation(result, summary, collected)
+    comparable = next((row for row in before if row["availability"] is not None), None)
     return {
-        "charts": charts(
-            intervals, result.faults, result.duration, back, probe_labels(result), result.unmeasured, marks
-        ),
+        "tiles": _page.tiles(result, comparable["recovery"] if comparable else ""),
+        "explanation": explanation,
+        "timeout_setting": _timeout_setting(run, result, explanation.excerpt),
+        "timeline": timeline,
+        "charts": draw(),
+        "narrow_charts": cache(partial(draw, width=NARROW)),  # drawn only if the template asks
+        "data_checks": [
+            *(check for check in result.checks if check.counted),
+            *(effect for journey in result.journeys for effect in journey.effects),
+        ],
         "details": details(result),
         "spread": spread(result),
         "health_only": health_only(run, result),
@@ -252,17 +301,18 @@ def context(run: Run) -> dict[str, object]:
         "hidden": run.veil.watched,
         "figures": figures.figures(result),
         "advice": next_steps(run, result, entry),
-        "needs_action": result.verdict != "held" and not run.assessment_id,
-        "collected": _evidence.evidence(result),
+        "collected": collected,
         "entry": entry,
         "injections": sorted(run.injections.all(), key=attrgetter("step", "node")),
         "notes": [note for note in run.report_notes.all() if note.kind == "decision"],
-        "told_plan": planned(run),
+        "told_plan": summary,
         "said": by_people(shown),
         "run": run,
         "report": result,
         "report_data": {
-            "duration": result.duration,
+            "end": end,
+            "tones": tones,
+            "users": users,
             "faults": [fault.to_dict() for fault in result.faults],
             "events": shown,
             "logs": _evidence.log_marks(result),
@@ -270,7 +320,7 @@ def context(run: Run) -> dict[str, object]:
             "effects": [{"journey": j.name, **e.to_dict()} for j in result.journeys for e in j.effects],
         },
         "earlier": before,
-        "comparable": next((row["id"] for row in before if row["availability"] is not None), None),
+        "comparable": comparable and comparable["id"],
         "deltas": deltas(result, before),
         "told": consistency(result),
     }

@@ -21,6 +21,7 @@ STATIC = settings.BASE_DIR / "static"
 SHEETS = (
     "css/tokens.css",
     "css/app.css",
+    "css/tabs.css",
     "css/run.css",
     "css/story.css",
     "css/report.css",
@@ -40,6 +41,10 @@ dl.facts { grid-template-columns: 2fr 3fr; }
 .lanes .who { display: block; text-align: left; padding: 6px 0 0; }
 .pill { display: inline-block; }
 .pill::before { display: inline-block; margin-right: 5px; }
+.run-page .page-head { display: block; }
+.paper-head svg { display: none; }
+.timeline { --before: 100px; --after: 100px; }
+.track-name, .track-note { width: 92px; }
 .drawn-card, .every { break-inside: auto; }
 table.grid tbody th { min-width: 0; }
 .every table { table-layout: fixed; }
@@ -114,7 +119,7 @@ def drawing_style() -> str:
     css = re.sub(r"/\*.*?\*/", "", _light("".join(sheets)), flags=re.S)
     rules = re.findall(r"([^{}]+){([^{}]*(?:fill|stroke|stop-color|font-size)[^{}]*)}", css)
     own = "".join(
-        f"{re.sub(r'[.](?:lanes|circle|drawn) ', '', selector.strip())} {{{body}}}\n"
+        f"{re.sub(r'[.](?:lanes|circle|drawn|status) ', '', selector.strip())} {{{body}}}\n"
         for selector, body in rules
         if ":" not in selector
     )
@@ -124,6 +129,7 @@ def drawing_style() -> str:
 # A pattern of another drawing is not seen either.
 ON_PAPER = """
 text { font-family: Inter, sans-serif; font-size: 12px; stroke: none !important; }
+text.time { font-size: 9px; }
 .band rect { fill: #efebff; }
 .bar.info rect { fill: #c98500; fill-opacity: 0.5; }
 """

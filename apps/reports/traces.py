@@ -1,7 +1,7 @@
 """The lines of a report's charts. Pure: intervals in, points out; every peak is kept."""
 
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
 from itertools import cycle
 from typing import Any, Literal
 
@@ -36,6 +36,30 @@ def thinned(
     return (*points, (last["t"] + last["width"], points[-1][1]))
 
 
+def step_path(points: Sequence[Point], x: Callable[[float], float], y: Callable[[float], float]) -> str:
+    """Steps: a value holds until the next; a gap where nothing was measured."""
+    path, drawing = [], False
+    for t, value in points:
+        if value is None:
+            path += [f"H{x(t)}"] if drawing else []
+            drawing = False
+        elif drawing:
+            path.append(f"H{x(t)}V{y(value)}")
+        else:
+            path.append(f"M{x(t)} {y(value)}")
+            drawing = True
+    return "".join(path)
+
+
+def colored(traces: Sequence[Trace], tones: Mapping[str, str]) -> tuple[Trace, ...]:
+    """`tones` are by name. A second line of the same color is dashed."""
+    kinds = [tones.get(trace.name, trace.kind) for trace in traces]
+    return tuple(
+        replace(trace, kind=f"{kinds[i]} again" if kinds[i] in kinds[:i] else kinds[i])
+        for i, trace in enumerate(traces)
+    )
+
+
 def _probes(intervals: Sequence[Interval]) -> list[str]:
     return list(dict.fromkeys(name for interval in intervals for name in interval.get("probes") or {}))
 
@@ -44,7 +68,9 @@ def _reading(interval: Interval, probe: str) -> Mapping[str, Any]:
     return (interval.get("probes") or {}).get(probe) or {}
 
 
-def availability(intervals: Sequence[Interval], services: Mapping[str, str] | None) -> list[Trace]:
+def availability(
+    intervals: Sequence[Interval], services: Mapping[str, str] | None, users: Collection[str] = ()
+) -> list[Trace]:
     def of(probe: str) -> Callable[[Interval], float | None]:
         def share(interval: Interval) -> float | None:
             reading = _reading(interval, probe)
@@ -52,6 +78,11 @@ def availability(intervals: Sequence[Interval], services: Mapping[str, str] | No
 
         return share
 
+    def lowest(interval: Interval) -> float | None:
+        return min((share for probe in users if (share := of(probe)(interval)) is not None), default=None)
+
+    if users:
+        return [Trace("Users", "ink", thinned(intervals, lowest, min))]
     if services:
         return [
             Trace(name, SERVICE_KINDS[i % len(SERVICE_KINDS)], thinned(intervals, of(probe), min))

@@ -11,6 +11,7 @@ __all__ = ["app_name", "urlpatterns"]
 
 urlpatterns = [
     *runs,
+    path("runs/<int:pk>/", views.run_page, name="detail"),
     path("runs/<int:pk>/report/", views.report, name="report"),
     path("runs/<int:pk>/violation/", views.violation, name="violation"),
     path("runs/compare/", review.compare, name="compare"),

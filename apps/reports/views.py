@@ -15,6 +15,7 @@ from apps.reports.models import Attachment, Note, Share
 from apps.reports.pdf import SHEETS
 from apps.runs.filters import number
 from apps.runs.models import Run
+from apps.runs.views import detail as live_page
 from apps.targets.hidden import as_team_of
 from apps.unlisted import unlisted
 from engine.errors import EngineError
@@ -25,6 +26,13 @@ SHARED_WAIT = 3.0  # seconds until a reader is told to come back
 _making = threading.Lock()
 # the downloaded file carries its style sheet inside itself, and may load and run nothing
 ONLY_ITSELF = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; font-src data:; sandbox"
+
+
+@require_GET
+def run_page(request: HttpRequest, pk: int) -> HttpResponse:
+    """The live page of an active run, and its report after that."""
+    is_done = Run.objects.filter(pk=pk, state=Run.State.DONE).exists()
+    return report(request, pk) if is_done else live_page(request, pk)
 
 
 @require_GET
@@ -149,13 +157,13 @@ def _back(run_id: int, place: str) -> HttpResponse:
 @require_POST
 def share(request: HttpRequest, pk: int) -> HttpResponse:
     try:
-        made = services.share(
+        services.share(
             get_object_or_404(Run, pk=pk), request.POST.get("days", ""), request.user.get_username()
         )
     except EngineError as error:
         messages.error(request, str(error))
     else:
-        messages.success(request, f"Link created. Expires {made.ends_at:%Y-%m-%d %H:%M} UTC.")
+        messages.success(request, "Link created.")
     return _back(pk, "share")
 
 

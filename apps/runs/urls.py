@@ -1,4 +1,4 @@
-"""The report of a run is added by `apps.reports.urls`, which the board includes."""
+"""The page and the report of a run are added by `apps.reports.urls`, which the board includes."""
 
 from django.urls import path
 
@@ -17,7 +17,6 @@ urlpatterns = [
     path("runs/<int:pk>/dashboard/", views.dashboard, name="dashboard"),
     path("runs/<int:pk>/judgements/", review.judgements, name="judgements"),
     path("runs/<int:pk>/judge/", review.judge_again, name="judge_again"),
-    path("runs/<int:pk>/", views.detail, name="detail"),
     path("runs/<int:pk>/stream/", views.stream, name="stream"),
     path("runs/<int:pk>/logs/", views.logs, name="logs"),
     path("runs/<int:pk>/abort/", views.abort, name="abort"),

@@ -39,13 +39,16 @@ def probe(samples: Samples, i: int, joins: str, tolerance: Tolerance) -> ProbeIn
     """The figures of probe `i` from the samples of the interval; times in seconds."""
     service = readings(samples, i, joins)
     values, good = measures(service), in_time(service, tolerance).good
-    return {
+    figures: ProbeInterval = {
         "good": int(good.sum()),
         "total": len(good),
         "p50": values["p50"],
         "p99": values["p99"],
         "max": values["max"],
     }
+    if len(waited := (service.completed - service.scheduled)[~service.good]):
+        figures["failed_after"] = round(int(waited.max()) / 1e9, 3)
+    return figures
 
 
 def node(samples: Samples, i: int) -> NodeInterval:

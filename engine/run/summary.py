@@ -6,6 +6,7 @@ from engine.events import ProbeSummary
 from engine.events import Run as RunSummary
 from engine.experiment import Experiment, SteadyState, journeys
 from engine.experiment.plan import Plan
+from engine.judge import user_probes
 from engine.judge.recording import Instrument
 from engine.target import Node, Target
 
@@ -41,6 +42,10 @@ def summary(
         for service in result["watched"]:
             if service["name"] in target.depends_on:
                 service["called"] = True
+    users = user_probes(result).probes
+    for probe in result["probes"]:
+        if probe["name"] in users:
+            probe["users"] = True
     return result
 
 

@@ -1,24 +1,24 @@
-// The charts of a run on a common time axis, with synchronized zoom and hover. Fault windows are hatched.
+// The charts of a run on a common time axis, with synchronized zoom and hover. Fault windows are violet.
 /* global Plotly */
 import { colors } from './colors.js'
 import { dataOf, PLOTS } from './plots.js'
 import { make, plain } from './format.js'
 
-const CONFIG = { displayModeBar: false, responsive: true, showSendToCloud: false, plotlyServerURL: '', doubleClick: false }
+export const CONFIG = { displayModeBar: false, responsive: true, showSendToCloud: false, plotlyServerURL: '', doubleClick: false }
 const TONES = ['teal', 'teal-ink', 'teal-tint', 'amber', 'red', 'violet', 'violet-ink', 'violet-tint', 'blue', 'ink', 'muted',
   'line', 'panel', 'sunk', 'edge', 'slate', 'brown', 'rose', 'olive', 'cyan']
 const EVERY = 50 // shortest time between two drawings in ms
 const REST = 1.5 // pause after a drawing, as a multiple of its duration
 const BUDGET = 9 // ms of each frame used for drawing
-const NAMED_TURNS = 3 // of nodes that ended or started, which are named on the chart; the log has all
-const RIGHT = 10 // px to the right of the axis
+const MARGINS = { wide: [150, 130], compact: [56, 0] } // px beside the time axis; the wide ones are those of the timeline
+const GROWTH = 10 // seconds by which the axis of an active run grows
 
 export class Charts {
-  /** Draws the charts of `ledger` into `root`. `live`: the axis covers the whole plan. `plots`: the charts to draw. */
-  constructor(root, ledger, { live = false, plots = PLOTS } = {}) {
-    Object.assign(this, { root, ledger, live, plots, drawnAt: 0, timer: null, divs: {}, zoom: null, moment: null, stale: new Set(), drawing: false, again: false, cost: 0 })
-    this.near = live ? new IntersectionObserver((seen) => this._seen(seen), { rootMargin: '300px 0px' }) : null
-    document.addEventListener('themechange', () => { this.palette = null; this.draw() })
+  /** Draws the charts of `ledger` into `root`. `tones` has the color of each service. `drawn(end, palette)` joins each drawing. */
+  constructor(root, ledger, { tones = {}, drawn = () => {} } = {}) {
+    Object.assign(this, { root, ledger, tones: new Map(Object.entries(tones)), drawn, drawnAt: 0, timer: null, divs: {}, zoom: null, moment: null, stale: new Set(), drawing: false, again: false, cost: 0 })
+    this.near = new IntersectionObserver((seen) => this._seen(seen), { rootMargin: '100px 0px' })
+    document.addEventListener('themechange', () => { this.palette = null; if (ledger.run) this.draw() })
   }
 
   /** Schedules a drawing of a few charts per frame. Repeated calls are combined. */
@@ -29,8 +29,11 @@ export class Charts {
 
   _start() {
     this.drawing = true
-    this.cost = 0
-    this._round(this._begin())
+    this.again = false
+    const begun = performance.now()
+    const waiting = this._begin()
+    this.cost = performance.now() - begun
+    requestAnimationFrame(() => this._round(waiting))
   }
 
   /** Draws all charts now. */
@@ -42,12 +45,17 @@ export class Charts {
 
   _begin() {
     this.palette ??= colors(TONES)
-    this.compact = this.root.clientWidth < 560
-    this.data = dataOf(this.ledger)
+    this.compact = innerWidth <= 760
+    this.data = dataOf(this.ledger, this.tones)
     this.upTo = this.ledger.last
-    const shown = this.plots.filter((plot) => plot.has(this.data))
-    this.lowest = shown.at(-1).name
-    return shown
+    const visible = this.root.clientWidth > 0 && this.ledger.intervals.length > 0
+    this.drawn(this.end, this.palette)
+    return visible ? PLOTS.filter((plot) => plot.has(this.data)) : []
+  }
+
+  /** The window may have changed while the tab of the charts was closed. */
+  resize() {
+    if (this.root.clientWidth) for (const div of Object.values(this.divs)) Plotly.Plots.resize(div)
   }
 
   _round(waiting) {
@@ -104,11 +112,11 @@ export class Charts {
     section.dataset.chart = name
     this._place(section, name)
     this.divs[name] = div
-    this.near?.observe(div)
+    this.near.observe(div)
     return div
   }
 
-  /** Keeps the order of `plots`, whichever chart has data first. */
+  /** Keeps the order of PLOTS, whichever chart has data first. */
   _place(section, name) {
     const order = PLOTS.map((plot) => plot.name)
     const next = [...this.root.children].find((other) => order.indexOf(other.dataset.chart) > order.indexOf(name))
@@ -152,9 +160,11 @@ export class Charts {
   }
 
   get end() {
-    const { plan } = this.ledger.run ?? {}
-    if (this.ledger.over || !this.live) return Math.max(this.ledger.at, 1)
-    return Math.max(plan?.duration ?? 0, this.ledger.at, 1)
+    const { run, at, over } = this.ledger
+    if (over) return Math.max(at, 1)
+    // Most runs end long before their recovery timeout.
+    const planned = run?.plan?.phases.find(({ name }) => name === 'recovery')?.start ?? run?.plan?.duration ?? 0
+    return Math.ceil(Math.max(planned + GROWTH, at) / GROWTH) * GROWTH
   }
 
   get range() {
@@ -162,19 +172,22 @@ export class Charts {
   }
 
   get left() {
-    return this.compact ? 50 : 66
+    return MARGINS[this.compact ? 'compact' : 'wide'][0]
+  }
+
+  get right() {
+    return MARGINS[this.compact ? 'compact' : 'wide'][1]
   }
 
   /** The width of a period in pixels. */
   pixels(seconds) {
     const [from, to] = this.range
-    return (seconds / (to - from)) * (this.root.clientWidth - this.left - RIGHT)
+    return (seconds / (to - from)) * (this.root.clientWidth - this.left - this.right)
   }
 
   /** A line at the selected time; later data are faded. */
   mark(moment) {
     this.moment = moment
-    if (!this.live) return
     const [from, to] = this.range
     const at = moment ?? this.ledger.at
     const inside = at >= from && at <= to && at > 0
@@ -188,43 +201,37 @@ export class Charts {
     }
   }
 
-  _layout({ name, yaxis, labels = false, hovermode = 'x unified' }, height) {
+  _layout({ yaxis, labels = false, hovermode = 'x unified' }, height) {
     const { palette: c, compact } = this
-    const lowest = name === this.lowest
     const grid = { gridcolor: c.line, zeroline: false, linecolor: c.line, tickfont: { color: c.muted, size: 11 } }
     return {
       height: height || undefined,
-      margin: { l: this.left, r: RIGHT, t: labels ? 20 : 6, b: lowest ? 22 : 6, autoexpand: false },
+      margin: { l: this.left, r: this.right, t: labels ? 20 : 6, b: 22, autoexpand: false },
       paper_bgcolor: 'rgba(0,0,0,0)', plot_bgcolor: 'rgba(0,0,0,0)', showlegend: false, bargap: 0.3,
-      font: { family: 'Inter, system-ui, sans-serif', color: c.muted, size: 11 }, dragmode: this.live ? 'zoom' : false,
+      font: { family: 'Inter, system-ui, sans-serif', color: c.muted, size: 11 }, dragmode: compact ? false : 'zoom',
       hovermode, hoverlabel: { bgcolor: c.panel, bordercolor: c.line, font: { color: c.ink, size: 12 } },
-      xaxis: { ...grid, range: [...this.range], fixedrange: !this.live, ticks: '', ticksuffix: ' s', hoverformat: '.2f', showgrid: false, showticklabels: lowest, nticks: compact ? 5 : 9, anchor: 'y' },
+      xaxis: { ...grid, range: [...this.range], fixedrange: compact, ticks: '', ticksuffix: ' s', hoverformat: '.2f', showgrid: false, nticks: 6, anchor: 'y' },
       // bands are drawn below the data, on the first pair of axes, from 0 to 1
       yaxis: { range: [0, 1], visible: false, fixedrange: true },
       yaxis2: { ...grid, fixedrange: true, overlaying: 'y', side: 'left', ...(typeof yaxis === 'function' ? yaxis(this.data) : yaxis) },
-      shapes: [...this._phases(), ...this._found()],
+      shapes: [...this._gaps(), ...this._found()],
       annotations: labels ? [...this._labels(), ...this._named()] : [],
     }
   }
 
-  /** Shades the baseline and the recovery, and times without checks. */
-  _phases() {
-    const { phases, gaps, at } = this.ledger
-    const shade = (x0, x1, fillcolor, opacity, label) => (
-      { type: 'rect', layer: label ? 'above' : 'below', xref: 'x', yref: 'paper', x0, x1, y0: 0, y1: 1, fillcolor, opacity, line: { width: 0 }, ...(label && { label }) }
-    )
-    return [
-      ...phases.filter(({ name }) => ['baseline', 'recovery'].includes(name)).map(({ start, end }) => shade(start, end ?? at, this.palette.sunk, 0.6)),
-      ...gaps.map(({ from, to }) => shade(from, to, this.palette.muted, 0.25, { text: 'no checks', textposition: 'top left', font: { size: 11 } })),
-    ]
+  /** Shades the times without checks. */
+  _gaps() {
+    return this.ledger.gaps.map(({ from, to }) => ({
+      type: 'rect', xref: 'x', yref: 'paper', x0: from, x1: to, y0: 0, y1: 1, fillcolor: this.palette.muted, opacity: 0.25, line: { width: 0 },
+      label: { text: this.pixels(to - from) > 60 ? 'no checks' : '', textposition: 'top left', font: { size: 11 } },
+    }))
   }
 
-  /** Vertical lines where nodes ended or started, at the first consistency violation and at the recovery. */
+  /** Vertical lines at the first consistency violation and at the recovery. */
   get _moments() {
-    const { violation, back, turns } = this.ledger
+    const { violation, back } = this.ledger
     return [
-      ...turns.map(({ at, text }, i) => ({ at, text: i < NAMED_TURNS ? text : '', tone: 'muted', line: { width: 1, dash: 'dot' }, y: 0.3 + 0.13 * i })),
-      ...(violation ? [{ at: violation.at, text: 'Consistency violation', tone: 'red', line: { width: 2, dash: 'dash' }, y: 0.16 }] : []),
+      ...(violation ? [{ at: violation.at, text: 'Consistency violation', tone: 'red', line: { width: 2, dash: 'dash' }, y: 0.4 }] : []),
       ...(back ? [{ at: back.at, text: back.text, tone: 'teal-ink', line: { width: 1.4, dash: 'dot' }, y: 0.08 }] : []),
     ]
   }
@@ -236,7 +243,7 @@ export class Charts {
   }
 
   _named() {
-    return this._moments.filter(({ text }) => text).map(({ at, text, tone, y }) => {
+    return this._moments.map(({ at, text, tone, y }) => {
       const late = at > this.range[0] + (this.range[1] - this.range[0]) * 0.7
       const font = { color: this.palette[tone], size: 11, weight: 600 }
       return { x: at, y, xref: 'x', yref: 'paper', xanchor: late ? 'right' : 'left', yanchor: 'bottom', xshift: late ? -4 : 4, showarrow: false, text: plain(text), font }
@@ -249,7 +256,6 @@ export class Charts {
       type: 'scatter', mode: 'lines', hoverinfo: 'skip', fill: 'toself', name: plain(line),
       x: [from, from, to, to, from], y: [0, 1, 1, 0, 0],
       line: { width: 1, color: c.violet, dash: 'dot' }, fillcolor: c['violet-tint'],
-      fillpattern: { shape: '/', size: 7, solidity: 0.14, fgcolor: c.violet, bgcolor: c['violet-tint'], fillmode: 'overlay' },
     }))
   }
 

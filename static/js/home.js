@@ -24,7 +24,7 @@ function load(address) {
 }
 
 function trace(line, i, c) {
-  const tone = c[TONES[i % TONES.length]]
+  const tone = c[line.tone]
   return {
     type: 'scatter', mode: 'lines+markers', name: plain(line.name), x: line.x, y: line.y, customdata: line.runs.map((run, j) => [run, seconds(line.y[j])]),
     line: { color: tone, width: 1.8 }, marker: { color: tone, size: 6, symbol: SYMBOLS[i % SYMBOLS.length] },

@@ -12,7 +12,7 @@ const WRITERS = {
   note: (data) => (data.by ? ['note', data.text, `by ${data.by}`] : [{ warn: 'warn-text', error: 'bad-text' }[data.level] ?? '', data.text]),
   extension: (data) => ['hurt-text', data.text],
   violation: (data) => ['bad-text', `Consistency violation: ${data.why || data.kind}`],
-  fact: (data) => [{ violated: 'bad-text', unknown: 'warn-text' }[data.value?.verdict] ?? 'ok-text', data.text],
+  fact: (data) => data.name !== 'versions' && [{ violated: 'bad-text', unknown: 'warn-text' }[data.value?.verdict] ?? 'ok-text', data.text],
   verdict: (data, passed) => [data.verdict === 'violated' ? 'bad-text' : 'strong', `${(data.verdict === 'held' && passed) || shown(data.verdict)}: ${data.headline}`],
 }
 
@@ -31,18 +31,13 @@ export class EventLog {
     this.states = new Map() // the last logged state of each fault
   }
 
-  add(events) {
-    const rows = events.map((event) => this._row(event)).filter(Boolean)
-    if (!rows.length) return
-    this.list.prepend(...rows.reverse())
-    while (this.list.children.length > SHOWN) this.list.lastElementChild.remove()
-  }
-
-  /** Shows the log of these events only. */
+  /** Shows these events by their time: some are reported after later ones. */
   show(events) {
-    this.list.replaceChildren()
+    if (events.length === this.shown) return
+    this.shown = events.length
     this.states.clear()
-    this.add(events.slice(-SHOWN))
+    const rows = events.toSorted((a, b) => a.at - b.at).slice(-SHOWN).map((event) => this._row(event))
+    this.list.replaceChildren(...rows.filter(Boolean).reverse())
   }
 
   /** An extended fault is reported as active again; its extension has a log line of its own. */

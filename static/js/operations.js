@@ -7,7 +7,7 @@ const EVERY = 1000
 /** The row of an operation, unfolded if necessary. */
 function open() {
   const row = location.hash.length > 1 && document.getElementById(decodeURIComponent(location.hash.slice(1)))
-  if (!row) return
+  if (!row || row.matches('.panel, dialog')) return
   const folded = row.closest('details')
   if (folded) folded.open = true
   row.scrollIntoView({ block: 'center' })

@@ -2,16 +2,15 @@
 import { moment } from './format.js'
 
 export class Player {
-  /** `root` has the buttons; `newest()` returns the latest time; `changed(moment)` draws a time, null for the newest. */
-  constructor(root, { newest, over, changed }) {
-    Object.assign(this, { root, newest, over, changed, moment: null, playing: null })
+  /** `root` has the buttons; `newest()` returns the latest time, `end()` that of the axis; `changed(moment)` draws a time, null for the newest. */
+  constructor(root, { newest, end, changed }) {
+    Object.assign(this, { root, newest, end, changed, moment: null, playing: null })
     this.play = root.querySelector('#play')
     this.speed = root.querySelector('#speed')
-    this.live = root.querySelector('#go-live')
+    this.slider = root.querySelector('input')
     this.text = root.querySelector('#moment')
     this.play.addEventListener('click', () => (this.playing ? this.pause() : this.start()))
-    this.live.addEventListener('click', () => this.go(null))
-    this.speed.addEventListener('change', () => this.say())
+    this.slider.addEventListener('input', () => this.go(this.slider.valueAsNumber))
   }
 
   /** Goes to a time, at most to the newest. */
@@ -22,14 +21,13 @@ export class Player {
 
   show(to) {
     const newest = this.newest()
-    this.moment = to === null || to >= newest ? null : Math.max(to, 0)
+    this.moment = to === null || to >= newest - 0.01 ? null : Math.max(to, 0)
     this.changed(this.moment)
     this.say()
   }
 
   start() {
-    if (this.moment === null && this.over()) this.moment = 0
-    if (this.moment === null) return
+    this.moment ??= 0
     let last = performance.now()
     const step = (now) => {
       const passed = ((now - last) / 1000) * Number(this.speed.value)
@@ -51,13 +49,12 @@ export class Player {
   say() {
     const newest = this.newest()
     this.root.hidden = !newest
-    this.play.textContent = this.playing ? 'Pause' : 'Play'
-    this.play.disabled = this.moment === null && !this.over()
-    this.live.textContent = this.over() ? 'End' : 'Live'
-    this.live.disabled = this.moment === null
-    this.live.setAttribute('aria-pressed', String(this.moment === null))
-    const state = this.moment !== null ? `${moment(newest - this.moment)} before ${this.over() ? 'the end' : 'now'}` : this.over() ? 'the end' : 'now'
-    this.text.textContent = `${moment(this.moment ?? newest)} · ${state}`
+    this.play.textContent = this.playing ? 'Pause' : 'Replay'
+    Object.assign(this.slider, { max: this.end(), value: this.moment ?? newest })
+    this.text.textContent = this.slider.ariaValueText = moment(this.moment ?? newest)
+    const later = this.root.parentElement.querySelector('.later')
+    later.hidden = this.moment === null
+    later.style.setProperty('--shown', this.moment / this.end())
     document.body.dataset.moment = this.moment === null ? '' : this.moment.toFixed(2)
   }
 }

@@ -8,40 +8,22 @@ const TROUBLES = ['red', 'amber', 'brown', 'rose', 'olive', 'slate']
 const line = (color, dash) => ({ color, width: 1.8, shape: 'hv', ...(dash ? { dash } : {}) })
 const base = { type: 'scatter', mode: 'lines', yaxis: 'y2', connectgaps: false }
 
-/** Lines that lie on each other stay visible: the first is the widest. */
-const nested = (style, i, count) => ({ ...style, width: 1.8 + 1.7 * Math.min(count - 1 - i, 4) })
-
-function availabilityTraces({ intervals, probes, services }, c) {
-  const tones = [c.teal, c.blue, c.slate, c.brown]
-  if (services.length) {
-    return services.map(({ label, probe }, i) => ({
-      ...base, ...availability(intervals, probe), name: plain(label), key: label,
-      line: nested(line(c[IDENTITIES[i % IDENTITIES.length]]), i, services.length), hovertemplate: '%{y:.1f} %',
-    }))
-  }
-  return probes.map((probe, i) => ({
-    ...base, ...availability(intervals, probe), name: plain(probe), key: probes.length > 1 ? probe : '',
-    line: line(tones[i % tones.length]), hovertemplate: '%{y:.1f}%',
-  }))
+/** One line. The timeline has a strip for each service. */
+function availabilityTraces({ intervals, users }, c) {
+  return [{ ...base, ...availability(intervals, users), name: 'Users', line: line(c.ink), hovertemplate: '%{y:.1f}%' }]
 }
 
-function latencyTraces({ intervals, probes, services }, c) {
-  const template = { hovertemplate: '%{y:.1f} ms' }
-  if (services.length) {
-    return services.map(({ label, probe }, i) => ({
-      ...base, ...latency(intervals, probe, 'p99'), ...template, name: plain(`${label} p99`), key: `${label} p99`,
-      line: line(c[IDENTITIES[i % IDENTITIES.length]]),
-    }))
-  }
-  const tones = [c.amber, c.blue, c.slate, c.brown]
-  return probes.flatMap((probe, i) => {
-    const many = probes.length > 1
-    const name = (quantile) => (many ? `${probe} ${quantile}` : quantile)
-    return [
-      { ...base, ...latency(intervals, probe, 'p50'), ...template, name: plain(name('p50')), key: name('p50'), line: line(many ? tones[i % 4] : c.blue, many ? 'dot' : '') },
-      { ...base, ...latency(intervals, probe, 'p99'), ...template, name: plain(name('p99')), key: name('p99'), line: line(tones[i % 4]) },
-    ]
-  })
+const DASHES = ['', 'dot', 'dash', 'dashdot']
+
+/** Each service has its own color, and journeys have that of users. Lines of one color differ in their dashes. */
+function latencyTraces({ intervals, probes, services, target, tones }, c) {
+  const lines = services.length
+    ? services.map(({ label, probe, service, journey }) => [`${label} p99`, [probe], 'p99', journey ? 'ink' : tones.get(service)])
+    : ['p99', 'p50'].map((quantile) => [quantile, probes, quantile, tones.get(target)])
+  return lines.map(([key, own, quantile, tone], i) => ({
+    ...base, ...latency(intervals, own, quantile), name: plain(key), key, hovertemplate: '%{y:.1f} ms',
+    line: line(c[tone ?? 'muted'], DASHES[lines.slice(0, i).filter((other) => other[3] === tone).length % DASHES.length]),
+  }))
 }
 
 function operationTraces({ intervals }, c) {
@@ -106,9 +88,9 @@ function leaderTraces({ lanes, at, nodes }, c, chart) {
   return [bar]
 }
 
-function callTraces({ intervals }, c, key, hovertemplate) {
+function callTraces({ intervals, tones }, c, key, hovertemplate) {
   return outgoing(intervals, key).map(([to, points], i) => ({
-    ...base, ...points, name: plain(`to ${to}`), key: `to ${to}`, line: line(c[IDENTITIES[i % IDENTITIES.length]]), hovertemplate,
+    ...base, ...points, name: plain(`to ${to}`), key: `to ${to}`, line: line(c[tones.get(to) ?? 'muted'], tones.has(to) ? '' : DASHES[i % DASHES.length]), hovertemplate,
   }))
 }
 
@@ -163,7 +145,7 @@ const share = { range: [-4, 104], tickmode: 'array', tickvals: [0, 50, 100], tic
 const MAGNITUDES = { tickmode: 'array', ticks: '', tickvals: [0, 2, 4, 6, 8, 10, 12, 14, 16, 18, 20, 22], ticktext: ['0.1 ms', '0.3 ms', '1 ms', '3 ms', '10 ms', '30 ms', '100 ms', '0.3 s', '1 s', '3 s', '10 s', '30 s'] }
 
 export const PLOTS = [
-  { name: 'availability', title: 'Availability', subtitle: 'successful checks', has: () => true, traces: availabilityTraces, yaxis: share, labels: true },
+  { name: 'availability', title: 'Availability', subtitle: 'successful requests of users', has: () => true, traces: availabilityTraces, yaxis: share, labels: true },
   {
     name: 'marks', title: 'Lost, duplicated and partial marks', subtitle: 'when their passes began', has: ({ marks }) => marks.length > 0,
     traces: markTraces, hovermode: 'closest', height: () => 84,
@@ -174,13 +156,13 @@ export const PLOTS = [
     traces: logTraces, hovermode: 'closest', height: () => 72,
     yaxis: { type: 'category', categoryorder: 'array', categoryarray: ['logs', 'exits'], range: [1.6, -0.6], tickmode: 'array', tickvals: ['logs', 'exits'] },
   },
-  { name: 'latency', title: 'Latency', subtitle: 'per check', has: () => true, traces: latencyTraces, yaxis: { ...rising, ticksuffix: ' ms' } },
+  { name: 'latency', title: 'Latency', subtitle: 'of successful requests', has: () => true, traces: latencyTraces, yaxis: { ...rising, ticksuffix: ' ms' } },
   { name: 'calls', title: 'Outgoing calls', subtitle: 'for each pass, mean of all journeys', has: (data) => hasCalls(data) && data.journeys, traces: (data, c) => callTraces(data, c, 'per_pass', '%{y:.1f} for each pass'), yaxis: rising },
   { name: 'call-rate', title: 'Outgoing calls', subtitle: 'per second', has: (data) => hasCalls(data) && !data.journeys, traces: (data, c) => callTraces(data, c, 'calls', '%{y:.0f} per second'), yaxis: { ...rising, ticksuffix: '/s' } },
   { name: 'wait', title: "Caller's wait", subtitle: 'longest; red dot: the caller gave up', has: hasCalls, traces: waitTraces, yaxis: { ...rising, ticksuffix: ' s' } },
   { name: 'heat', title: 'Latency distribution', subtitle: 'darker = more requests', has: ({ intervals }) => intervals.some((i) => i.heat), traces: heatTraces, yaxis: MAGNITUDES, hovermode: 'closest' },
   { name: 'operations', title: 'Throughput', subtitle: 'operations per second', has: ({ intervals }) => intervals.some((i) => i.ops), traces: operationTraces, yaxis: { ...rising, ticksuffix: '/s' } },
-  { name: 'errors', title: 'Errors', subtitle: 'per second, by name', has: ({ intervals }) => intervals.some((i) => i.errors), traces: ({ intervals }, c) => stacked(errors(intervals), TROUBLES.map((name) => c[name]), '%{y:.0f} per second'), yaxis: { ...rising, ticksuffix: '/s' } },
+  { name: 'errors', title: 'Errors', subtitle: 'per second, including the checks of single nodes', has: ({ intervals }) => intervals.some((i) => i.errors), traces: ({ intervals }, c) => stacked(errors(intervals), TROUBLES.map((name) => c[name]), '%{y:.0f} per second'), yaxis: { ...rising, ticksuffix: '/s' } },
   { name: 'shares', title: 'Requests by node', subtitle: 'share of operations', has: ({ intervals }) => intervals.some((i) => i.ops?.shares), traces: (data, c) => shareTraces(data, c, asked), yaxis: share },
   { name: 'answered', title: 'Responses by node', subtitle: 'share of checks through the balancer', has: ({ intervals }) => intervals.some((i) => i.answered), traces: (data, c) => shareTraces(data, c, answered), yaxis: share },
   { name: 'lag', title: 'Replica lag', subtitle: 'bytes behind the leader', has: ({ intervals }) => intervals.some((i) => i.lag), traces: lagTraces, yaxis: ({ intervals }) => ({ ...rising, tickformat: '~s', ticksuffix: ' B', ...(intervals.some(({ lag }) => Math.max(...Object.values(lag ?? {})) > 10) ? {} : { range: [0, 10] }) }) },
@@ -192,8 +174,10 @@ export const PLOTS = [
 ]
 
 /** The data of all charts, computed once. */
-export function dataOf({ intervals, lanes, at, services, effects, logMarks = [], turns = [] }) {
+export function dataOf({ intervals, lanes, at, services, effects, logMarks, turns, run, statuses }, tones) {
   const marks = effects.flatMap(({ journey, name, marks: wrong }) => wrong.map((mark) => ({ ...mark, effect: `${journey}: ${name}` })))
   const exits = turns.filter(({ running }) => typeof running === 'boolean')
-  return { intervals, lanes, at, services, marks, logMarks, exits, journeys: services.some(({ journey }) => journey), probes: probesOf(intervals), nodes: [...lanes.keys()] }
+  const probes = probesOf(intervals)
+  const users = statuses?.users.length ? statuses.users : probes
+  return { intervals, lanes, at, services, users, tones, target: run?.target, marks, logMarks, exits, journeys: services.some(({ journey }) => journey), probes, nodes: [...lanes.keys()] }
 }

@@ -1,6 +1,7 @@
 // The state of a run, computed from its numbered events. Independent of the page.
 
 import { thinned } from './series.js'
+import { Statuses } from './statuses.js'
 
 export class Ledger {
   constructor() {
@@ -8,14 +9,13 @@ export class Ledger {
     this.at = 0
     this.run = null
     this.phase = ''
-    this.phases = []
     this.faults = new Map()
     this.intervals = []
     this.lanes = new Map()
-    this.facts = new Map()
     this.effects = [] // what the effects of journeys listed after the recovery
     this.totals = { ok: 0, fail: 0, info: 0 }
-    this.checks = new Map() // good and total by probe
+    this.statuses = null
+    this.duringFaults = { good: 0, total: 0, slowest: 0 } // requests of users
     this.violation = null
     this.gaps = [] // times without checks
     this.turns = [] // when nodes ended and started
@@ -37,7 +37,6 @@ export class Ledger {
     for (const interval of this.intervals) {
       if (interval.t + interval.width > at + 1e-6) break
       past.intervals.push(interval)
-      past._count(interval)
     }
     Object.assign(past, { at, last: this.last })
     return past
@@ -58,17 +57,15 @@ export class Ledger {
 
   _run(data) {
     this.run = { ...data, plan: structuredClone(data.plan) } // extensions change the plan
+    this.statuses = new Statuses(data)
     for (const step of data.plan?.steps ?? []) {
       this.faults.set(step.id, { ...step, state: 'planned', from: null, to: null, text: '', planned: step })
     }
     for (const node of data.nodes ?? []) this.lanes.set(node, [])
   }
 
-  _phase(data, at) {
-    const open = this.phases.at(-1)
-    if (open && open.end === null) open.end = at
+  _phase(data) {
     this.phase = data.phase
-    this.phases.push({ name: data.phase, start: at, end: null })
     if (data.phase === 'done') this.over = true
   }
 
@@ -91,9 +88,13 @@ export class Ledger {
   }
 
   _count(data) {
-    for (const [name, probe] of Object.entries(data.probes ?? {})) {
-      const checks = this.checks.get(name) ?? { good: 0, total: 0 }
-      this.checks.set(name, { good: checks.good + probe.good, total: checks.total + probe.total })
+    const begun = [...this.faults.values()].filter(({ from }) => from !== null && from < data.t + data.width)
+    this.statuses?.add(data, begun.length > 0)
+    if (begun.some(({ to }) => to === null || to > data.t)) {
+      for (const name of this.statuses?.users ?? []) {
+        const [sum, { good = 0, total = 0, p99, failed_after: waited = 0 }] = [this.duringFaults, data.probes[name] ?? {}]
+        this.duringFaults = { good: sum.good + good, total: sum.total + total, slowest: Math.max(sum.slowest, p99 ?? 0, waited) }
+      }
     }
     for (const kind of ['ok', 'fail', 'info']) this.totals[kind] += data.ops?.[kind] ?? 0
   }
@@ -127,7 +128,6 @@ export class Ledger {
 
   _fact(data) {
     if (data.name === 'effect') this.effects.push(data.value)
-    else this.facts.set(data.name, data)
   }
 
   /** Keeps only the first violation: others follow from it or are in the verdict. */
@@ -135,17 +135,8 @@ export class Ledger {
     this.violation ??= { ...data, at }
   }
 
-  /** From now on the operations are those of the report, which counts changes alone. */
   _verdict(data) {
     this.verdict = data
-    const { acknowledged, failed, unknown } = data.operations ?? {}
-    if (acknowledged !== undefined) this.totals = { ok: acknowledged ?? 0, fail: failed ?? 0, info: unknown ?? 0 }
-  }
-
-  /** The share of good checks of a probe: after the verdict that of the report; null without checks. */
-  availability(probe) {
-    const { good = 0, total = 0 } = this.checks.get(probe) ?? {}
-    return this.verdict?.availability?.[probe] ?? (total ? good / total : null)
   }
 
   /** Each probe with its service and a label; [] where the run has one probe. */
@@ -158,20 +149,6 @@ export class Ledger {
       const unique = request && siblings.filter((other) => other.request === request).length === 1
       const label = siblings.length > 1 ? `${service ?? target}: ${unique ? request : name}` : (service ?? target)
       return { service: service ?? target, probe: name, label }
-    })
-  }
-
-  /** For each step: its latest injection, the number of that injection, and their total. */
-  get steps() {
-    const steps = new Map()
-    for (const fault of this.faults.values()) {
-      const id = String(fault.id).split('.')[0]
-      steps.set(id, [...(steps.get(id) ?? []), fault])
-    }
-    return [...steps.values()].map((times) => {
-      const begun = times.filter((fault) => fault.state !== 'planned')
-      const worst = begun.find((fault) => ['stuck', 'unverified'].includes(fault.state))
-      return [worst ?? begun.at(-1) ?? times[0], begun.length, times.length]
     })
   }
 

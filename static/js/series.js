@@ -29,8 +29,8 @@ function steps(groups, value) {
 /** The lowest share of successful checks, from 0 to 1; null without checks. */
 const low = (probe) => probe?.low ?? (probe?.total ? probe.good / probe.total : null)
 
-function lowestShare(group, probe) {
-  const shares = present(group.map((interval) => low(interval.probes?.[probe])))
+function lowestShare(group, probes) {
+  const shares = present(group.flatMap((interval) => probes.map((probe) => low(interval.probes?.[probe]))))
   return shares.length ? Math.min(...shares) * 100 : null
 }
 
@@ -39,7 +39,7 @@ function mergedProbe(a, b) {
     const values = present([a?.[key], b?.[key]])
     return values.length ? choose(...values) : null
   }
-  const worse = { p50: either('p50', Math.max), p99: either('p99', Math.max), max: either('max', Math.max) }
+  const worse = { p50: either('p50', Math.max), p99: either('p99', Math.max), failed_after: either('failed_after', Math.max) }
   const lows = present([low(a), low(b)])
   const sum = (key) => (a?.[key] ?? 0) + (b?.[key] ?? 0)
   return { good: sum('good'), total: sum('total'), ...worse, low: lows.length ? Math.min(...lows) : null }
@@ -104,13 +104,13 @@ export function thinned(intervals) {
   return [...pairs, ...intervals.slice(older - (older % 2))]
 }
 
-export function availability(intervals, probe) {
-  return steps(grouped(intervals), (group) => lowestShare(group, probe))
+export function availability(intervals, probes) {
+  return steps(grouped(intervals), (group) => lowestShare(group, probes))
 }
 
-export function latency(intervals, probe, quantile) {
+export function latency(intervals, probes, ...keys) {
   return steps(grouped(intervals), (group) => {
-    const values = present(group.map((interval) => interval.probes?.[probe]?.[quantile]))
+    const values = present(group.flatMap((interval) => probes.flatMap((probe) => keys.map((key) => interval.probes?.[probe]?.[key]))))
     return values.length ? worst(values) * 1e3 : null
   })
 }

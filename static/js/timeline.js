@@ -1,114 +1,93 @@
-// The timeline of a run: the plan, with a marker at the current time.
-import { make, moment } from './format.js'
+// The timeline of an active run. It fills the markup of reports/_timeline.html, which the server fills for a report.
+/* global Plotly */
+import { CONFIG } from './charts.js'
+import { seconds } from './format.js'
+import { latency } from './series.js'
 
-/** A planned time without needless decimals. */
-const seconds = (value) => `${Number(value.toFixed(1))} s`
+const WIDTH = 1000 // of a strip's viewBox
+const MAX_TICKS = 6
+const BARS = { up: [7, 16], partly: [6, 18], down: [4, 22] } // top and height: the status shows without color too
+const NOW = { up: 'up', partly: 'slow or partly up', down: 'down' }
 
-const PHASES = { preflight: 'Preflight', baseline: 'Baseline', fault: 'Faults', recovery: 'Recovery' }
+/** The smallest of 1, 2 or 5 times a power of ten that is at least `least`. */
+const nice = (least) => [1, 2, 5, 10].map((n) => n * 10 ** Math.floor(Math.log10(least))).find((step) => step >= least * 0.999)
 
-/** Puts overlapping steps into separate lanes. */
-function lanes(steps) {
-  const rows = []
-  for (const step of [...steps].sort((a, b) => a.start - b.start)) {
-    const row = rows.find((other) => other.at(-1).end <= step.start)
-    if (row) row.push(step)
-    else rows.push([step])
-  }
-  return rows
+function set(element, name, value) {
+  if (element.getAttribute(name) !== value) element.setAttribute(name, value)
 }
 
 export class Timeline {
-  /** `moved(seconds)` is called when a person moves the marker. */
-  constructor(root, ledger, moved) {
-    Object.assign(this, { root, ledger, moved, drawn: '', marker: make('i', 'marker') })
-    for (const [name, value] of Object.entries({ role: 'slider', tabindex: '0', 'aria-label': 'Time shown', 'aria-valuemin': '0' })) this.marker.setAttribute(name, value)
-    this.marker.addEventListener('keydown', (event) => this._key(event))
-    root.addEventListener('pointerdown', (event) => this._drag(event))
-    root.addEventListener('pointermove', (event) => { if (root.hasPointerCapture(event.pointerId)) this._to(event) })
+  constructor(root, ledger) {
+    Object.assign(this, { root, ledger, rows: new Map(), labels: new Map() })
   }
 
-  _drag(event) {
-    if (event.button !== 0 || !this.ledger.at) return
-    this.root.setPointerCapture(event.pointerId)
-    this.marker.focus({ preventScroll: true })
-    this._to(event)
-    event.preventDefault()
+  draw(end, palette) {
+    const box = (from, to, [top, height]) => `M${((from / end) * WIDTH).toFixed(1)} ${top}h${Math.max(((to - from) / end) * WIDTH, 1).toFixed(1)}v${height}H${((from / end) * WIDTH).toFixed(1)}z`
+    const { bands, statuses } = this.ledger
+    this.root.hidden = false
+    for (const row of statuses.rows) this._strip(row, box)
+    const windows = bands.map(({ from, to }) => box(from, to, [-20, 120])).join('')
+    for (const path of this.root.querySelectorAll('.window')) set(path, 'd', windows)
+    for (const band of bands) this._label(band, end)
+    if (end !== this.end) this._ticks(end)
+    this.end = end
+    this._latency(end, palette)
   }
 
-  _to({ clientX }) {
-    const place = this.root.querySelector('.lane').getBoundingClientRect()
-    this.moved(((clientX - place.left) / place.width) * this.end)
+  /** Adds a copy of a <template> in its place. */
+  _copy(name) {
+    const template = this.root.querySelector(`template[data-${name}]`)
+    return template.parentElement.insertBefore(template.content.firstElementChild.cloneNode(true), template)
   }
 
-  _key(event) {
-    const step = event.shiftKey ? 10 : 1
-    const to = { ArrowLeft: this.at - step, ArrowRight: this.at + step, PageDown: this.at - 10, PageUp: this.at + 10, Home: 0, End: Infinity }[event.key]
-    if (to === undefined) return
-    event.preventDefault()
-    this.moved(to)
-  }
-
-  draw() {
-    const { run } = this.ledger
-    if (!run?.plan) return
-    const signature = [...this.ledger.faults.values()].map((f) => `${f.state}${f.line}`).join() + this.ledger.phase + this.ledger.over + run.plan.duration
-    if (signature !== this.drawn) {
-      this.drawn = signature
-      this._blocks(run)
+  _strip(row, box) {
+    if (!this.rows.has(row)) {
+      const added = this._copy('row')
+      added.classList.add(row.kind)
+      added.dataset.strip = added.firstElementChild.textContent = row.name
+      this.rows.set(row, added)
     }
-    this.mark(this.ledger.at)
-  }
-
-  _blocks({ plan, workload }) {
-    this.end = Math.max(plan.duration, 1)
-    const rows = [this._row('phases', plan.phases.map((phase) => this._phase(phase)))]
-    if (workload) rows.push(this._row('load', [this._block('load', 0, this.end, `Workload: ${workload.line || workload.name}`)]))
-    for (const lane of lanes(plan.steps)) rows.push(this._row('faults', lane.map((step) => this._step(step))))
-    this.root.replaceChildren(...rows, this._scale(), this.marker)
-  }
-
-  _row(name, blocks) {
-    return make('div', `lane ${name}`, ...blocks)
-  }
-
-  _phase({ name, start, end }) {
-    const text = name === 'recovery' ? `Recovery, up to ${seconds(end - start)}` : PHASES[name] ?? name
-    const block = this._block('phase', start, end, text)
-    if (name === this.ledger.phase) block.classList.add('now')
-    return block
-  }
-
-  _step(step) {
-    const fault = this.ledger.faults.get(step.id) ?? step
-    const block = this._block(`step ${fault.state ?? 'planned'}`, step.start, step.end, `${fault.line} · ${seconds(step.end - step.start)}`)
-    block.dataset.fault = step.id
-    return block
-  }
-
-  _block(kind, start, end, text) {
-    const block = make('div', `block ${kind}`, make('span', '', text))
-    block.title = `${text}, ${seconds(start)} to ${seconds(end)}`
-    block.style.left = `${(start / this.end) * 100}%`
-    block.style.width = `${(Math.max(end - start, 0) / this.end) * 100}%`
-    return block
-  }
-
-  _scale() {
-    const step = [1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600].find((size) => this.end / size <= 8) ?? this.end
-    const scale = make('div', 'scale')
-    for (let at = 0; at <= this.end; at += step) {
-      const tick = make('span', at > this.end * 0.97 ? 'num end' : 'num', `${at} s`)
-      tick.style.left = `${(at / this.end) * 100}%`
-      scale.append(tick)
+    const element = this.rows.get(row)
+    element.hidden = !row.spans.length && this.ledger.intervals.length > 0
+    element.querySelector('.track-note').textContent = NOW[row.spans.at(-1)?.[0]] ?? ''
+    for (const [status, bar] of Object.entries(BARS)) {
+      set(element.querySelector(`.${status}`), 'd', row.spans.filter(([own]) => own === status).map(([, from, to]) => box(from, to, bar)).join(''))
     }
-    return scale
   }
 
-  mark(at) {
-    this.at = at
-    this.marker.hidden = !at && !this.ledger.at
-    this.marker.setAttribute('aria-valuenow', at.toFixed(1))
-    this.marker.setAttribute('aria-valuetext', moment(at))
-    this.marker.style.left = `${Math.min(at / this.end, 1) * 100}%`
+  /** A repeated fault is labeled at its first injection. */
+  _label({ id, from, line }, end) {
+    const step = String(id).split('.')[0]
+    if (!this.labels.has(step)) this.labels.set(step, { id, element: this._copy('label') })
+    const { id: first, element } = this.labels.get(step)
+    if (id !== first) return
+    set(element.firstElementChild, 'width', `${(from / end) * 100}%`)
+    element.lastElementChild.textContent = line
+  }
+
+  _ticks(end) {
+    const axis = this.root.querySelector('.time-axis')
+    const step = nice(end / MAX_TICKS)
+    axis.replaceChildren(...Array.from({ length: Math.floor(end / step) + 1 }, (_, i) => {
+      const [tick, x] = [document.createElementNS(axis.namespaceURI, 'text'), (i * step * 100) / end]
+      set(tick, 'class', 'time')
+      set(tick, 'y', '15')
+      set(tick, 'x', `${x}%`)
+      set(tick, 'text-anchor', i === 0 ? 'start' : x > 96 ? 'end' : 'middle')
+      tick.textContent = `${Number((i * step).toFixed(1))} s`
+      return tick
+    }))
+  }
+
+  _latency(end, c) {
+    const chart = this.root.querySelector('#users-latency')
+    const points = latency(this.ledger.intervals, this.ledger.statuses.users, 'p99', 'failed_after')
+    const top = nice(Math.max(...points.y, 1))
+    const axis = (range) => ({ range, visible: false, fixedrange: true })
+    this.root.querySelector('.track-top').textContent = seconds(top / 1e3).replace(/\.0+/, '')
+    Plotly.react(chart, [{ ...points, mode: 'lines', line: { color: c.ink, width: 1.5, shape: 'hv' }, hovertemplate: '%{y:.1f} ms at %{x:.1f} s<extra></extra>' }], {
+      margin: { l: 0, r: 0, t: 8, b: 2 }, paper_bgcolor: 'rgba(0,0,0,0)', plot_bgcolor: 'rgba(0,0,0,0)', xaxis: axis([0, end]), yaxis: axis([0, top]),
+    }, CONFIG)
+    chart.dataset.points = String(points.x.length)
   }
 }

@@ -5,11 +5,13 @@ from typing import NamedTuple
 
 from django import template
 
-from apps.reports.templatetags.figures import Judged, by_service, violations
+from apps.reports.templatetags.figures import Judged, by_service, judged
 from engine import text
+from engine.judge._users import LIMITS as USER_LIMITS
 from engine.judge.call_result import CallsOfJourney, CallsUnderFault
+from engine.judge.headline import missed
 from engine.judge.result import Cause, Result
-from engine.verdict import Verdict
+from engine.verdict import Judgement, Verdict
 
 register = template.Library()
 MAX_REASONS = MAX_CAUSES = 3  # so that the timeline begins on the first screen
@@ -28,16 +30,15 @@ class Why(NamedTuple):
 
 @register.filter
 def why(result: Result) -> Why | None:
-    """The reasons for the verdict that the headline does not give in full, and the first errors."""
+    """The reasons for the verdict, the worst first, and the first errors."""
     if result.verdict is Verdict.VIOLATED:
-        heading, reasons = "Why it failed", [str(item["heading"]) for item in violations(result)]
+        heading, reasons = "Why it failed", [_with_limit(judgement) for judgement in missed(result)]
     elif result.verdict is Verdict.UNKNOWN and result.ending == "finished":
         unknown = (j for j in (*result.expectations, *result.checks) if j.verdict is Verdict.UNKNOWN)
         heading, reasons = "Missing evidence", [j.headline for j in unknown if j.counted]
     else:
         heading, reasons = "First errors", []
-    told = result.headline.lower()
-    reasons = [r for r in dict.fromkeys(reasons) if r.removeprefix(f"{result.target}: ").lower() not in told]
+    reasons = list(dict.fromkeys(reasons))
     # The service of the headline first: its errors explain the verdict.
     causes = sorted(result.causes, key=lambda cause: cause.service != result.recovery.service)[:MAX_CAUSES]
     if not reasons and not causes:
@@ -45,6 +46,12 @@ def why(result: Result) -> Why | None:
     heading = heading if reasons or result.verdict is Verdict.VIOLATED else "First errors"
     more = max(len(reasons) - MAX_REASONS, 0)
     return Why(heading, reasons[:MAX_REASONS], more, sorted(causes, key=lambda cause: cause.at))
+
+
+def _with_limit(judgement: Judgement) -> str:
+    """The other limits are in the headlines of their judgements already."""
+    limit = f" (limit: {judgement.expected})" if judgement.name == "impact" else ""
+    return (judgement.headline or text.expectation(judgement.name)) + limit
 
 
 @register.filter
@@ -77,7 +84,11 @@ def folded(result: Result) -> Folded:
     def is_open(row: Judged) -> bool:
         return row.verdict not in PASSED and (row.counted or row.verdict != Verdict.UNKNOWN)
 
-    groups = by_service(result)
+    groups = [
+        (name, [row for row in rows if row.name not in USER_LIMITS]) for name, rows in by_service(result)
+    ]
+    if of_users := [row for row in judged(result) if row.name in USER_LIMITS]:
+        groups = [("Users", of_users), *((name or result.target, rows) for name, rows in groups)]
     shown, hidden = (
         [(service, kept) for service, rows in groups if (kept := [r for r in rows if is_open(r) is wanted])]
         for wanted in (True, False)

@@ -7,6 +7,8 @@ from django import template
 from django.utils.safestring import SafeString
 
 from apps.reports import charts
+from apps.runs.models import Run
+from apps.targets import colors
 from engine.text import bound
 
 register = template.Library()
@@ -24,3 +26,9 @@ def told_tolerance(tolerance: Mapping[str, Any] | Iterable[str] | str) -> SafeSt
     if isinstance(tolerance, Mapping):
         return bound(", ".join(f"{key} {value}" for key, value in tolerance.items()))
     return bound(tolerance if isinstance(tolerance, str) else ", ".join(tolerance))
+
+
+@register.filter
+def service_tones(run: Run) -> dict[str, str]:
+    """The colors of the services of an active run. Until it has begun, any service may be among them."""
+    return colors.tones([service["name"] for service in run.involved] if run.phase and run.involved else None)

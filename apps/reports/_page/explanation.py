@@ -1,0 +1,123 @@
+"""Why a run got its verdict: the missed limit, the services that the fault reached, and the first error."""
+
+from dataclasses import dataclass
+
+from apps.reports._evidence import Entry, Evidence
+from apps.reports.templatetags.evidence import why
+from engine import text
+from engine.json_object import Json
+from engine.judge.headline import details
+from engine.judge.result import Cause, Fault, Result
+from engine.verdict import Verdict
+
+MAX_FAULTS = 2  # that are named
+
+
+@dataclass(frozen=True)
+class Explanation:
+    """`more` counts the other reasons. `chain` begins with the fault and leads toward users."""
+
+    heading: str
+    reason: str
+    more: int
+    chain: list[str]
+    error: Cause | None = None
+    excerpt: Entry | None = None
+
+
+def explanation(result: Result, summary: Json, evidence: Evidence) -> Explanation:
+    found = why(result)
+    reasons = found.reasons if found else ()
+    if not result.started:
+        heading, reason = "Not started", ". ".join(filter(None, ["No fault was injected", details(result)]))
+    elif result.verdict is Verdict.VIOLATED:
+        heading, reason = "Why it failed", reasons[0] if reasons else result.headline
+    elif result.ending != "finished":
+        rest = "The figures cover the time until then" if result.faults else details(result)
+        heading, reason = text.shown(result.ending), f"The run stopped early. {rest}".strip()
+    elif result.verdict is Verdict.UNKNOWN:
+        heading, reason = "Missing evidence", reasons[0] if reasons else "This run does not count as passed"
+    else:
+        heading, reason = "Why it passed", _passed(result)
+    more = len(reasons[1:]) + found.more if found else 0
+    reason, chain = reason.removesuffix("."), _chain(result, summary)
+    if _wrong_data(result):  # the errors of requests don't explain that
+        return Explanation(heading, reason, more, chain)
+    excerpt = _excerpt(evidence) if result.impact != "unaffected" else None
+    return Explanation(heading, reason, more, chain, _error(result), excerpt)
+
+
+def _passed(result: Result) -> str:
+    if result.impact == "unaffected" and result.faults:
+        return "The fault took effect, and all limits were met"
+    if result.impact and result.faults:
+        return "Users were affected, but the limits of this experiment allow that"
+    return "All limits were met"
+
+
+def _chain(result: Result, summary: Json) -> list[str]:
+    if not result.faults:
+        return []
+    blamed = [fault for fault in result.faults if result.users and fault.id in result.users.faults]
+    faults = list(dict.fromkeys(fault.summary or fault.line for fault in blamed or result.faults))
+    rest = [text.count(len(faults) - MAX_FAULTS, "other fault")] if len(faults) > MAX_FAULTS else []
+    chain = [text.join([*faults[:MAX_FAULTS], *rest])]
+    leaders = [change.to for change in result.leader_changes if change.to and change.to != change.from_]
+    failover = [f"{leader} took over" for leader in leaders[-1:]]
+    if wrong := _wrong_data(result):
+        return [*chain, *failover, wrong]
+    if result.impact not in ("", "unaffected"):
+        how = "users waited longer" if result.impact == "slower" else "users got errors"
+        return [*chain, *_callers(result, summary, (blamed or result.faults)[0]), how]
+    hit = {fault.service for fault in result.faults}
+    failed = [
+        own.service or result.target for own in result.services if own.broken and own.service not in hit
+    ]
+    chain += failover
+    chain += [f"{text.join(failed)} failed"] if failed else []
+    return [*chain, "requests kept succeeding"] if result.impact else chain
+
+
+def _wrong_data(result: Result) -> str:
+    """What happened to the data, if that failed the run."""
+    if result.verdict is not Verdict.VIOLATED:
+        return ""
+    if result.operations and result.operations.lost:
+        return "writes that had been acknowledged were missing afterward"
+    if any(check.counted and check.verdict is Verdict.VIOLATED for check in result.checks):
+        return "clients read inconsistent data"
+    effects = (effect for journey in result.journeys for effect in journey.effects)
+    return next((effect.headline for effect in effects if effect.verdict is Verdict.VIOLATED), "")
+
+
+def _callers(result: Result, summary: Json, fault: Fault) -> list[str]:
+    """The shortest path of dependencies from the service with the fault to the one that users call."""
+    watched = summary.get("watched", ())
+    calls = {service["name"]: service["depends_on"] for service in watched}
+    calls[result.target] = [service["name"] for service in watched if service.get("called")]
+    source = fault.service or result.target
+    paths = {source: [source] if any(row.fault == fault.id for row in result.calls) else []}
+    for name in (queue := [source]):
+        for caller in calls:
+            if name in calls[caller] and caller not in paths:
+                paths[caller] = [*paths[name], caller]
+                queue.append(caller)
+    return paths.get(result.user_recovery.service or result.target, [])
+
+
+def _error(result: Result) -> Cause | None:
+    """The one that users got, or else the earliest. Errors that explain neither impact nor verdict are left out."""
+    if result.verdict is Verdict.HELD and result.impact in ("unaffected", "slower"):
+        return None
+    users = result.user_recovery
+    own = (users.service, users.probe if users.journey else "")
+    return min(
+        result.causes, key=lambda cause: ((cause.service, cause.journey) != own, cause.at), default=None
+    )
+
+
+def _excerpt(evidence: Evidence) -> Entry | None:
+    """Where threads waited, or else the first error that a service logged."""
+    entries = {group.id: [*group.open, *group.folded] for group in evidence.groups}
+    errors = [entry for entry in entries.get("logs", ()) if entry.level == "error"]
+    return min([*entries.get("stacks", ()), *errors], key=lambda entry: not entry.location, default=None)

@@ -1,0 +1,104 @@
+"""The four figures at the top of a report. The result has their values; this module only words them."""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from apps.reports._page.timeline import recovery_note, severity
+from engine import text
+from engine.judge import slow_above
+from engine.judge.result import Result, Users
+from engine.verdict import Judgement, Verdict
+
+NOT_MEASURED = "Not measured"
+AFTER_ROLLBACK = "users recover after rollback"
+MAX_NODES = 2  # whose own recovery the tile names, the slowest first
+
+
+class Tile(NamedTuple):
+    """`tone` is ok, warn, bad or unknown. Each of `notes` is a line."""
+
+    value: str
+    tone: str
+    notes: Sequence[str] = ()
+
+
+def tiles(result: Result, last_recovery: str) -> dict[str, Tile]:
+    """`last_recovery` is the recovery time of the previous run in words, or empty."""
+    if result.users and result.users.requests:
+        measured = {"failed": _failed(result, result.users), "latency": _latency(result, result.users)}
+    else:
+        why = "no request met the fault: make it longer" if result.faults else "no fault was injected"
+        measured = dict.fromkeys(("failed", "latency"), Tile(NOT_MEASURED, "unknown", [why]))
+    return {"recovery": _recovery(result, last_recovery), **measured, "lost": _lost(result)}
+
+
+def _limit(result: Result, *names: str) -> Judgement | None:
+    """A missed one, or else the first."""
+    found = [judgement for name in names for judgement in result.expectations if judgement.name == name]
+    return min(found, key=lambda judgement: judgement.verdict is not Verdict.VIOLATED, default=None)
+
+
+def _tone(limit: Judgement | None, *, affected: bool) -> str:
+    return "bad" if limit and limit.verdict is Verdict.VIOLATED else "warn" if affected else "ok"
+
+
+def _in_words(limit: Judgement | None) -> str:
+    after = " after rollback" if limit and limit.name == AFTER_ROLLBACK else ""
+    bound = text.bound(limit.expected).partition("≤ ")[2] if limit else ""
+    return bound and f"limit {bound}{after}"
+
+
+def _line(*parts: str) -> str:
+    return " · ".join(filter(None, parts))
+
+
+def _recovery(result: Result, last: str) -> Tile:
+    recovery = result.user_recovery
+    if not result.started or recovery.availability is None:
+        return Tile(NOT_MEASURED, "unknown", ["the run ended too early: run it again"])
+    subject = recovery.probe if recovery.journey else recovery.service
+    own = f"{subject}: recovers" if subject else "recovers"
+    limit = _limit(result, "users recover", AFTER_ROLLBACK, own)
+    hit = {(fault.service, node) for fault in result.faults for node in fault.nodes}
+    nodes = [node for node in result.nodes if node.broken and (node.service, node.node) in hit and node.node]
+    nodes.sort(key=severity, reverse=True)
+    notes = [
+        _line(_in_words(limit), last and f"last run: {text.uncapitalize(last)}"),
+        *(f"{node.node} {recovery_note(node)}" for node in nodes[:MAX_NODES]),
+    ]
+    return Tile(recovery.in_words, _tone(limit, affected=recovery.broken), list(filter(None, notes)))
+
+
+def _failed(result: Result, users: Users) -> Tile:
+    tone = "ok" if not users.failed else "bad" if result.verdict is Verdict.VIOLATED else "warn"
+    counted = "requests" if users.source == "journeys" else "health checks"
+    return Tile(text.share(users.failed_share), tone, [f"{users.failed:,} of {users.requests:,} {counted}"])
+
+
+def _latency(result: Result, users: Users) -> Tile:
+    limit = _limit(result, "users p99")
+    usual = "" if users.usual_p99 is None else f"usually {text.seconds(users.usual_p99)}"
+    if users.p99 is None:
+        return Tile(NOT_MEASURED, "unknown", [_line("no request succeeded", usual)])
+    slow = (
+        users.usual_p99 is not None
+        and result.impact != "unaffected"
+        and users.p99 > slow_above(users.usual_p99)
+    )
+    tone = _tone(limit, affected=slow or users.slowdown is not None)
+    return Tile(text.seconds(users.p99), tone, [_line(usual, _in_words(limit))])
+
+
+def _lost(result: Result) -> Tile:
+    """Of the workload, or else of the journey's effect that lost the most."""
+    operations = result.operations
+    effects = [effect for journey in result.journeys for effect in journey.effects if effect.lost is not None]
+    counted = [operations] if operations and operations.lost is not None else []
+    if worst := max([*counted, *effects], key=lambda each: each.lost or 0, default=None):
+        notes = [f"of {worst.acknowledged or 0:,} acknowledged"]
+        if duplicated := max((effect.duplicated or 0 for effect in effects), default=0):
+            notes.append(f"{duplicated:,} duplicated")
+        failed = worst.lost and result.verdict is Verdict.VIOLATED
+        return Tile(f"{worst.lost:,}", "bad" if failed else "warn" if worst.lost else "ok", notes)
+    how = "see the Data tab" if operations else "needs a Check data experiment"
+    return Tile(NOT_MEASURED, "unknown", [how])

@@ -1,0 +1,179 @@
+"""The timeline of a report as SVG paths: a strip for users, each service and its nodes, on one time axis."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from math import inf
+from typing import NamedTuple
+
+from apps import axis
+from apps.reports._page import statuses
+from apps.reports._page.statuses import DOWN, PARTLY, UP, Span
+from apps.reports.traces import Point, step_path, thinned
+from engine import text
+from engine.events import Interval
+from engine.json_object import Json
+from engine.judge.result import Fault, Recovery, Result
+
+WIDTH = 1000  # of a strip's viewBox
+BARS = {UP: (7, 16), PARTLY: (6, 18), DOWN: (4, 22)}  # top and height: the status shows without color too
+WINDOW = (-20, 120)  # beyond the edges, so that only its sides show
+LINE_TOP, LINE_BOTTOM = 8, 74
+MAX_TICKS = 6
+MOSTLY = 0.5  # share of the fault's time from which a strip is called slower
+
+
+class Row(NamedTuple):
+    kind: str  # users, service or node
+    name: str
+    spans: list[Span]
+    recovery: Recovery | None
+
+
+class Strip(NamedTuple):
+    kind: str
+    name: str
+    note: str
+    paths: dict[str, str]  # by status
+
+
+class Label(NamedTuple):
+    x: str
+    text: str
+
+
+@dataclass(frozen=True)
+class Timeline:
+    """`windows`, `latency` and `recovered` are paths. `end` is in seconds."""
+
+    end: float
+    strips: list[Strip]
+    labels: list[Label]
+    windows: str
+    recovered: str
+    latency: str
+    top: str
+    ticks: list[axis.Tick]
+
+
+def timeline(result: Result, summary: Json, intervals: Sequence[Interval]) -> Timeline | None:
+    """`summary` is the first event of the run. None where nothing was measured."""
+    if not intervals:
+        return None
+    last = intervals[-1]["t"] + intervals[-1]["width"]
+    end = max([last, *(fault.healed_at or fault.injected_at for fault in result.faults)])
+
+    def x(at: float) -> float:
+        return round(at / end * WIDTH, 1)
+
+    def box(start: float, stop: float, top: int, height: int) -> str:
+        return f"M{x(start)} {top}h{max(x(stop - start), 1)}v{height}H{x(start)}z"
+
+    def strip(row: Row) -> Strip:
+        paths = {
+            status: "".join(box(span.start, span.end, *bar) for span in row.spans if span.status == status)
+            for status, bar in BARS.items()
+        }
+        return Strip(row.kind, row.name, _note(row, result), paths)
+
+    users = result.users.probes if result.users else tuple(intervals[0]["probes"])
+    points = _latency(intervals, users)
+    top = axis.nice(max([0.001, *(value or 0.0 for _, value in points)]))
+    recovered_at = result.user_recovery.recovered_at
+    return Timeline(
+        end=end,
+        strips=[strip(row) for row in _rows(result, summary, intervals, users) if row.spans],
+        labels=list(_labels(result.faults, end)),
+        windows="".join(box(fault.injected_at, fault.healed_at or end, *WINDOW) for fault in result.faults),
+        recovered="" if recovered_at is None else f"M{x(recovered_at)} 0v30",
+        latency=step_path(
+            points, x, lambda p99: round(LINE_BOTTOM - p99 / top * (LINE_BOTTOM - LINE_TOP), 1)
+        ),
+        top=f"{top:g} s" if top > 0.9 else f"{top * 1e3:g} ms",
+        ticks=list(_ticks(end)),
+    )
+
+
+def _services(result: Result, summary: Json) -> list[str]:
+    """The callers of the target, the target as "", and what it calls."""
+    watched = summary.get("watched") or [{"name": own.service} for own in result.services if own.service]
+    callers = [service["name"] for service in reversed(watched) if not service.get("called")]
+    return [*callers, "", *(service["name"] for service in watched if service.get("called"))]
+
+
+def _rows(
+    result: Result, summary: Json, intervals: Sequence[Interval], users: Sequence[str]
+) -> Iterator[Row]:
+    injected_at = min((fault.injected_at for fault in result.faults), default=inf)
+    yield Row("users", "Users", statuses.of_probes(intervals, users, injected_at), result.user_recovery)
+    for service in _services(result, summary):
+        own = [p for p in result.probes or result.services or [result.recovery] if p.service == service]
+        checks = [probe for probe in own if not probe.journey]
+        spans = statuses.of_probes(intervals, [probe.probe for probe in checks], injected_at)
+        worst = max(checks, key=severity, default=None)
+        yield Row("service", service or result.target, spans, worst)
+        nodes = {node.node: node for node in result.nodes if node.service == service and node.node}
+        if service and any(fault.service == service for fault in result.faults):
+            yield from (Row("node", name, _outages(node, intervals), node) for name, node in nodes.items())
+        elif not service and len(names := summary.get("nodes", ())) > 1:
+            yield from (
+                Row("node", name, statuses.of_node(intervals, name), nodes.get(name)) for name in names
+            )
+
+
+def severity(recovery: Recovery) -> tuple[bool, float]:
+    return recovery.broken, recovery.time_to_recover_from_injected or inf
+
+
+def _outages(node: Recovery, intervals: Sequence[Interval]) -> list[Span]:
+    """Intervals have only the nodes of the target. Those of other services are drawn from their outages."""
+    end = intervals[-1]["t"] + intervals[-1]["width"]
+    return [Span(UP, 0.0, end), *(Span(DOWN, outage.start, outage.end or end) for outage in node.outages)]
+
+
+def recovery_note(recovery: Recovery) -> str:
+    """For a recovery after an outage."""
+    took = recovery.time_to_recover_from_injected
+    return "not recovered" if took is None else f"recovered in {recovery.in_words}"
+
+
+def _note(row: Row, result: Result) -> str:
+    if row.recovery and row.recovery.broken:
+        return recovery_note(row.recovery)
+    if row.kind == "users" and result.impact:
+        return text.shown(result.impact).lower()
+    if any(_share_not_up(row.spans, fault) >= MOSTLY for fault in result.faults):
+        return "failed checks" if any(span.status == DOWN for span in row.spans) else "slower"
+    return "no outage"
+
+
+def _share_not_up(spans: Sequence[Span], fault: Fault) -> float:
+    start, end = fault.injected_at, fault.healed_at or spans[-1].end
+    seconds = sum(max(min(s.end, end) - max(s.start, start), 0.0) for s in spans if s.status != UP)
+    return seconds / (end - start) if end > start else 0.0
+
+
+def _latency(intervals: Sequence[Interval], users: Sequence[str]) -> tuple[Point, ...]:
+    def slowest(interval: Interval) -> float | None:
+        own = (checks for probe, checks in interval["probes"].items() if probe in users)
+        values = (value for checks in own for value in (checks["p99"], checks.get("failed_after")))
+        return max(filter(None, values), default=None)
+
+    return thinned(intervals, slowest, max)
+
+
+def _labels(faults: Sequence[Fault], end: float) -> Iterator[Label]:
+    """A repeated fault is labeled at its first injection."""
+    steps: dict[str, list[Fault]] = {}
+    for fault in faults:
+        steps.setdefault(fault.id.partition(".")[0], []).append(fault)
+    for first, *others in steps.values():
+        lasted = text.seconds(first.healed_at - first.injected_at) if first.healed_at else "not rolled back"
+        how_long = f"{len(others) + 1} times" if others else lasted
+        yield Label(axis.percent(first.injected_at / end * 100), f"{first.summary or first.line}, {how_long}")
+
+
+def _ticks(end: float) -> Iterator[axis.Tick]:
+    step = axis.nice(end / MAX_TICKS)
+    for i in range(int(end / step) + 1):
+        x = i * step / end * 100
+        yield axis.Tick(axis.percent(x), f"{i * step:g} s", axis.anchor(x, 1, 96))

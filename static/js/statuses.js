@@ -1,0 +1,65 @@
+// The status of users, each service and each node over time, built interval by interval on the live page.
+// apps/reports/_page/statuses.py has the same rules for the report; tests/whole/test_timeline.py compares both.
+
+const SLOWER_BY = 2 // times the usual median
+const MIN_SLOWER = 0.05 // seconds above the usual median
+
+const median = (values) => values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)]
+const MAX_USUAL = 200 // intervals from which the usual median is taken
+
+class ProbeStatus {
+  before = [] // median latencies before the first fault
+  downUntil = 0
+
+  /** An outage lasts until the first good response arrives, which may be long after its request was sent. */
+  of({ good, total, p50 }, { t, width }, faulted) {
+    if (!total) return null
+    const answered = p50 !== null && p50 !== undefined
+    if (!faulted && answered && this.before.length < MAX_USUAL) this.before.push(p50)
+    this.downUntil = good || answered ? Math.min(this.downUntil, t + (p50 ?? 0)) : Infinity
+    if (t + width <= this.downUntil) return 'down'
+    if (faulted) this.usual ??= median(this.before) ?? Infinity
+    return good < total || (faulted && p50 > Math.max(SLOWER_BY * this.usual, this.usual + MIN_SLOWER)) ? 'partly' : 'up'
+  }
+}
+
+function nodeStatus({ good, there = good, total } = {}) {
+  if (!total) return null
+  return there === total ? 'up' : there ? 'partly' : 'down'
+}
+
+function combined(statuses) {
+  const known = [...new Set(statuses.filter(Boolean))]
+  return known.length > 1 ? 'partly' : known[0]
+}
+
+export class Statuses {
+  /** `run` is the first event of the run. Each row gets `spans` of [status, from, to]. */
+  constructor({ target, nodes = [], probes = [], watched = [] }) {
+    const names = (chosen) => chosen.map(({ name }) => name)
+    const checks = probes.filter(({ kind }) => kind !== 'journey')
+    const service = (name) => ({ kind: 'service', name, probes: names(checks.filter((probe) => (probe.service ?? target) === name)) })
+    this.users = names(probes.filter(({ users }) => users))
+    this.probes = new Map(probes.map(({ name }) => [name, new ProbeStatus()]))
+    this.rows = [
+      { kind: 'users', name: 'Users', probes: this.users },
+      ...names(watched.filter(({ called }) => !called)).reverse().map(service),
+      service(target),
+      ...(nodes.length > 1 ? nodes : []).map((name) => ({ kind: 'node', name })),
+      ...names(watched.filter(({ called }) => called)).map(service),
+    ].map((row) => ({ ...row, spans: [] }))
+  }
+
+  /** `faulted` says whether a fault had been injected by the end of the interval. */
+  add(interval, faulted) {
+    const ofProbe = new Map([...this.probes].map(([name, probe]) => [name, probe.of(interval.probes?.[name] ?? {}, interval, faulted)]))
+    const { t, width } = interval
+    for (const { name, probes, spans } of this.rows) {
+      const status = probes ? combined(probes.map((probe) => ofProbe.get(probe))) : nodeStatus(interval.nodes?.[name])
+      const last = spans.at(-1)
+      if (!status) continue
+      if (last?.[0] === status && t - last[2] < width / 2) last[2] = t + width
+      else spans.push([status, t, t + width])
+    }
+  }
+}
