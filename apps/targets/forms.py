@@ -11,6 +11,7 @@ from django import forms
 from apps.accounts import teams
 from apps.parameters import collect, field_name, form_fields, texts
 from apps.targets.models import Environment, Node, Target
+from apps.targets.reading import MAX_THRESHOLD, local_port
 from engine import kinds, probes, units
 from engine.drivers import REGISTRY as DRIVERS
 from engine.drivers import Driver, selectors
@@ -46,6 +47,12 @@ CONNECTION_LABELS = {  # of parameters whose names are abbreviations
     "manager": "Patroni's API",
     "manager_login": "Login of Patroni's API",
 }
+_CONNECTION_GROUPS = {
+    "Login": "user password database token",
+    "HTTP check": "path port status contains json host headers http2 redirects",
+    "TLS": "tls verify ca certificate certificate_key server_name",
+}
+_THRESHOLD = forms.NumberInput(attrs={"min": 1, "max": MAX_THRESHOLD})
 
 
 def chosen_drivers() -> list[tuple[str, type[Driver]]]:
@@ -67,7 +74,7 @@ def entry_field(initial: str = "") -> forms.CharField:
         required=False,
         initial=initial,
         label="Entry address",
-        help_text="Where clients connect, such as HAProxy or PgBouncer. Empty: at the nodes.",
+        help_text="Only if clients connect through a proxy, such as HAProxy or PgBouncer.",
         widget=forms.TextInput(attrs={"placeholder": "host:port or URL", "autocomplete": "off"}),
     )
 
@@ -77,16 +84,14 @@ class NodeForm(forms.Form):
     address = forms.CharField(
         required=False,
         label="Address",
-        help_text="host:port that clients use. Empty for a worker without a port.",
+        help_text="host:port. Leave empty for a worker.",
         widget=forms.TextInput(attrs={"placeholder": "127.0.0.1:2379", "autocomplete": "off"}),
     )
-    control = forms.ChoiceField(
-        required=False, label="Driver", help_text="How chaosboard controls the node to inject faults."
-    )
+    control = forms.ChoiceField(required=False, label="Driver", help_text="How chaosboard injects faults.")
     upstream = forms.CharField(
         required=False,
         label="Upstream",
-        help_text="Real address behind chaosboard's link proxy, for network faults without root.",
+        help_text="For network faults without root: a proxy listens at Address and forwards here.",
         widget=forms.TextInput(attrs={"placeholder": "127.0.0.1:12379", "autocomplete": "off"}),
     )
 
@@ -107,6 +112,7 @@ class NodeForm(forms.Form):
                 field.required = False
             self.fields.update(fields)
             self.parameters[driver] = list(fields)
+        self.fields["process-port"].help_text = "Default: the port of the node's address."
 
     def clean(self) -> dict[str, object]:
         """Drops the errors in the fields of drivers that were not chosen."""
@@ -126,6 +132,10 @@ class NodeForm(forms.Form):
         shown = {d: names for d, names in self.parameters.items() if d == own or not (own or self.initial)}
         about = {name: (cls.__doc__ or "").strip().split("\n")[0] for name, cls in chosen_drivers()}
         return [(d, about[d], [self[name] for name in names]) for d, names in shown.items()]
+
+    @property
+    def has_folded_errors(self) -> bool:
+        return bool(self.errors.keys() - {"name", "address"})
 
     @property
     def filled(self) -> bool:
@@ -164,11 +174,9 @@ class TargetForm(forms.Form):
     name = forms.CharField(
         required=False,
         label="Service name",
-        widget=forms.TextInput(attrs={"placeholder": "orders", "autocomplete": "off"}),
+        widget=forms.TextInput(attrs={"placeholder": "orders", "autocomplete": "off", "required": True}),
     )
-    kind = forms.ChoiceField(
-        required=False, label="Type", help_text="Sets the health check and leader detection."
-    )
+    kind = forms.ChoiceField(required=False, label="Type", help_text="Decides how its health is checked.")
     environment = forms.CharField(
         required=False,
         label="Environment",
@@ -190,8 +198,8 @@ class TargetForm(forms.Form):
     )
     optional = forms.MultipleChoiceField(
         required=False,
-        label="Optional",
-        help_text="Services it calls, but should survive without.",
+        label="Optional dependencies",
+        help_text="This service should keep working while these are down.",
         widget=forms.CheckboxSelectMultiple,
     )
     look_every = forms.CharField(
@@ -203,23 +211,29 @@ class TargetForm(forms.Form):
     )
     incident_checks = forms.IntegerField(
         required=False,
-        label="Incident checks",
+        label="Failed checks",
+        widget=_THRESHOLD,
         initial=3,
-        help_text="Failed checks in a row that open an incident. As many good ones close it.",
+        help_text="An incident opens after this many in a row, and closes after as many good ones.",
     )
     incident_nodes = forms.IntegerField(
-        required=False, label="Incident nodes", initial=1, help_text="Nodes that must fail at once."
+        required=False,
+        label="Failing nodes",
+        widget=_THRESHOLD,
+        initial=1,
+        help_text="An incident opens only if this many nodes fail at once.",
     )
     certificate_days = forms.IntegerField(
         required=False,
         label="Certificate warning",
+        widget=_THRESHOLD,
         initial=14,
-        help_text="Days before a TLS certificate expires.",
+        help_text="Warns this many days before a TLS certificate expires.",
     )
     dashboard = forms.CharField(
         required=False,
         label="Dashboard",
-        help_text="Each run links to it, at the time of the run.",
+        help_text="Each run links to this URL, with its start and end filled in.",
         widget=forms.TextInput(
             attrs={
                 "placeholder": "https://grafana.example/d/x?from={from_ms}&to={to_ms}",
@@ -244,7 +258,7 @@ class TargetForm(forms.Form):
     )
     entry = entry_field()
     selector = forms.ChoiceField(
-        required=False, label="Nodes", help_text="A selector follows nodes that move, restart or scale."
+        required=False, label="Nodes", help_text="List them, or let chaosboard find them as they scale."
     )
     force = forms.BooleanField(
         required=False,
@@ -344,11 +358,24 @@ class TargetForm(forms.Form):
 
     @property
     def connection_is_set(self) -> bool:
-        """Whether the section of the connection is shown open: something in it is wrong, or not as usual."""
-        if any(field.errors for field in self.connection_fields):
-            return True
+        """Whether a field of the connection is wrong, or differs from its default."""
+        return self._is_set(self.connection_fields)
+
+    @property
+    def connection_groups(self) -> list[tuple[str, list[forms.BoundField], bool]]:
+        """The title and the fields of each section of the connection, and whether it is shown open."""
+        rest = {field.name.removeprefix("connection-"): field for field in self.connection_fields}
+        groups = {
+            title: [rest.pop(name) for name in names.split()] for title, names in _CONNECTION_GROUPS.items()
+        }
+        groups["Advanced"] = list(rest.values())
+        usual = "HTTP check" if self["kind"].value() == "http" else "Login"
+        return [(title, fields, title == usual or self._is_set(fields)) for title, fields in groups.items()]
+
+    @staticmethod
+    def _is_set(fields: list[forms.BoundField]) -> bool:
         usual = texts(Connection, "connection", dump(Connection(), defaults=True))
-        return any(str(field.value() or "") != usual[field.name] for field in self.connection_fields)
+        return any(field.errors or str(field.value() or "") != usual[field.name] for field in fields)
 
     def blame(self, error: EngineError) -> None:
         if not isinstance(error, BadInput):
@@ -398,4 +425,6 @@ def _row(node: Node | EngineNode) -> dict[str, str]:
     row["tags"] = " ".join(node.tags)
     if node.control in DRIVERS:
         row |= texts(DRIVERS.get(node.control), node.control, node.control_params)
+    if row.get("process-port") == str(local_port(node.upstream or node.address)):
+        del row["process-port"]  # so that it follows a new address
     return row

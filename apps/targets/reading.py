@@ -1,6 +1,7 @@
 """Reads and checks the document of a service, with the keys that only the board knows."""
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any, TypedDict
 
 from apps.accounts import teams
@@ -9,7 +10,8 @@ from apps.targets import dashboard
 from apps.targets.models import Target
 from engine import probes, units
 from engine.errors import BadInput, Problem
-from engine.target import TARGET_KEYS, why_too_many_nodes
+from engine.host.processes import is_local
+from engine.target import TARGET_KEYS, Node, split_address, why_too_many_nodes
 from engine.target import Target as EngineTarget
 
 KEYS = set(TARGET_KEYS)
@@ -90,7 +92,25 @@ def read(data: object, instance: Target | None) -> tuple[EngineTarget, OwnFields
         problems += error.problems
     if problems or described is None:
         raise BadInput(problems)
-    return described, own
+    return replace(described, nodes=tuple(map(_with_port, described.nodes))), own
+
+
+def local_port(address: str) -> int | None:
+    """None for an address of another host: a local process at that port would be the wrong one."""
+    try:
+        host, port = split_address(address)
+    except ValueError:
+        return None
+    return port if is_local(host) else None
+
+
+def _with_port(node: Node) -> Node:
+    """A process driver that names no process means the one that listens at the node's address."""
+    params = node.control_params
+    if node.control != "process" or any(map(params.get, ("pid_file", "port", "match", "pid", "command"))):
+        return node
+    port = local_port(node.upstream or node.address)
+    return replace(node, control_params={"port": port, **params}) if port else node
 
 
 def _needed(described: EngineTarget, instance: Target | None) -> list[Problem]:

@@ -1,11 +1,11 @@
 from django.contrib import messages
-from django.db.models import QuerySet
+from django.db.models import Count, QuerySet
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_http_methods, require_POST, require_safe
 
 from apps import paging
-from apps.targets import _ownership, discovery, node_map, services
+from apps.targets import _ownership, discovery, health, node_map, services
 from apps.targets.forms import TargetForm
 from apps.targets.models import Target
 from engine.errors import BadInput, EngineError, Refused
@@ -27,13 +27,14 @@ def index(request: HttpRequest) -> HttpResponse:
 
 @require_safe
 def detail(request: HttpRequest, pk: int) -> HttpResponse:
-    target = get_object_or_404(_targets(), pk=pk)
+    target = get_object_or_404(_targets().annotate(journey_count=Count("journeys")), pk=pk)
     context = {
         "target": target,
         "experiments": target.experiments.listed(),
         "runs": target.runs.listed().select_related("version__experiment")[:8],
         "asked": f"service={pk}",
-        **node_map.context(target),
+        "health": health.context(target),
+        "takes_journeys": target.kind == "http" or target.journey_count,
     }
     return render(request, "targets/detail.html", context)
 

@@ -285,15 +285,3 @@ export class ServiceMap {
     this.cy.reset()
   }
 }
-
-/** Draws a ServiceMap in `root` from the JSON in `[data-map]` within `source`, again whenever that is replaced. */
-export function follow(root, source, clicks = {}) {
-  const map = new ServiceMap(root, clicks)
-  const draw = () => {
-    const now = source.querySelector('[data-map]')
-    if (now) map.draw(JSON.parse(now.dataset.map))
-  }
-  new MutationObserver(draw).observe(source, { childList: true, subtree: true })
-  draw()
-  return map
-}

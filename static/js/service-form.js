@@ -1,4 +1,5 @@
 // The form of a service: shows the fields of the selected driver or selector, and adds and removes nodes.
+import { reveal } from "./tabs.js";
 
 const card = document.querySelector("[data-nodes]");
 const rows = card.querySelector("[data-rows]");
@@ -21,7 +22,7 @@ function addDriverFields(row) {
   const fields = blank.content.querySelector(group);
   if (!fields || row.querySelector(group)) return;
   const number = control(row).name.split("-")[1];
-  row.lastElementChild.insertAdjacentHTML("beforebegin", fields.outerHTML.replaceAll("__prefix__", number));
+  row.querySelector("summary").insertAdjacentHTML("afterend", fields.outerHTML.replaceAll("__prefix__", number));
 }
 
 function draw(row) {
@@ -33,6 +34,11 @@ function draw(row) {
   const shown = [...rows.children].filter((row) => !row.hidden);
   shown.forEach((row, i) => { row.querySelector("legend").textContent = `Node ${i + 1}`; });
   for (const row of shown) removal(row).closest(".field").hidden = shown.length === 1;
+}
+
+/** The process driver needs no setting, since it takes the port of the address. */
+function unfoldDriver(row) {
+  if (!["", "process"].includes(control(row).value)) row.querySelector("details").open = true;
 }
 
 function drawSelector() {
@@ -53,7 +59,9 @@ function addRow() {
   rows.insertAdjacentHTML("beforeend", html);
   total.value = String(number + 1);
   const row = rows.lastElementChild;
+  control(row).value = control(row.previousElementSibling ?? row).value;
   draw(row);
+  unfoldDriver(row);
   row.querySelector("input").focus();
 }
 
@@ -62,8 +70,13 @@ while (rows.children.length > Math.max(1, kept) && untouched(rows.lastElementChi
   total.value = String(rows.children.length);
 }
 for (const row of rows.children) draw(row);
-rows.addEventListener("change", (event) => draw(event.target.closest("[data-row]")));
+rows.addEventListener("change", ({ target }) => {
+  const row = target.closest("[data-row]");
+  draw(row);
+  if (target === control(row)) unfoldDriver(row);
+});
 drawSelector();
 selector.addEventListener("change", drawSelector);
 add.addEventListener("click", addRow);
-rows.closest("form").querySelector("[aria-invalid='true']")?.focus();
+reveal(selector.form.querySelector("[role=tabpanel] .errors"));
+selector.form.querySelector("[aria-invalid='true']")?.focus();

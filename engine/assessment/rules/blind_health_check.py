@@ -42,9 +42,15 @@ class BlindHealthCheck(Rule):
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         for name in dict.fromkeys(journey.service for journey in observation.plan.journeys):
-            if not paths.service(observation.plan, name).health_page.strip("/"):
+            service = paths.service(observation.plan, name)
+            if not service.health_page.strip("/"):
+                why = (
+                    f"only GET / is checked on {name}"
+                    if service.kind == "http"
+                    else f"{name} has no health page"
+                )
                 remedy = "Set the path of its connection, such as /health."
-                yield NotMeasured(f"Health check: {name} has no health page", remedy, place=(name, name, ""))
+                yield NotMeasured(f"Health check: {why}", remedy, place=(name, name, ""))
         if journeys := [
             j
             for j in failing_for_health(observation)

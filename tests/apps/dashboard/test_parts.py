@@ -81,4 +81,4 @@ def test_a_form_in_a_part_has_the_token_of_whoever_looks(admin_client: Client) -
 
 def test_a_part_that_is_none_is_not_found(admin_client: Client) -> None:
     assert admin_client.get("/changes/", {"secrets": ""}).status_code == 404
-    assert admin_client.get("/changes/", {"links?service=99": ""}).status_code == 404
+    assert admin_client.get("/changes/", {"health?service=99": ""}).status_code == 404

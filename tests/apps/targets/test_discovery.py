@@ -100,7 +100,7 @@ def test_arrows_outlast_the_whole_form_its_errors_and_a_new_name(admin_client, a
     ]
     page = admin_client.post(url, {"service": documents})
     page = admin_client.post(url, submitted(page, edit="1"))
-    assert b"Needed by: web" in page.content
+    assert b"Called by: web" in page.content
     page = admin_client.post(url, submitted(page, name="orders", kind="tcp"))
     assert (page.status_code, submitted(page)["nodes-0-address"]) == (400, ["127.0.0.1"])
     page = admin_client.post(url, submitted(page, kind="tcp", **{"nodes-0-address": answering}))

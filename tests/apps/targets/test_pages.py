@@ -10,6 +10,7 @@ from django.urls import reverse
 
 from apps.dashboard import parts
 from apps.targets.models import Target
+from apps.targets.reading import read
 from tests.support import factories
 from tests.support.logins import Authority
 
@@ -63,6 +64,43 @@ def test_parameters_of_the_chosen_driver_are_kept_and_shown_again(admin_client, 
     assert f'value="{victim.pid}"' in said(admin_client.get(reverse("targets:edit", args=[target.pk])))
 
 
+def test_the_process_driver_follows_the_port_of_the_address(admin_client, victim):
+    admin_client.post(reverse("targets:add"), form({"address": victim.address, "control": "process"}))
+    target = Target.objects.get()
+    assert target.nodes.get().control_params == {"port": int(victim.address.rpartition(":")[2])}
+    rows = admin_client.get(reverse("targets:edit", args=[target.pk])).context["form"].nodes
+    assert not rows[0]["process-port"].value()
+
+
+@pytest.mark.parametrize(
+    ("node", "params"),
+    [
+        ({"address": "http://localhost:81/health"}, {"port": 81}),
+        ({"address": "127.0.0.1:81", "upstream": "127.0.0.1:82"}, {"port": 82}),
+        ({"address": "db.example:81"}, {}),
+    ],
+)
+def test_only_a_local_address_names_a_process(node, params):
+    service, _ = read({"name": "a", "nodes": [{**node, "driver": {"process": {}}}]}, None)
+    assert service.nodes[0].control_params == params
+
+
+def test_the_page_begins_with_health_and_keeps_it_up_to_date(admin_client):
+    target, cache, web = (factories.target(name) for name in ("orders", "cache", "web"))
+    target.depends_on.add(cache)
+    web.depends_on.add(target)
+    target.nodes.update(up=True)
+    page = said(admin_client.get(reverse("targets:detail", args=[target.pk])))
+    order = ["3 of 3 nodes up", "Opens an incident after 3 failed checks.", "orders-n1"]
+    order += ["Depends on", ">cache<", "Called by", ">web<", 'id="tests"', 'id="templates"']
+    assert sorted(order, key=page.index) == order
+    assert f'primary" href="{reverse("experiments:start")}?target={target.pk}">New experiment' in page
+    target.nodes.filter(name="orders-n2").update(up=False)
+    cache.nodes.update(up=False)
+    part = parts.render(f"health?service={target.pk}").text
+    assert ("2 of 3 nodes up" in part, part.count(">Down<")) == (True, 2)
+
+
 def test_what_stands_in_another_drivers_field_does_not_matter(admin_client, answering):
     node = {"name": "a", "address": answering, "control": "memory", "process-pid": "abc"}
     assert admin_client.post(reverse("targets:add"), form(node)).status_code == 302
@@ -74,7 +112,7 @@ def test_what_stands_in_another_drivers_field_does_not_matter(admin_client, answ
         ({"address": "nonsense"}, "is not an address"),
         ({"address": "127.0.0.1:1", "control": "process", "process-pid": "abc"}, "is not a whole number"),
         ({"address": "127.0.0.1:1", "control": "process", "process-pid": "1"}, "t target"),
-        ({"address": "127.0.0.1:1", "control": "process"}, "says not which process is meant"),
+        ({"control": "process"}, "which process"),
         ({"address": "127.0.0.1:1", "control": "witchcraft"}, "not one of the available choices"),
     ],
 )
@@ -114,7 +152,7 @@ def test_what_the_connection_lacks_is_said_at_its_field(admin_client, tmp_path):
         page = admin_client.post(reverse("targets:add"), form(node, kind="http"))
         assert "connection-tls" in page.context["form"].errors
         assert "it speaks TLS" in said(page)
-        assert '<details class="card" open>' in page.content.decode()
+        assert "<details open><summary>TLS" in page.content.decode()
         secured = {"connection-tls": "yes", "connection-verify": "yes"}
         page = admin_client.post(reverse("targets:add"), form(node, kind="http", **secured))
         assert "connection-ca" in page.context["form"].errors
@@ -162,9 +200,7 @@ def test_nothing_is_shown_to_strangers(client):
 def test_the_map_has_every_node_and_link_and_its_table_says_what_can_cut_them(admin_client):
     target = factories.target()
     target.nodes.filter(name="orders-n2").update(up=True, leads=True)
-    page = said(admin_client.get(reverse("targets:detail", args=[target.pk])))
-    links = parts.render(f"links?service={target.pk}").text
-    assert links in page
+    links = said(admin_client.get(reverse("targets:links", args=[target.pk])))
     (picture,) = re.findall(r'data-map="([^"]*)"', links)
     nodes = json.loads(html.unescape(picture))["nodes"]
     assert [(n["name"], n["up"], n["leads"]) for n in nodes] == [
