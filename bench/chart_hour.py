@@ -4,9 +4,10 @@ The benchmark serves the page's websocket instead of the board: first 36,000 int
 During these, it counts the frames that Chromium draws, and compares the heap before and after, without compiled
 code. The page thins out old data every 500 intervals, so both measurements are at the same point of that cycle.
 Measured with ten traces and with all that a page can show. The bound is 30 frames per second with constant memory.
-There is no peer.
+`--root FOLDER` measures another checkout, such as an earlier release. `--quick` takes one page, and 10 s of it.
 """
 
+import argparse
 import json
 import os
 import shutil
@@ -19,6 +20,7 @@ from typing import Any
 import numpy as np
 from playwright.sync_api import CDPSession, Page, WebSocketRoute, expect, sync_playwright
 
+from engine import ROOT
 from tests.support.board import Board, clear
 from tests.whole.conftest import FLAGS, log_in
 
@@ -36,6 +38,7 @@ const count = (now) => {
 }
 requestAnimationFrame(count)
 """
+LOADED = "performance.getEntries().reduce((bytes, entry) => bytes + (entry.encodedBodySize ?? 0), 0)"
 TRACES = """() => {
   const lengths = [...document.querySelectorAll('.chart')].flatMap((div) => (div.data ?? []).map((trace) => trace.x?.length ?? 0))
   return [Math.max(...lengths), lengths.filter((length) => length > 5).length]
@@ -72,7 +75,7 @@ def event(number: int, n: int, few: bool) -> dict[str, Any]:
     return {"n": number, "at": n * WIDTH, "kind": "interval", "data": interval(n, few)}
 
 
-def beginning() -> list[dict[str, Any]]:
+def beginning(few: bool) -> list[dict[str, Any]]:
     plan = {
         "duration": HOUR * WIDTH + 120,
         "steps": [],
@@ -85,7 +88,7 @@ def beginning() -> list[dict[str, Any]]:
         "width": WIDTH,
         "plan": plan,
         "nodes": ["n1", "n2", "n3"],
-        "probes": [],
+        "probes": [{"name": name, "kind": name, "users": True} for name in interval(0, few)["probes"]],
         "workload": {"name": "register", "line": "register"},
     }
     return [
@@ -117,7 +120,7 @@ class Feed:
         self.next += count
 
     def hour(self) -> None:
-        self.send(beginning())
+        self.send(beginning(self.few))
         for _ in range(0, HOUR, 1000):
             self.tell(1000)
 
@@ -137,23 +140,39 @@ def heap(devtools: CDPSession) -> float:
     return float(nodes[objects, fields.index("self_size")].sum()) / 1e6
 
 
-def measure(page: Page, feed: Feed) -> dict[str, float]:
+def work(devtools: CDPSession) -> float:
+    """Processor seconds of the page's main thread."""
+    metrics = devtools.send("Performance.getMetrics")["metrics"]
+    return float(next(metric["value"] for metric in metrics if metric["name"] == "TaskDuration"))
+
+
+def measure(page: Page, feed: Feed, live: int) -> dict[str, float]:
     devtools = page.context.new_cdp_session(page)
+    devtools.send("Performance.enable", {"timeDomain": "threadTicks"})
+    loaded, begun = page.evaluate(LOADED), time.monotonic()
     feed.hour()
-    expect(page.locator("#charts")).to_have_attribute("data-drawn", str(feed.last), timeout=120_000)
+    expect(page.locator("[data-drawn]")).to_have_attribute("data-drawn", str(feed.last), timeout=120_000)
+    drawn = time.monotonic() - begun
     for _ in range(PERIOD // 5):
         feed.tell(5)
         page.wait_for_timeout(100)
     before = heap(devtools)
     page.evaluate("window.frames_seen = 0; window.slowest = 0")
-    begun = time.monotonic()
-    for i in range(PERIOD):  # on absolute times
+    worked, begun = work(devtools), time.monotonic()
+    for i in range(live):  # on absolute times
         page.wait_for_timeout(max(0.0, (begun + i * WIDTH - time.monotonic()) * 1e3))
         feed.tell(1)
     passed = time.monotonic() - begun
     frames, slowest = page.evaluate("[window.frames_seen, window.slowest]")
+    worked = work(devtools) - worked
+    if live < PERIOD:
+        feed.tell(PERIOD - live)
+    expect(page.locator("[data-drawn]")).to_have_attribute("data-drawn", str(feed.last), timeout=120_000)
     points, traces = page.evaluate(TRACES)
     return {
+        "loaded": loaded,
+        "drawn": drawn,
+        "busy": worked / passed,
         "frames": frames / passed,
         "slowest": slowest,
         "before": before,
@@ -164,10 +183,10 @@ def measure(page: Page, feed: Feed) -> dict[str, float]:
 
 
 def queued(board: Board) -> int:
-    """The number of a run that has a page but no events: it ended before it began."""
+    """The number of a run that has a live page but no events: it waits for another run of its service."""
     nodes = [{"name": "n1", "address": "127.0.0.1:1", "driver": {"memory": {}}}]
     board.api("POST", "services", {"name": "sim", "kind": "memory", "nodes": nodes, "force": True})
-    steady = [{"probe": "memory", "tolerance": {"availability": ">= 1%"}}]
+    steady = [{"probe": "memory", "every": "1s", "tolerance": {"availability": ">= 1%"}}]
     made = board.api(
         "POST",
         "experiments",
@@ -175,30 +194,21 @@ def queued(board: Board) -> int:
             "name": "an hour",
             "target": "sim",
             "steady_state": steady,
-            "baseline": "1s",
+            "baseline": "20m",
             "faults": [],
         },
     )
+    board.api("POST", f"experiments/{made['id']}/start")
     return int(board.api("POST", f"experiments/{made['id']}/start")["id"])
 
 
-EMPTY = """
-new MutationObserver(() => {
-  const data = document.getElementById('run-data')
-  if (!data || data.dataset.emptied) return
-  const page = JSON.parse(data.textContent)
-  data.dataset.emptied = '1'
-  data.textContent = JSON.stringify({ ...page, events: [], last: 0, run: { ...page.run, state: 'running' } })
-}).observe(document, { childList: true, subtree: true })
-"""
-
-
-def main() -> int:
+def main(root: Path = ROOT, *, quick: bool = False) -> int:
+    pages, live = ({"everything": False}, PERIOD // 5) if quick else (PAGES, PERIOD)
     folder = Path(tempfile.mkdtemp(prefix="chaosboard-hour-"))
     try:
-        board = Board(folder / "state")
+        board = Board(folder / "state", root=root)
         run = queued(board)
-        results = {name: watched(board, run, Feed(few)) for name, few in PAGES.items()}
+        results = {name: watched(board, run, Feed(few), live) for name, few in pages.items()}
         board.command.end()
     finally:
         clear(folder / "state")
@@ -207,18 +217,18 @@ def main() -> int:
     return 0 if all(held) else 1
 
 
-def watched(board: Board, run: int, feed: Feed) -> dict[str, float]:
+def watched(board: Board, run: int, feed: Feed, live: int) -> dict[str, float]:
     with sync_playwright() as playwright:
-        path = shutil.which("chromium")
+        path = shutil.which("chromium-headless-shell") or shutil.which("chromium")
         assert path, "chromium is missing: apt-get install chromium"
         browser = playwright.chromium.launch(executable_path=path, args=FLAGS)
         page = browser.new_page(viewport={"width": 1440, "height": 900})
         log_in(page, board)
-        page.add_init_script(COUNT + EMPTY)
+        page.add_init_script(COUNT)
         page.route_web_socket("**/ws/runs/**", feed.take)
         page.goto(f"{board.url}/runs/{run}/", wait_until="commit")
         expect(page.locator("body")).to_have_attribute("data-connection", "live", timeout=60_000)
-        result = measure(page, feed)
+        result = measure(page, feed, live)
         browser.close()
     return result
 
@@ -233,10 +243,14 @@ def report(name: str, result: dict[str, float]) -> bool:
         f"a run page after {HOUR:,} intervals, ten a second, {name}: ours {result['frames']:.0f} frames a second with "
         f"{result['traces']:.0f} traces (slowest frame {result['slowest']:.0f} ms), memory {result['before']:.1f} -> "
         f"{result['after']:.1f} MB, at most {result['points']:.0f} points a trace, bound {FRAMES:.0f} "
+        f"frames; {result['loaded'] / 1e3:.0f} kB loaded, the hour drawn in {result['drawn']:.1f} s, {result['busy']:.0%} of a core "
         f"(load {os.getloadavg()[0]:.1f}): {'held' if held else 'NOT held'}"
     )
     return held
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--root", type=Path, default=ROOT)
+    parser.add_argument("--quick", action="store_true")
+    sys.exit(main(**vars(parser.parse_args())))

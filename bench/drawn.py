@@ -20,14 +20,14 @@ from bench._servers import valkey
 from engine import events, samples
 from engine.samples import Status
 from tests.support.board import Board, clear
-from tests.whole.conftest import FLAGS, log_in
+from tests.whole.conftest import FLAGS, STAY_LIVE, log_in
 
 SECONDS, P50, P99 = 30, 250.0, 500.0  # the bounds in ms
 DRAWN = """
 window.drawn = []
 window.came = []
 document.addEventListener('DOMContentLoaded', () => {
-  const charts = document.getElementById('charts')
+  const charts = document.getElementById('chart-list')
   if (!charts) return
   new MutationObserver(() => {
     const n = Number(charts.dataset.drawn)
@@ -99,7 +99,7 @@ def new_page(playwright: Playwright, board: Board, script: str) -> Page:
     assert path, "chromium is missing: apt-get install chromium"
     browser = playwright.chromium.launch(executable_path=path, args=FLAGS)
     page = browser.new_page(viewport={"width": 1440, "height": 900})
-    page.add_init_script(script)
+    page.add_init_script(STAY_LIVE + script)
     log_in(page, board)
     return page
 

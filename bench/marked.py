@@ -25,7 +25,7 @@ from tests.whole.test_first_violation import experiment
 RUNS, MAX_DELAY = 3, 1.0  # seconds from a violation to its mark
 MARKED = """
 document.addEventListener('DOMContentLoaded', () => {
-  const charts = document.getElementById('charts')
+  const charts = document.getElementById('chart-list')
   if (!charts) return
   new MutationObserver((_, observer) => {
     const { layout } = document.getElementById('chart-availability') ?? {}
@@ -71,6 +71,7 @@ def measure(state: Path, cluster: Cluster, runs: int) -> list[Marked]:
     made = board.api("POST", "experiments", experiment("cache"))["id"]
     with sync_playwright() as playwright:
         page = new_page(playwright, board, MARKED)
+        page.set_viewport_size({"width": 1440, "height": 1400})  # charts are drawn only in sight
         results = [_one(board, page, made) for _ in range(runs)]
     board.command.end()
     return results

@@ -53,7 +53,7 @@ def _take(board: Board, page: Page) -> None:
     page.screenshot(path=IMAGES / "run.png")
     board.command.wait_for("Demo finished", 600)  # until then, a banner may show an active fault
     page.goto(f"{board.url}/runs/{run['id']}/report/")
-    expect(page.locator("[data-points]").first).to_be_visible()
+    expect(page.locator("#player")).to_be_visible()
     page.screenshot(path=IMAGES / "report.png")
     page.goto(f"{board.url}/experiments/{run['experiment']}/edit/")
     page.wait_for_load_state("networkidle")

@@ -160,8 +160,8 @@ export class Charts {
   }
 
   get end() {
-    const { run, at, over } = this.ledger
-    if (over) return Math.max(at, 1)
+    const { run, at, over, end = at } = this.ledger
+    if (over) return Math.max(end, 1)
     // Most runs end long before their recovery timeout.
     const planned = run?.plan?.phases.find(({ name }) => name === 'recovery')?.start ?? run?.plan?.duration ?? 0
     return Math.ceil(Math.max(planned + GROWTH, at) / GROWTH) * GROWTH

@@ -9,7 +9,7 @@ const ledger = new Ledger()
 events.forEach((event, i) => ledger.take({ ...event, n: i + 1 }))
 
 // Values of the analysis replace those of the live events.
-Object.assign(ledger, { over: true, back, effects, logMarks: logs, at: end })
+Object.assign(ledger, { over: true, back, effects, logMarks: logs, end })
 if (ledger.statuses) ledger.statuses.users = users
 for (const fault of faults) ledger.faults.set(fault.id, { ...fault, from: fault.injected_at, to: fault.healed_at ?? null })
 

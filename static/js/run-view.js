@@ -19,7 +19,7 @@ export class RunView {
     this.ledger = this.shown = ledger
     this.charts = new Charts(byId('chart-list'), ledger, options)
     this.log = new EventLog(byId('events'), byId('events').dataset.passed)
-    this.player = new Player(byId('player'), { newest: () => ledger.at, end: () => this.charts.end, changed: (moment) => this._travel(moment) })
+    this.player = new Player(byId('player'), { newest: () => ledger.end ?? ledger.at, end: () => this.charts.end, changed: (moment) => this._travel(moment) })
     this.serviceLogs = new ServiceLogs(byId('logs'), (marks) => {
       ledger.logMarks = marks
       this.update()

@@ -75,6 +75,8 @@ def serving(folder: Path, *arguments: str) -> Iterator[Server]:
 
 DEADLINE = 120_000  # ms; a busy machine takes its time, and what never comes true fails all the same
 FLAGS = ["--no-sandbox", "--disable-gpu", "--disable-quic", "--disable-background-networking"]
+# A script that keeps the live page open after its run has ended, in place of the report
+STAY_LIVE = "navigation.addEventListener('navigate', (event) => event.navigationType === 'reload' && event.preventDefault());"
 
 
 @pytest.fixture(scope="package")

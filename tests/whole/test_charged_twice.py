@@ -99,9 +99,8 @@ def test_one_paste_finds_the_orders_that_were_charged_twice(
     twice = {ref for ref, times in Counter(charge["ref"] for charge in ask(charges)).items() if times > 1}
     headline = re.compile(rf"\b{len(twice)} of \d+ orders (was|were) charged twice")
     assert headline.search(text(page.locator("#verdict"))), text(page.locator("#verdict"))
+    click(page.get_by_role("tab", name="Charts"))
     expect(page.locator("#chart-marks .point")).to_have_count(len(twice))
-    photograph(page, "charged twice, run")
-    click(page.get_by_role("link", name="Open report"))
     expect(page.get_by_role("heading", level=1)).to_have_text(headline)
     assert set(page.locator("#marks tbody th").all_text_contents()) == twice
     for chart in ("marks", "calls", "wait"):

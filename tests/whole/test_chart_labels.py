@@ -17,13 +17,13 @@ DRAW = """async (name) => {
     lanes: new Map([[`node ${name}`, [{ start: 0, end: 10, reachable: true, sees: `leader ${name}` }]]]),
     services: [{ label: `service ${name}`, probe: 'web' }],
     bands: [{ id: 'f0', from: 1, to: 5, line: `fault ${name}` }],
-    turns: [{ at: 2, text: `turn ${name}` }],
+    turns: [{ at: 2, text: `turn ${name}`, running: true }],
     logMarks: [{ at: 3, level: 'error', line: `line ${name}` }],
     back: { at: 6, text: `recovered ${name}` },
     at: 10, over: true, phases: [], gaps: [], effects: [],
   }
   new Charts(document.getElementById('charts'), ledger).draw()
-  Plotly.Fx.hover('chart-availability', { xval: 0 }, ['xy2'])
+  Plotly.Fx.hover('chart-latency', { xval: 0 }, ['xy2'])
 }"""
 
 
@@ -33,7 +33,10 @@ def test_a_name_is_text_in_every_label_of_a_run(page: Page) -> None:
     page.route("**/charts", lambda route: route.fulfill(body=PAGE, content_type="text/html"))
     page.goto("http://localhost/charts")
     page.evaluate(DRAW, NAME)
-    for label in ("recovered", "node", "leader", "service", "fault", "turn"):
+    for label in ("recovered", "node", "leader", "service", "fault"):
         expect(page.locator("svg text", has_text=f"{label} {NAME}").first).to_be_attached()
-    page.evaluate("Plotly.Fx.hover('chart-logs', [{ curveNumber: 1, pointNumber: 0 }], ['xy2'])")
-    expect(page.locator("svg text", has_text=f"line {NAME}")).to_be_attached()
+    for point, label in enumerate(("line", "turn")):
+        page.evaluate(
+            "pointNumber => Plotly.Fx.hover('chart-logs', [{ curveNumber: 1, pointNumber }], ['xy2'])", point
+        )
+        expect(page.locator("svg text", has_text=f"{label} {NAME}")).to_be_attached()

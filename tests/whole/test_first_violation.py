@@ -8,7 +8,7 @@ from playwright.sync_api import Page, expect
 from engine.lab.cluster import Cluster
 from tests.support.board import Board
 from tests.support.deadline import until
-from tests.whole.conftest import log_in
+from tests.whole.conftest import STAY_LIVE, log_in
 
 pytestmark = [pytest.mark.browser, pytest.mark.systems]
 MARKS = """() => [...document.querySelectorAll('#charts .chart')].filter((chart) => chart.layout && !chart.away).map((chart) => ({
@@ -55,15 +55,16 @@ def first(board: Board, run: int) -> dict[str, Any] | None:
 def test_the_first_violation_is_marked_while_the_run_goes_on_and_told_by_the_report(
     board: Board, stale: int, page: Page
 ) -> None:
+    page.add_init_script(STAY_LIVE)
+    page.set_viewport_size({"width": 1440, "height": 1400})  # charts are drawn only in sight
     log_in(page, board)
     page.goto(f"{board.url}/runs/{stale}/")
     expect(page.get_by_role("link", name="Consistency violation")).to_be_visible()
-    until(lambda: all(mark["lines"] for mark in marks(page)))
+    until(lambda: marks(page) and all(mark["lines"] for mark in marks(page)))
     event = first(board, stale)
     assert event
     assert {line for mark in marks(page) for line in mark["lines"]} == {event["at"]}
     assert "Consistency violation" in marks(page)[0]["words"]
-    expect(page.locator("#facts")).to_contain_text("ConsistencyViolation")
     expect(page.locator("#events")).to_contain_text("Consistency violation")
     page.get_by_role("link", name="Consistency violation").click()
     expect(page.locator("#violation .story")).to_be_in_viewport()
@@ -71,7 +72,9 @@ def test_the_first_violation_is_marked_while_the_run_goes_on_and_told_by_the_rep
     assert sentences.count() >= 2
     expect(page.locator("#violation .lanes a.bar.culprit")).not_to_have_count(0)
 
-    page.get_by_role("link", name="Open report").click()
+    expect(page.locator("body")).to_have_attribute("data-connection", "over")
+    page.goto(f"{board.url}/runs/{stale}/report/")
+    page.get_by_role("link", name="Show proof").click()
     expect(page.locator(".page-head .pill.large")).to_have_text("Failed")
     expect(page.locator("#consistency .story").first).to_be_visible()
 

@@ -88,40 +88,60 @@ def test_the_main_job(board: Board, server: Server, page: Page, tmp_path: Path) 
     until(lambda: points(page) > seen)
     expect(page.get_by_text("kill one (SIGKILL)").first).to_be_visible()
     expect(page.locator("#logs-new")).to_contain_text(LOGGED)
+    assert page.get_by_role("link", name="Open run").count() == 0
 
     page.reload()  # what was missed meanwhile is there, and it goes on
     expect(page.get_by_text("kill one (SIGKILL)").first).to_be_visible()
     expect(page.locator("#logs-new")).to_contain_text(LOGGED)
+    page.locator("#chart-logs").scroll_into_view_if_needed()
     expect(page.locator("#chart-logs .point").first).to_be_attached()
+    expect(page.get_by_role("heading", level=1)).to_have_text("Users are getting errors")
+    expect(page.locator("[data-strip=Users] .track-note")).to_have_text("down")
     before = last_event(page)
     until(lambda: last_event(page) > before)
     (tmp_path / "closed").unlink()
 
-    page.get_by_role("link", name="Open report").click()
-    expect(page.get_by_role("heading", level=1)).to_contain_text(
-        re.compile(r"Down for .+ \(allowed: 10 min\)")
-    )
-    expect(page.locator("#why")).to_contain_text("kill one (SIGKILL)")
-    expect(page.locator("#evidence .pill.ok")).to_have_count(5)
-    assert page.locator("#charts").bounding_box()["y"] < 700  # on the first screen
-    expect(page.locator("#evidence-logs")).to_contain_text(LOGGED)
-    expect(page.get_by_text("Rollback verified", exact=True).first).to_be_visible()
-    page.locator(".fold > summary", has_text="Recovery").click()
+    expect(page.locator("#verdict")).to_contain_text(
+        re.compile(r"Users got errors for \d")
+    )  # without a click
+    page.evaluate("scrollTo(0, 0)")
+    expect(page.locator("#next-step")).to_contain_text("bakery killed")
+    expect(page.locator("#basis .pill.ok")).to_have_count(5)
+    for part in ("[data-figure=recovery]", "#next-step", "[data-strip=Users]"):
+        expect(page.locator(part)).to_be_in_viewport(ratio=1)
     for text in ("Time to detect", "Recovery time", "Recovery after rollback", "Availability"):
-        expect(page.locator(".figures").get_by_text(text)).to_be_visible()
-    expect(page.locator("[data-points]").first).to_be_visible()
+        expect(page.locator("#recovery").get_by_role("columnheader", name=text)).to_be_visible()
     if folder := os.environ.get("CHAOSBOARD_SCREENSHOTS"):
         page.screenshot(path=Path(folder) / "report.png", full_page=True)
-    use_the_folds(page)
+    use_the_tabs(page)
+    share(page)
 
 
-def use_the_folds(page: Page) -> None:
-    page.get_by_text("More charts").click()
-    widths = [page.locator(f"#chart-{name} svg").first.get_attribute("width") for name in ("latency", "heat")]
-    assert widths[0] == widths[1]
-    for event, is_open in (("beforeprint", True), ("afterprint", False)):
-        page.evaluate("name => dispatchEvent(new Event(name))", event)
-        expect(page.locator("#faults")).to_be_visible(visible=is_open)
-    page.get_by_role("link", name="Share").click()
+def use_the_tabs(page: Page) -> None:
+    page.get_by_role("tab", name="Logs and stacks").click()
+    expect(page.locator("#evidence-logs").get_by_text(LOGGED)).to_be_visible()
+    page.keyboard.press("ArrowRight")
+    axes = [page.locator(part).bounding_box() for part in ("#chart-latency .nsewdrag >> nth=0", ".time-axis")]
+    assert len({(round(axis["x"]), round(axis["width"])) for axis in axes}) == 1
+    for media, is_shown in (("print", True), ("screen", False)):
+        page.emulate_media(media=media)
+        expect(page.locator("#faults")).to_be_visible(visible=is_shown)
+    page.get_by_role("tab", name="Details").click()
+    times = page.locator("#events time").all_text_contents()
+    assert times == sorted(times, reverse=True)
+    expect(page.locator("#events")).to_contain_text("Rolled back")
+    page.get_by_label("Time shown").fill("1")
+    expect(page.locator("#events")).not_to_contain_text("Rolled back")
+
+
+def share(page: Page) -> None:
+    page.context.grant_permissions(["clipboard-read", "clipboard-write"])
+    page.get_by_role("button", name="Share").click()
     page.get_by_role("button", name="Create link").click()
-    expect(page.locator(".share-url")).to_be_in_viewport()
+    page.get_by_role("button", name="Copy").click()
+    expect(page.get_by_role("button", name="Copied")).to_be_visible()
+    page.set_viewport_size({"width": 390, "height": 900})
+    page.goto(page.evaluate("navigator.clipboard.readText()"))
+    expect(page.locator("#next-step")).to_be_in_viewport(ratio=1)
+    page.get_by_role("tab", name="Charts").click()
+    assert page.locator(".drawn:visible").first.bounding_box()["height"] > 110

@@ -10,7 +10,7 @@ from playwright.sync_api import Page, expect
 from chaosboard import processes
 from tests.support.board import Board
 from tests.support.deadline import until
-from tests.whole.conftest import last_event, log_in
+from tests.whole.conftest import STAY_LIVE, last_event, log_in
 
 pytestmark = [pytest.mark.browser, pytest.mark.systems]
 
@@ -25,8 +25,8 @@ def kill(board: Board, part: str) -> None:
 
 DRAWN = """() => ({
   log: [...document.querySelectorAll('#events li')].map((row) => [row.dataset.n, row.textContent]),
-  facts: document.getElementById('facts').textContent,
-  traces: Object.fromEntries([...document.querySelectorAll('.chart')].map((chart) => [chart.id, chart.data.map(
+  traces: Object.fromEntries([...document.querySelectorAll('#chart-list .chart')].map((chart) => [chart.id, chart.data.filter(
+    (trace) => trace.yaxis === 'y2').map(  // without the fault windows, which the report takes from the analysis
     ({ name, x, y, z, base, text, customdata }) => JSON.stringify({ name, x, y, z, base, text, customdata }))])),
 })"""
 KEEP_TOLD = """
@@ -53,6 +53,7 @@ def opened(page: Page, board: Board, address: str) -> Page:
     browser = page.context.browser
     assert browser
     another = browser.new_page(viewport={"width": 1440, "height": 2400})
+    another.add_init_script(STAY_LIVE)
     log_in(another, board)
     another.goto(address)
     return another
@@ -81,7 +82,7 @@ def test_no_event_is_missed_and_none_comes_twice(board: Board, page: Page) -> No
         },
     )
     page.set_viewport_size({"width": 1440, "height": 2400})  # every chart is in sight, and so drawn
-    page.add_init_script(KEEP_TOLD)
+    page.add_init_script(STAY_LIVE + KEEP_TOLD)
     log_in(page, board)
     run = board.api("POST", f"experiments/{experiment['id']}/start")
     address = f"{board.url}/runs/{run['id']}/"
@@ -115,13 +116,13 @@ def test_no_event_is_missed_and_none_comes_twice(board: Board, page: Page) -> No
     logged = {e["n"] for e in events if e["kind"] in ("fault", "verdict")}
     assert logged <= set(shown)
     # the charts are redrawn a few times a second: the last events are drawn a moment after they came
-    expect(page.locator("#charts")).to_have_attribute("data-drawn", str(len(events)))
+    expect(page.locator("#chart-list")).to_have_attribute("data-drawn", str(len(events)))
     expect(page.locator("#logs-state")).to_have_text("No log lines recorded")  # they reconnect too
     assert "(reconnected)" in told_of(page)
-    expect(reopened.locator("#charts")).to_have_attribute("data-drawn", str(len(events)))
+    expect(reopened.locator("#chart-list")).to_have_attribute("data-drawn", str(len(events)))
     lived, later = drawn(page), drawn(reopened)
-    page.reload()
-    expect(page.locator("#charts")).to_have_attribute("data-drawn", str(len(events)))
+    page.goto(f"{address}report/#charts")
+    expect(page.locator("#chart-list")).to_have_attribute("data-drawn", str(len(events)))
     fresh = drawn(page)
     assert fresh["traces"].keys() >= {"chart-availability", "chart-latency", "chart-heat"}
     assert_same(lived, fresh)
@@ -161,7 +162,7 @@ def test_where_nothing_lets_a_websocket_through_the_page_follows_by_plain_http(
             "faults": [],
         },
     )
-    page.add_init_script(WALL)
+    page.add_init_script(STAY_LIVE + WALL)
     log_in(page, board)
     run = board.api("POST", f"experiments/{experiment['id']}/start")
     page.goto(f"{board.url}/runs/{run['id']}/")

@@ -45,7 +45,8 @@ def test_the_database_is_paused_and_the_report_tells_how_the_shop_took_it(
     page.get_by_role("button", name="Save").click()
     page.get_by_role("button", name="Run", exact=True).first.click()
 
-    expect(page.locator(".chart-key").first).to_contain_text("shop api")
+    expect(page.locator("[data-strip='shop api'] .track-note")).to_have_text("down")
+    page.get_by_role("tab", name="Details").click()
     expect(page.locator("#cut-now")).to_contain_text("shop down")
     page.set_viewport_size({"width": 390, "height": 844})
     until(lambda: page.evaluate("document.documentElement.scrollWidth <= innerWidth"))
@@ -54,13 +55,8 @@ def test_the_database_is_paused_and_the_report_tells_how_the_shop_took_it(
     for fault in board.api("GET", "hurt")["hurt"]:
         board.api("POST", f"hurt/{fault['record']}/heal")
 
-    page.get_by_role("link", name="Open report").click()
-    expect(page.locator(".headline")).to_contain_text("shop: recovery took")
-    page.locator(".fold > summary", has_text="Recovery").click()
-    spread = page.locator("#spread")
-    expect(spread.get_by_role("rowheader")).to_have_count(3)
+    expect(page.locator("#verdict")).to_contain_text("Failed")
+    expect(page.locator("#next-step")).to_contain_text("shop db paused → shop api → shop → users got errors")
+    expect(page.locator("#expectations-table")).to_contain_text("≤ 100 ms")
     for service in ("shop db", "shop api", "shop"):
-        row = spread.get_by_role("row").filter(has=page.get_by_role("rowheader", name=service, exact=True))
-        expect(row).to_contain_text("after the fault")
-    expect(page.get_by_text("shop: recovery took").first).to_be_visible()
-    expect(page.get_by_text("Failed").first).to_be_visible()
+        expect(page.locator(f".service[data-strip='{service}']")).to_contain_text("recovered in")

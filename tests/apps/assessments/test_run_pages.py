@@ -33,7 +33,7 @@ def storm(shop: Target) -> Finding:
 
 def test_each_page_of_the_run_leads_with_its_finding(storm: Finding, admin_client: Client) -> None:
     headline, address = f"Retry storm: {storm.shown.text.removesuffix('.')}", f"/runs/{storm.run_id}/"
-    for page in (f"{address}report/", f"{address}report/html"):
+    for page in (address, f"{address}report/", f"{address}report/html"):
         report = admin_client.get(page).text
         assert re.findall("<h1.*?>(.*?)</h1>", report) == [headline]
         assert 'pill large bad">1 defect<' in report
@@ -41,7 +41,6 @@ def test_each_page_of_the_run_leads_with_its_finding(storm: Finding, admin_clien
     listed = admin_client.get("/runs/?assessment=any").text.partition("<tbody>")[2]
     assert f"1 defect {headline}" in words(listed)
     assert "Passed" not in words(listed)
-    assert f'data-word="1 defect" data-pill="bad" data-finding="{headline}"' in admin_client.get(address).text
     assert admin_client.get(f"/api/v1/runs/{storm.run_id}").json()["verdict"] == "held"
 
 

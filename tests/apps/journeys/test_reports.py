@@ -73,6 +73,6 @@ def test_a_report_says_that_only_a_health_page_was_asked(admin_client: Client) -
     result = Result.from_dict({"verdict": "held", "ending": "finished", "health_only": [""]})
     run = factories.run(state=Run.State.DONE, verdict="held", ending="finished", result=result.to_dict())
     page = admin_client.get(f"/runs/{run.pk}/report/").text
-    assert "orders was tested by its health page alone" in page
+    assert "Only the health check of orders ran" in page
     assert f"/services/journeys/add/?service={run.target_id}" in page
-    assert "health page alone" in admin_client.get(f"/api/v1/runs/{run.pk}/report/html").text
+    assert "Only the health check" in admin_client.get(f"/api/v1/runs/{run.pk}/report/html").text

@@ -284,7 +284,7 @@ def test_a_report_begins_with_the_cause_and_folds_what_passed() -> None:
     )
     run = finished(stored=stored, events=[interval(1, 0.0)])
     page = exports.as_html(run)
-    headings = [page.index(f"<h2>{name}</h2>") for name in ("Why it failed", "Timeline", "Evidence")]
+    headings = [page.index(f">{name}</") for name in ("Why it failed", "Timeline", "Logs and stacks")]
     assert headings == sorted(headings)
     assert "GET /books on b1 failed at 0:02.5, during" in page
     assert "<code>&lt;b&gt;no&lt;/b&gt;</code>" in page

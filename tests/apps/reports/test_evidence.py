@@ -61,7 +61,7 @@ def test_a_rollback_is_told_once_and_folded_only_if_verified(admin_client: Clien
     clean = {"name": "clean", "verdict": "held", "headline": ""}
     stored = result(faults=faults, expectations=[clean], clean=state == "clean", clean_text="pid 7 was read")
     page = admin_client.get(f"/runs/{finished(stored=stored).pk}/report/").text
-    above, _, folded = page.partition("All metrics")[0].partition('class="fold"')
+    above, _, folded = page.partition("All metrics")[0].partition("data-tabs")
     assert [part.count("pid 7 was read") for part in (above, folded)] == (
         [0, 1] if state == "clean" else [1, 0]
     )

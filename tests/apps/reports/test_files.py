@@ -104,8 +104,8 @@ def test_the_files_of_a_run_tell_which_watched_service_the_fault_reached(
     failed = [case.get("name") for case in cases if case.find("failure") is not None]
     assert failed == ["shop: Availability", "Evidence: Expectations met"]
     page = (tmp_path / "run.html").read_text()
-    assert "Affected services" in page
-    assert "Recovery of shop" in page
+    assert 'data-strip="mail"' in page
+    assert "→ shop → users got errors" in page
 
 
 # Figures
@@ -199,7 +199,8 @@ def test_a_line_says_when_it_was_steady_again_in_words_only_once() -> None:
 @pytest.mark.parametrize(
     ("begun", "recovery", "says"),
     [
-        ([10.0], {"broken": True}, charts.Moment(12.0, "recovered +2.00 s")),
+        ([10.0], {"broken": True}, charts.Moment(12.0, "recovered")),
+        ([10.0], {"broken": True, "own_wait": 1.5}, charts.Moment(13.5, "recovered")),
         ([10.0], {"broken": False}, None),
         ([10.0], {"broken": True, "time_to_recover_from_injected": None}, None),
         ([10.0, 20.0], {"broken": True}, None),
