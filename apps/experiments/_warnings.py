@@ -2,10 +2,10 @@
 
 from collections.abc import Iterator
 
+from apps.experiments.timeline import short_time
 from engine.experiment import Expect, Experiment
 from engine.experiment.parts import COMPARED_LIMITS, IMPACTS
 from engine.inspection import catalogue
-from engine.text import limit
 
 LONG_FAULT = 600.0  # seconds
 REMEDY = "limit the impact on users under Expectations"
@@ -20,7 +20,7 @@ def warnings(experiment: Experiment) -> list[str]:
 def _long_fault(experiment: Experiment) -> Iterator[str]:
     step = max(experiment.faults, key=lambda step: step.duration)
     if step.duration >= LONG_FAULT:
-        title, duration = catalogue.title("faults", step.kind), limit(step.duration, "duration")
+        title, duration = catalogue.title("faults", step.kind), short_time(step.duration)
         yield (
             f"This is a long fault: {title} lasts {'up to ' if step.until else ''}{duration}. "
             "Users may be affected for all that time."
@@ -36,8 +36,8 @@ def _lax_limits(experiment: Experiment) -> Iterator[str]:
     times = [t for e in expects for t in (e.users_recover_within, e.recover_within) if t is not None]
     if times and min(times) >= longest:
         yield (
-            f"An outage during the whole {limit(longest, 'duration')} fault can't fail the recovery limit of "
-            f"{limit(min(times), 'duration')}. Lower it, or {REMEDY}."
+            f"An outage during the whole {short_time(longest)} fault can't fail the recovery limit of "
+            f"{short_time(min(times))}. Lower it, or {REMEDY}."
         )
     elif not times and not experiment.workload and not any(map(_expects_outage, expects)):
         yield f"An outage during the fault can't fail this experiment. Set a recovery time, or {REMEDY}."

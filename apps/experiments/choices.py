@@ -1,8 +1,12 @@
 """The choices that the editor offers for a target, and why some are not available."""
 
+import os
+
 from apps import parameters
+from apps.experiments.outgoing import MAX_ASKED
 from apps.targets.guard_rails import why_not_allowed
 from apps.targets.services import named
+from engine.drivers.outgoing import way_of
 from engine.errors import EngineError
 from engine.experiment.compatibility import why_not_compatible
 from engine.faults import REGISTRY as FAULTS
@@ -24,14 +28,30 @@ def faults_offered(target: Target, *, outgoing: bool = False) -> dict[str, str]:
     With `outgoing`, it is enough that a node supports it with `to`.
     """
     reasons, registered = {}, named(target.name)
+    outgoing = outgoing and _reaches_calls(target)
+    is_local = all(node.control == "process" for node in target.nodes)
     for name, fault in FAULTS:
-        of_nodes = [fault.why_not_available(node) for node in target.nodes]
+        of_host = fault.why_not_here() if is_local else ""
+        of_nodes = [fault.why_not_available(node) or of_host for node in target.nodes]
         why_not_outgoing = getattr(fault, "why_not_outgoing", None) if outgoing else None
         if why_not_outgoing and not all(map(why_not_outgoing, target.nodes)):
             of_nodes = []
         unsupported = of_nodes[0] if of_nodes and all(of_nodes) else ""
         reasons[name] = unsupported or (why_not_allowed(name, registered.environment) if registered else "")
     return reasons
+
+
+def _reaches_calls(target: Target) -> bool:
+    """Without root or `exec`, a fault reaches only the calls to a dependency behind a link."""
+    if os.geteuid() == 0 or any(way_of(node) != "link" for node in target.nodes[:MAX_ASKED]):
+        return True
+    dependencies = filter(None, map(named, target.depends_on))
+    return any(node.upstream for dependency in dependencies for node in dependency.nodes.all())
+
+
+def needs_destination(fault: str, target: Target) -> bool:
+    """Whether the fault works at most on the outgoing calls of the service."""
+    return takes_destination(fault) and all(map(FAULTS.get(fault).why_not_available, target.nodes))
 
 
 def service_of_step(name: str, target: Target) -> Target:
@@ -46,9 +66,7 @@ def takes_destination(fault: str) -> bool:
 
 def default_destination(fault: str, target: Target) -> str:
     """The first dependency, if the fault works only on the outgoing calls of the service; else ""."""
-    if takes_destination(fault) and all(map(FAULTS.get(fault).why_not_available, target.nodes)):
-        return next(iter(target.depends_on), "")
-    return ""
+    return target.depends_on[0] if target.depends_on and needs_destination(fault, target) else ""
 
 
 def faults_by_group() -> dict[str, list[Entry]]:
@@ -98,7 +116,7 @@ def topologies_offered(target: Target, now: str) -> tuple[Choices, dict[str, str
     tags = sorted({tag for node in target.nodes for tag in node.tags})
     texts += [f"zone-from-zone {tag}" for tag in tags]
     topologies = [(text, Topology.read(text)) for text in texts]
-    choices = [("", "The nodes or links selected below")]
+    choices = [("", "The selected nodes or links")]
     choices += [(text, f"{KINDS[topology.kind].title}: {topology.line()}") for text, topology in topologies]
     if now and now not in dict(choices):
         choices.append((now, now))

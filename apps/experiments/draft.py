@@ -197,10 +197,8 @@ class Draft:
             is_moved = self.values.get(f"drawn_service-{step}", name) != name
             if is_moved and self.values[nodes] not in dict(nodes_offered(service, "")):
                 self.values[nodes] = default_nodes(service)
-            if takes_destination(kind):
-                self.values.setdefault(
-                    f"step-{step}-{kind}-to", self._before(step, "to") or default_destination(kind, service)
-                )
+            if takes_destination(kind) and (to := f"step-{step}-{kind}-to") not in self.values:
+                self.values[to] = self._before(step, "to") or default_destination(kind, service)
         workload, drawn = self.values.get("workload", ""), self.values.get("drawn_workload", "")
         if _counts_lost_writes(workload) != _counts_lost_writes(drawn):
             self.values["expect_lost_writes"] = "0" if _counts_lost_writes(workload) else ""

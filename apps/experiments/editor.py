@@ -194,7 +194,11 @@ class Editor:
             return None
         values, seconds = self.draft.values, self.draft.seconds
         faults = [
-            (values.get(f"step-{step}-fault", ""), seconds(f"step-{step}-at"), seconds(f"step-{step}-for"))
+            (
+                values.get(f"step-{step}-fault", ""),
+                seconds(f"step-{step}-at"),
+                seconds(f"step-{step}-for") or 1.0,
+            )
             for step in self.draft.steps
         ]
         return sketch(seconds("baseline"), faults, seconds("recovery_timeout"))

@@ -13,6 +13,7 @@ from apps.experiments import services
 from apps.experiments.choices import (
     faults_by_group,
     faults_offered,
+    needs_destination,
     nodes_offered,
     probes_offered,
     service_of_step,
@@ -190,6 +191,7 @@ class EditorForm(forms.Form):
             self.fields[name].label = label
         service = cache(partial(service_of_step, target=target))
         self._service = service
+        self._needs_destination = cache(lambda fault, name: needs_destination(fault, service(name)))
         self._groups = cache(faults_by_group)
         self._reasons = cache(lambda name: faults_offered(service(name), outgoing=True))
         self._nodes = cache(lambda name, now: nodes_offered(service(name), now))
@@ -254,13 +256,15 @@ class EditorForm(forms.Form):
                 choices=partial(self._nodes, service, now),
                 initial=now or "one",
                 required=False,
-                help_text="Picked at injection.",
+                help_text="Which nodes to hit.",
             )
             if takes_destination(kind):
                 to = self.fields[f"{prefix}-to"]
                 to.label, to.help_text = (
                     "calls to",
-                    "Leave empty to affect incoming traffic.",
+                    "Required: here, this fault only works on outgoing calls."
+                    if self._needs_destination(kind, service)
+                    else "Leave empty to affect incoming traffic.",
                 )
                 to.widget.attrs |= {"list": "destinations", "placeholder": "service or host:port"}
             if f"{prefix}-topology" in self.fields:
@@ -269,15 +273,16 @@ class EditorForm(forms.Form):
     def _fault_choices(self, service: str) -> list[tuple[str, list[tuple[str, str]]]]:
         """The faults by group, with the available ones first in each."""
         reasons = self._reasons(service)
+
+        def choice(fault: catalogue.Entry) -> tuple[str, str]:
+            is_outgoing = not reasons[fault.name] and self._needs_destination(fault.name, service)
+            return fault.name, f"{fault.title} (outgoing calls only)" if is_outgoing else fault.title
+
+        def order(fault: catalogue.Entry) -> tuple[bool, str]:
+            return bool(reasons[fault.name]), fault.title.lower()
+
         return [
-            (
-                group,
-                [
-                    (f.name, f.title)
-                    for f in sorted(faults, key=lambda f: (bool(reasons[f.name]), f.title.lower()))
-                ],
-            )
-            for group, faults in self._groups().items()
+            (group, list(map(choice, sorted(faults, key=order)))) for group, faults in self._groups().items()
         ]
 
     def _draw_topology(self, prefix: str, service: str) -> None:

@@ -9,7 +9,7 @@ from apps.axis import Tick, anchor, percent
 from engine.experiment import Expect, Experiment, SteadyState
 from engine.experiment.plan import Plan, PlannedPhase, PlannedStep
 from engine.inspection import catalogue
-from engine.text import bound, capitalize, count, join, limit, seconds
+from engine.text import bound, capitalize, count, join, limit
 
 TICK_STEPS = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14400)
 MAX_TICKS = 6
@@ -125,7 +125,7 @@ def _bar(kind: str, start: float, end: float, label: str, whole: float) -> Bar:
         label_x, at = x + width, "start"
     else:
         label_x, at = x, "end"
-    title = f"{label}, {_time(start)} to {_time(end)}"
+    title = f"{label}, {short_time(start)} to {short_time(end)}"
     return Bar(
         kind=kind,
         x=percent(x),
@@ -141,10 +141,13 @@ def _ticks(whole: float) -> tuple[Tick, ...]:
     step = next((n for n in TICK_STEPS if whole / n <= MAX_TICKS), whole)
     times = [i * step for i in range(int(whole / step) + 1)]
     places = [t / whole * 100 for t in times]
-    return tuple(Tick(percent(x), _time(t), anchor(x, 1.0, 97.0)) for x, t in zip(places, times, strict=True))
+    return tuple(
+        Tick(percent(x), short_time(t), anchor(x, 1.0, 97.0)) for x, t in zip(places, times, strict=True)
+    )
 
 
-def _time(value: float) -> str:
+def short_time(value: float) -> str:
+    """`10 h` and `2 min`, without the zero of a smaller unit."""
     if value >= 7200 and value % 3600 == 0:
         return f"{value / 3600:g} h"
     return f"{value / 60:g} min" if value and value % 60 == 0 else limit(round(value, 3), "duration")
@@ -153,7 +156,7 @@ def _time(value: float) -> str:
 def _steady_state(experiment: Experiment, service: str = "") -> str:
     """The probes of a watched service with their tolerance; those of the target for ""."""
     return "; ".join(
-        f"{bound(join(state.tolerance.texts()))} outside faults · {_probe(state)} every {seconds(state.every)}"
+        f"{bound(join(state.tolerance.texts()))} outside faults ({_probe(state)})"
         for state in experiment.steady_state
         if state.service == service
     )
@@ -175,18 +178,18 @@ def _words(experiment: Experiment, plan: Plan) -> tuple[tuple[str, str], ...]:
     end = max((step.end for step in plan.steps), default=experiment.baseline)
     rows = [("Before", "Check steady state. Stop here if it fails.")]
     if experiment.baseline:
-        rows.append(("0 s", f"Measure the baseline for {_time(experiment.baseline)}."))
+        rows.append(("0 s", f"Measure the baseline for {short_time(experiment.baseline)}."))
     if experiment.watched:
         rows.append(("0 s", f"Also watch {join(experiment.watched)}."))
     moments = []
     for _, group in groupby(plan.steps, key=_step_of):
         moments += _step_in_words(list(group))
-    rows += [(_time(at), text) for at, text in sorted(moments)]
+    rows += [(short_time(at), text) for at, text in sorted(moments)]
     recovery = experiment.recovery
     rows.append(
         (
-            _time(end),
-            f"Wait for {_time(recovery.stable)} of steady state (timeout {_time(recovery.timeout)}).",
+            short_time(end),
+            f"Wait for {short_time(recovery.stable)} of steady state (timeout {short_time(recovery.timeout)}).",
         )
     )
     rows += [("Any time", f"Abort if {_abort(a)}.") for a in experiment.abort_when]
@@ -197,7 +200,7 @@ def _words(experiment: Experiment, plan: Plan) -> tuple[tuple[str, str], ...]:
 def _step_in_words(times: list[PlannedStep]) -> list[tuple[float, str]]:
     """The start and the end of a step as (seconds, sentence); repeated injections get one sentence."""
     first, last = times[0], times[-1]
-    again = f", {len(times)} times until {_time(last.end)}" if len(times) > 1 else ""
+    again = f", {len(times)} times until {short_time(last.end)}" if len(times) > 1 else ""
     unmeasured = "" if first.measured else " Effect not measured."
     each = " each time" if again else ""
     return [
@@ -218,7 +221,7 @@ def _cut(step: PlannedStep) -> str:
 
 
 def _abort(condition: Any) -> str:
-    return f"{condition.probe} has {bound(' and '.join(condition.when.texts()))} for {_time(condition.over)}"
+    return f"{condition.probe} has {bound(' and '.join(condition.when.texts()))} for {short_time(condition.over)}"
 
 
 def expectations(experiment: Experiment) -> str:
@@ -255,7 +258,7 @@ def _conditions(expect: Expect) -> list[str]:
     }
     texts = [
         IMPACT_CONDITIONS.get(expect.impact or "", ""),
-        *(f"{name} ≤ {_time(limit)}" for name, limit in times.items() if limit is not None),
+        *(f"{name} ≤ {short_time(limit)}" for name, limit in times.items() if limit is not None),
         *(bound(f"{limit}{when}") for when, limits in compared.items() for limit in limits if limit),
         "" if expect.leader_changes is None else f"leader changes ≤ {expect.leader_changes}",
         "" if expect.crashes is None else f"crashes ≤ {expect.crashes}" if expect.crashes else "no crash",

@@ -122,5 +122,5 @@ def watched_kinds(target: Target, ticked: Iterable[str]) -> dict[str, str]:
 
 
 def text_field(label: str, help_text: str, example: str, most: int = 200) -> forms.CharField:
-    widget = forms.TextInput(attrs={"placeholder": example, "autocomplete": "off"})
+    widget = forms.TextInput(attrs={"placeholder": example and f"e.g. {example}", "autocomplete": "off"})
     return forms.CharField(label=label, help_text=help_text, required=False, max_length=most, widget=widget)

@@ -12,7 +12,7 @@ from engine.workloads._keyed import Keyed
 
 @dataclass(frozen=True)
 class CasRegister(Keyed):
-    """Write, read and compare-and-set registers, and check that they are linearizable."""
+    """Update keys only if they are unchanged, and check that no update is lost or read stale."""
 
     title = "Compare-and-set"
     keeps: ClassVar[str] = "cas-register"

@@ -12,7 +12,7 @@ from engine.workloads._keyed import Keyed
 
 @dataclass(frozen=True)
 class Counter(Keyed):
-    """Add to counters and check that every read is possible."""
+    """Add to counters and check that no increment is lost or counted twice."""
 
     title = "Counters"
     keeps: ClassVar[str] = "counter"

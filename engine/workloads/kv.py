@@ -12,7 +12,7 @@ from engine.workloads._keyed import Keyed
 
 @dataclass(frozen=True)
 class Kv(Keyed):
-    """Put, append and get text values, and check that they are linearizable."""
+    """Write and append to text values, and check that each read sees the latest text."""
 
     title = "Text appends"
     keeps: ClassVar[str] = "kv"

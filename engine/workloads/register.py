@@ -11,7 +11,7 @@ from engine.workloads._keyed import Keyed
 
 @dataclass(frozen=True)
 class Register(Keyed):
-    """Write and read registers, and check that they are linearizable."""
+    """Write and read keys, and check that each read sees the latest write (linearizability)."""
 
     title = "Reads and writes"
     keeps: ClassVar[str] = "register"

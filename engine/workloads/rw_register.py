@@ -6,7 +6,7 @@ from engine.workloads._transactions import Transactions
 
 @dataclass(frozen=True)
 class RwRegister(Transactions):
-    """Write and read registers in transactions, and detect isolation anomalies."""
+    """Write and read keys in transactions, and detect isolation anomalies."""
 
     title = "Transactions on keys"
     keeps: ClassVar[str] = "rw-register"

@@ -10,6 +10,7 @@ from playwright.sync_api import Locator, Page, expect
 
 from engine.faults import REGISTRY as FAULTS
 from tests.support.board import Board
+from tests.support.root import needs_root
 from tests.whole.conftest import Server, log_in
 
 pytestmark = pytest.mark.browser
@@ -144,6 +145,7 @@ def test_links_are_picked_on_the_map_and_beside_it(
     assert widths[0] == widths[1]  # the map takes no room from the settings
 
 
+@needs_root
 def test_a_fault_is_found_by_keyboard_and_the_draft_survives_leaving(
     board: Board, page: Page, three: list[dict[str, Any]]
 ) -> None:

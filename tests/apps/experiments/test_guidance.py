@@ -1,5 +1,6 @@
 """What the editor tells a newcomer: titles, warnings, and each error once."""
 
+import os
 import re
 
 import pytest
@@ -8,7 +9,7 @@ from django.test import Client
 from apps.experiments.services import save_experiment
 from engine.inspection import catalogue
 from tests.apps.experiments.conftest import kill_document, make_target
-from tests.apps.experiments.test_pages import ADD, PREVIEW, drawn
+from tests.apps.experiments.test_pages import ADD, DRAW, PREVIEW, drawn, fields_of
 
 pytestmark = pytest.mark.usefixtures("orders")
 
@@ -16,7 +17,7 @@ pytestmark = pytest.mark.usefixtures("orders")
 def test_faults_are_grouped_by_title_and_workloads_are_described(ada: Client) -> None:
     page = ada.get(ADD).text
     assert re.findall('<optgroup label="(.*?)"', page)[:3] == ["Common", "Processes", "Network"]
-    titles = re.findall('data-title="(.*?)"', page)
+    titles = re.findall(r'data-title="(.*?)(?: \(outgoing calls only\))?"', page)
     assert titles[:3] == ["Kill", "Latency", "Partition"]
     assert sorted(titles) == sorted({fault.title for fault in catalogue.entries("faults")})
     assert "<dt>Lost writes</dt><dd>Add numbers to a set" in page
@@ -53,6 +54,22 @@ def test_limits_for_users_have_fields_and_are_in_the_plan(ada: Client) -> None:
     assert {key: fields[f"expect_{key}"] for key in limits} == limits
     assert "Pass if users get no errors" in ada.post(address, fields, follow=True).text
     assert experiment.versions.count() == 1
+
+
+def test_faults_that_need_root_are_offered_only_to_root(ada: Client) -> None:
+    make_target("web", kind="http", control="process", control_params={"pid": os.getpid()})
+    disabled = re.findall('<option value="([^"]+)" disabled', ada.get(f"{ADD}?target=web").text)
+    need_root = {"latency", "hang", "full-disk"}
+    assert need_root & {*disabled} == (need_root if os.geteuid() else set())
+
+
+def test_a_fault_for_outgoing_calls_begins_with_a_dependency(ada: Client) -> None:
+    web = make_target("web", kind="http", control="process", control_params={"match": f"no {os.getpid()}"})
+    web.depends_on.add(make_target("cache"))
+    page = ada.post(DRAW, drawn(ada, f"{ADD}?target=web") | {"step-0-fault": "http-delay"}).text
+    assert ">HTTP delay (outgoing calls only)<" in page
+    assert "Delay its calls to:" in page
+    assert fields_of(page)["step-0-http-delay-to"] == "cache"
 
 
 def test_a_refused_fault_has_one_error_and_is_on_the_timeline(ada: Client) -> None:
