@@ -127,7 +127,7 @@ def experiments(folder: Path, names: list[str]) -> int:
             page.set_default_timeout(DEADLINE)
             log_in(page, board)
             page.goto(f"{board.url}/services/add/")
-            page.get_by_role("button", name="Add all 4").click()
+            page.get_by_role("button", name="Add 4 services").click()
         services = {
             service["name"]: len(service["nodes"]) for service in board.api("GET", "services")["services"]
         }

@@ -93,8 +93,12 @@ def _add(page: Page, board: Board, system: System) -> None:
     """Adds the service as discovery proposes it, and leaves its page open."""
     page.goto(f"{board.url}/services/add/")
     row = page.locator("#discovered tr", has=page.get_by_text(system.nodes[0], exact=True))
+    row.wait_for()
+    for box in page.locator("#discovered tbody").get_by_role("checkbox").all():
+        box.uncheck()
+    row.get_by_role("checkbox").check()
     with page.expect_navigation():
-        row.get_by_role("button", name="Add").click()
+        page.get_by_role("button", name="Add 1 service").click()
     if page.locator("input[name=again]").count():
         for label, value in system.login.items():
             if (field := page.get_by_label(label, exact=True)).count():
@@ -112,6 +116,7 @@ def _add(page: Page, board: Board, system: System) -> None:
 
 def _start(page: Page) -> int:
     """Starts the template from the page of its service, and returns the number of the run."""
+    page.get_by_role("tab", name="Tests").click()
     page.wait_for_selector("#templates:not([hx-get])")  # each template has been tried on the nodes
     button = page.get_by_role("button", name=f"Start {TEMPLATE}", include_hidden=True)
     if not button.count():

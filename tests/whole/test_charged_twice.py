@@ -70,9 +70,10 @@ def test_one_paste_finds_the_orders_that_were_charged_twice(
     page.goto(f"{board.url}/services/")
     click(page.get_by_role("link", name="Add service"))
     login = {"Authorization": f"Bearer {token}"}
-    both = page.locator("form", has_text=f":{PAYMENTS}").get_by_role("button", name="Add all 2")
+    both = page.locator("form:has([data-dependency])").get_by_role("button", name="Add 2 services")
     until(connected, 240)
     click(both)
+    click(page.get_by_role("tab", name="Journeys"))
     expect(page.get_by_text("is checked. Add a journey")).to_be_visible()
 
     click(page.get_by_role("link", name="Add journey"))
@@ -91,6 +92,7 @@ def test_one_paste_finds_the_orders_that_were_charged_twice(
     assert token not in page.content()
     click(page.get_by_role("button", name="Save"))
 
+    click(page.get_by_role("tab", name="Tests"))
     start = page.get_by_role("button", name="Start Response lost")
     expect(start).to_be_visible()
     service = page.url

@@ -41,8 +41,9 @@ def test_a_machine_gets_its_first_verdict(board: Board, machine: Cluster, page: 
         for _ in range(MAX_KEYS):
             if locator.evaluate("element => element === document.activeElement"):
                 break
-            page.keyboard.press("Tab")
-            keys.append("Tab")
+            among_tabs = locator.get_attribute("role") == "tab" and page.locator("[role=tab]:focus").count()
+            keys.append("ArrowRight" if among_tabs else "Tab")
+            page.keyboard.press(keys[-1])
         expect(locator).to_be_focused()
         page.keyboard.press("Enter")
         keys.append("Enter")
@@ -60,23 +61,25 @@ def first_verdict(board: Board, machine: Cluster, page: Page, choose: Choose) ->
     page.goto(f"{board.url}/services/")
     visit(machine, 2 * len(machine.group("api")))
     choose(page.get_by_role("link", name="Add service"))
-    offer, all_four = page.get_by_role("button", name="Add all"), page.get_by_role("button", name="Add all 4")
+    arrows = page.locator("[data-dependency]")
 
     def connected() -> bool:
-        """Who has no connection to another server for a moment stands apart from it."""
-        expect(offer.first).to_be_visible()
-        if not all_four.is_visible():
-            visit(machine, 2 * len(machine.group("api")))
-            page.reload()
-        return all_four.is_visible()
+        """An idle API may have no connection to its stores."""
+        expect(page.locator("#discovered")).to_be_visible()
+        if arrows.count() == 3:
+            return True
+        visit(machine, 2 * len(machine.group("api")))
+        page.reload()
+        return False
 
     until(connected)
-    choose(all_four)
+    choose(page.get_by_role("button", name="Add 4 services"))
     expect(page.get_by_label("Password")).to_be_focused()
     page.keyboard.type((machine.directory / "cache.password").read_text())
     choose(page.get_by_role("button", name="Add service"))
-    choose(page.get_by_role("definition").get_by_role("link"))  # what the balancer depends on
-    expect(page.get_by_text(re.compile(r"^\d of 3$"))).to_be_visible()
+    choose(page.get_by_role("region", name="Depends on").get_by_role("link"))
+    expect(page.get_by_text(re.compile(r"\d of 3 nodes up"))).to_be_visible()
+    choose(page.get_by_role("tab", name="Tests"))
     choose(page.get_by_role("button", name="Start Backend fails"))
     verdict = page.locator("#verdict")
     expect(verdict).to_contain_text(re.compile("Passed|Failed"))
