@@ -14,6 +14,7 @@ from apps.targets.models import Target
 from apps.targets.reading import name_taken
 from engine.inspection.discovery import free_name
 from engine.json_object import Json
+from engine.target import WORKER
 
 MAX_NAME = 100  # characters
 MAX_MERGE_CHOICES = 20  # in a row
@@ -48,13 +49,15 @@ class DiscoveryForm(forms.Form):
 
     @classmethod
     def offering(cls, offers: Sequence[discovery.Offer]) -> "DiscoveryForm":
-        """The largest application comes first, and callers stand above their dependencies."""
-        position = {offer.name: i for i, offer in enumerate(offers)}
+        """The largest application comes first. Callers stand above their dependencies, and workers last."""
+        position = {
+            offer.name: (offer.discovered.service.kind == WORKER, -i) for i, offer in enumerate(offers)
+        }
         return cls(
             [
                 {**offer.discovered.to_dict(), "registered": offer.registered and offer.registered.pk}
                 for system in discovery.systems(offers)
-                for offer in sorted(system, key=lambda offer: -position[offer.name])
+                for offer in sorted(system, key=lambda offer: position[offer.name])
             ]
         )
 

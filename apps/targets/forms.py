@@ -84,7 +84,7 @@ class NodeForm(forms.Form):
     address = forms.CharField(
         required=False,
         label="Address",
-        help_text="host:port. Leave empty for a worker.",
+        help_text="Host and port. Leave empty for a worker.",
         widget=forms.TextInput(attrs={"placeholder": "127.0.0.1:2379", "autocomplete": "off"}),
     )
     control = forms.ChoiceField(required=False, label="Driver", help_text="How chaosboard injects faults.")
@@ -258,7 +258,7 @@ class TargetForm(forms.Form):
     )
     entry = entry_field()
     selector = forms.ChoiceField(
-        required=False, label="Nodes", help_text="List them, or let chaosboard find them as they scale."
+        required=False, label="Nodes", help_text="List them, or let chaosboard find them."
     )
     force = forms.BooleanField(
         required=False,

@@ -217,12 +217,15 @@ def _by_kind(nodes: Group) -> list[Group]:
 
 
 def _names(groups: Iterable[Group]) -> dict[str, Group]:
-    """The groups by names that are all different."""
-    names: dict[str, Group] = {}
-    for group in groups:
-        name = free_name(_shared([endpoint.service for endpoint, _ in _primary_first(group)]), names)
-        names[name] = _primary_first(sorted(group, key=lambda pair: (pair[0].port, in_order(pair[0].member))))
-    return names
+    """The groups by names that are all different. Of two stores, one that is in use keeps the plain name."""
+    groups = list(groups)
+    called = {call for group in groups for e, _ in group for call in (*e.calls, *e.configured)}
+    in_use = [any(e.address in called and spoken.kind != "http" for e, spoken in group) for group in groups]
+    names: dict[str, int] = {}
+    for i in sorted(range(len(groups)), key=lambda i: not in_use[i]):
+        names[free_name(_shared([e.service for e, _ in _primary_first(groups[i])]), names)] = i
+    by_port = [sorted(group, key=lambda pair: (pair[0].port, in_order(pair[0].member))) for group in groups]
+    return {name: _primary_first(by_port[names[name]]) for name in sorted(names, key=names.__getitem__)}
 
 
 def _primary_first(group: Group) -> Group:

@@ -59,7 +59,10 @@ function addRow() {
   rows.insertAdjacentHTML("beforeend", html);
   total.value = String(number + 1);
   const row = rows.lastElementChild;
-  control(row).value = control(row.previousElementSibling ?? row).value;
+  const previous = row.previousElementSibling ?? row;
+  const [, stem, last] = previous.querySelector("input").value.match(/^([^:]*?)(\d+)$/) ?? [];
+  if (last) row.querySelector("input").value = `${stem}${Number(last) + 1}`;
+  control(row).value = control(previous).value;
   draw(row);
   unfoldDriver(row);
   row.querySelector("input").focus();

@@ -63,7 +63,7 @@ def test_an_idle_application_depends_on_what_its_variables_name(
         stack.enter_context(started([sys.executable, "-m", "http.server", "-b", "127.0.0.1", str(web)], web))
         found = inspection.discover()
     at = {one.service.nodes[0].port: one.service for one in found.services}
-    assert (at[web].depends_on, at[other].depends_on) == ((at[cache].name,), ())
+    assert (at[cache].name, at[web].depends_on, at[other].depends_on) == ("redis", ("redis",), ())
     assert PASSWORD not in json.dumps(found.to_dict())
 
 
