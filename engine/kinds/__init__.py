@@ -145,6 +145,7 @@ class Kind:
     templates: ClassVar[tuple[str, ...]] = ()  # those that fit, among the templates that need a listed kind
     workload: ClassVar[str] = "set"  # the one with which templates look for lost writes
     durable: ClassVar[bool] = False  # with stock settings, a write is on disk before it is acknowledged
+    in_memory: ClassVar[bool] = False  # with stock settings, a crash of the leader can empty all nodes
     advice: ClassVar[Mapping[Finding, Remedy]] = {}
     # Replaces parts of `advice` where the version of the nodes has this word.
     advice_with: ClassVar[Mapping[str, Mapping[Finding, Remedy]]] = {}

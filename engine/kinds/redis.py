@@ -37,6 +37,7 @@ class Redis(Kind):
     failover = sentinel_failover()
 
     templates = ("cache-gone", "database-crashes", "replica-lag")
+    in_memory = True
     advice = {
         "failover": Remedy(
             "Send WAIT or WAITAOF after a write, and check how many replicas have it. "

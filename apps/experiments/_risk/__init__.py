@@ -1,4 +1,4 @@
-"""What an experiment can do to stored data, and the confirmation before it ends all nodes of a store."""
+"""What an experiment can do to stored data, and the confirmation before it puts all data of a store at risk."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -8,6 +8,7 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import render
 
 from apps.experiments import models, outgoing
+from apps.targets.models import Target as TargetRow
 from engine import kinds
 from engine.clients import REGISTRY as CLIENTS
 from engine.drivers import driver_for
@@ -26,31 +27,43 @@ class Risk:
 
     store: Target
     ends_all: bool
+    ends_leader: bool
+
+    @property
+    def needs_confirmation(self) -> bool:
+        return self.ends_all or (self.ends_leader and kinds.of(self.store.kind).in_memory)
 
     @property
     def nodes(self) -> str:
-        names = [node.name for node in self.store.nodes]
-        which = "the only node" if len(names) == 1 else "all nodes"
-        return f"{which} of {self.store.name}" + (f" ({join(names)})" if names != [self.store.name] else "")
+        """Names what a confirmation is about."""
+        name, names = self.store.name, [node.name for node in self.store.nodes]
+        if not self.ends_all:
+            return f"the leader of {name}"
+        return f"the only node of {name}" if len(names) == 1 else f"all nodes of {name} ({join(names)})"
 
     def __str__(self) -> str:
         name = self.store.name
-        if kinds.of(self.store.kind).durable:
-            return f"{name} can lose the latest writes if it does not sync them to disk."
+        if not kinds.of(self.store.kind).in_memory:
+            return f"{name} can lose its latest writes, unless they are already on disk or on another node."
         if self.ends_all:
             return f"{name} loses all data that it has not saved to disk."
-        return f"A node of {name} loses what it has not saved to disk. Its replicas can copy that loss."
+        return f"If the leader of {name} restarts, it loses all data that is not on disk. Its replicas then drop it too."
 
 
 def is_store(service: Target) -> bool:
     return service.kind in CLIENTS and service.kind != "http"
 
 
-def risks(experiment: Experiment, target: Target) -> list[Risk]:
+def risks(experiment: Experiment, target: TargetRow) -> list[Risk]:
     """Returns one for each store of which a fault ends a node. The experiment must be bound to its services."""
-    ending = list(_ending_steps(experiment, target))
-    stores = {store.name: store for store, _ in ending}.values()
-    return [Risk(s, _ends_all(s, [step for hit, step in ending if hit.name == s.name])) for s in stores]
+    ending, found = list(_ending_steps(experiment, target.to_engine())), []
+    for name, store in {store.name: store for store, _ in ending}.items():
+        steps = [step for hit, step in ending if hit.name == name]
+        leader = {"leader", target.leader if name == target.name else ""}
+        found.append(
+            Risk(store, _ends_all(store, steps), any(leader & {*step.fault.nodes} for step in steps))
+        )
+    return found
 
 
 def _ending_steps(experiment: Experiment, target: Target) -> Iterator[tuple[Target, Step]]:
@@ -74,14 +87,14 @@ def _ends_all(store: Target, steps: Sequence[Step]) -> bool:
 def confirmation_of_saved(request: HttpRequest, saved: models.Experiment, back: str) -> HttpResponse | None:
     if saved.archived or saved.current is None:  # the start is refused
         return None
-    return confirmation(request, outgoing.bound(saved.current.to_engine()), saved.target.to_engine(), back)
+    return confirmation(request, outgoing.bound(saved.current.to_engine()), saved.target, back)
 
 
 def confirmation(
-    request: HttpRequest, experiment: Experiment, target: Target, back: str, verb: str = "Start"
+    request: HttpRequest, experiment: Experiment, target: TargetRow, back: str, verb: str = "Start"
 ) -> HttpResponse | None:
     """Returns a page that sends the same form again, or None where there is nothing left to confirm."""
-    total = [risk for risk in risks(experiment, target) if risk.ends_all]
+    total = [risk for risk in risks(experiment, target) if risk.needs_confirmation]
     if not total or CONFIRMED in request.POST:
         return None
     fields = [(name, value) for name, value in request.POST.items() if name != "csrfmiddlewaretoken"]

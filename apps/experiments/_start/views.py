@@ -19,7 +19,7 @@ from apps.targets import calls
 from apps.targets.services import remembered
 from engine.errors import BadInput, EngineError, Refused
 from engine.experiment import Experiment as Definition
-from engine.experiment import obstacles
+from engine.experiment import _obstacles
 from engine.json_object import Json
 from engine.text import limit
 
@@ -59,9 +59,9 @@ def _submit(request: HttpRequest, form: StartForm, recipe: Recipe) -> HttpRespon
     document = recipe.document(recipe.values["path"] or recipe.values["found"])
     if "editor" in request.POST:
         return open_editor(request, document | {"name": services.free_name(document["name"])})
-    definition, target = _rehearsed(recipe, document, request.user), recipe.service.to_engine()
+    definition = _rehearsed(recipe, document, request.user)
     verb = "Schedule" if "schedule" in request.POST else "Start"
-    if question := _risk.confirmation(request, definition, target, _address(form), verb):
+    if question := _risk.confirmation(request, definition, recipe.service, _address(form), verb):
         return question
     experiment = _saved(definition, request.user)
     if "schedule" in request.POST:
@@ -87,7 +87,7 @@ def _rehearsed(recipe: Recipe, document: Json, by: By) -> Definition:
         ((fault, parameters),) = recipe.fault().items()
         near = [calls._watchable(row) for row in recipe.application.callers(service)]
         near += [recipe.called.to_engine()] if recipe.called else []
-        if obstacle := obstacles.find(fault, parameters, target, near):
+        if obstacle := _obstacles.find(fault, parameters, target, near):
             raise Refused(obstacle.message, obstacle.remedy, fix=obstacle.fix)
     return outgoing.bound(services.check(document, by=by)[0])
 
@@ -108,7 +108,7 @@ def _summary(form: StartForm, by: By) -> dict[str, object]:
         "sentences": list(sentences.describe(recipe)),
         "data": sentences.data_outside_stores(recipe),
         "warning": sentences.warning(recipe),
-        "risks": _risk.risks(definition, recipe.service.to_engine()),
+        "risks": _risk.risks(definition, recipe.service),
         "users": found,
         "takes": limit(round(takes), "duration"),
     }

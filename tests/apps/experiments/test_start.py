@@ -134,6 +134,8 @@ def test_a_template_shows_its_risk_and_needs_the_confirmation_each_time(ada):
         ("redis", [("0s", "kill", "n0 n1"), ("2s", "kill", "n2")], True),
         ("redis", [("0s", "kill", "n0 n1"), ("9s", "kill", "n2")], False),
         ("redis", [("0s", "pause", "all")], False),
+        ("redis", [("0s", "kill", "leader")], True),
+        ("postgres", [("0s", "kill", "leader")], False),
         ("http", [("0s", "kill", "all")], False),
     ],
 )
