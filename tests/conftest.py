@@ -68,6 +68,7 @@ SWEEPS = {
     "test_not_started_and_then_failed": ("http", "postgres", "redis"),
     "test_with_an_empty_inject_a_run_does_not_pass": ("kill", "latency", "cpu", "isolate", "grpc-abort"),
     "test_without_any_rights_members_use_their_doors_and_replace_a_leader_that_is_cut_off": ("zookeeper",),
+    "test_a_main_job_starts_in_five_clicks_and_its_report_explains_it": ("slow",),
 }
 # In each phase, these files begin first, in this order: begun late, one of them would leave the cores idle at the end.
 LONGEST = (

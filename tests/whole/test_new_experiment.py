@@ -1,0 +1,83 @@
+"""On a stack that discovery has added, each main job takes five clicks, and the top of its report explains the result."""
+
+import re
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.support import web_shop
+from tests.support.board import Board, clear
+from tests.support.root import needs_root
+from tests.whole.conftest import DEADLINE, log_in
+from tests.whole.test_histories import axe, looked_at, serious
+
+__all__ = ["axe", "looked_at"]
+pytestmark = [pytest.mark.browser, needs_root]
+PORTS = range(30140, 30146)  # among those that discovery asks in tests
+MAX_CLICKS = 5
+FIRST_SCREEN = 900  # pixels
+JOBS = {  # the two choices, the headline, and the cause
+    "kill": ("Kill", "postgres", r"Users got errors for .+ postgres was killed.*Failed", "postgres killed"),
+    "slow": ("Slow down", "redis", r"Requests took .+ redis was slowed down.*Passed", "redis slowed down"),
+    "cut": (
+        "Cut off",
+        "Calls from shop to redis",
+        r"Users got errors for .+ cut off.*Failed",
+        "calls to redis",
+    ),
+    "data": ("Check data", "redis", r"[\d,]+ of [\d,]+ acknowledged writes lost.*Failed", "redis1"),
+}
+
+
+@pytest.fixture(scope="module")
+def shop(browser, tmp_path_factory):
+    """A dashboard of its own, which has only the services of the shop."""
+    state = tmp_path_factory.mktemp("shop") / "state"
+    with web_shop.running(at=PORTS):
+        try:
+            board = Board(state)
+            with browser.new_page() as page:
+                page.set_default_timeout(DEADLINE)
+                log_in(page, board)
+                page.goto(f"{board.url}/services/add/")
+                page.get_by_role("button", name="Add 5 services").click()
+                expect(page.get_by_role("heading", level=1)).to_contain_text("nginx")
+            yield board
+            board.command.end()
+        finally:
+            clear(state)
+
+
+@pytest.mark.parametrize("job", JOBS)
+def test_a_main_job_starts_in_five_clicks_and_its_report_explains_it(shop, looked_at, job):
+    page, clicks = looked_at, []
+    action, target, headline, cause = JOBS[job]
+
+    def click(role, name):
+        clicks.append(name)
+        page.get_by_role(role, name=re.compile(f"^{name}")).click()
+        page.wait_for_load_state()
+        expect(page.locator("#start[aria-busy=true]")).to_have_count(0)
+
+    log_in(page, shop)
+    page.goto(shop.url)
+    click("link", "New experiment")
+    click("radio", action)
+    click("radio", target)
+    expect(page.locator("#measured")).to_contain_text("GET /products at nginx")
+    assert serious(page) == []
+    click("button", "Start")
+    if job in ("kill", "data"):
+        expect(page.get_by_role("heading", level=1)).to_have_text("Data at risk")
+        assert serious(page) == []
+        click("button", "Start anyway")
+    assert len(clicks) <= MAX_CLICKS
+
+    verdict, recovery, why = map(page.locator, ("#verdict", "[data-figure=recovery]", "#next-step"))
+    expect(verdict).to_contain_text(re.compile("Passed|Failed|Inconclusive"))
+    assert re.search(headline, verdict.inner_text(), re.DOTALL)
+    assert re.search(r"Recovery time\s+([\d.]+\sm?s|No outage)", recovery.inner_text())
+    assert cause in why.inner_text()
+    for box in (part.bounding_box() for part in (verdict, recovery, why)):
+        assert box["y"] + box["height"] <= FIRST_SCREEN
+    assert serious(page) == []
