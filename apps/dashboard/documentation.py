@@ -28,7 +28,9 @@ def page(request: HttpRequest, name: str = FIRST) -> HttpResponse:
     if not (BUILT / f"{FIRST}.fjson").exists():
         return render(request, "dashboard/docs.html", {"missing": True}, status=404)
     content = _read(BUILT / f"{name}.fjson")
-    context = {"name": name, "title": content["title"], "body": content["body"]}
+    # Markdown has no table without headers, and an empty header confuses screen readers.
+    body = content["body"].replace('<th class="head"><p></p></th>', "<td></td>")
+    context = {"name": name, "title": content["title"], "body": body}
     context |= {"part": content.get("part", ""), "parts": parts()}
     return render(request, "dashboard/docs.html", context)
 

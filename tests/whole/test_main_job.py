@@ -69,6 +69,7 @@ def test_the_main_job(board: Board, server: Server, page: Page, tmp_path: Path) 
     page.get_by_role("button", name="Save").click()
 
     page.get_by_role("link", name="New experiment").click()
+    page.get_by_role("button", name="Open editor").click()
     page.get_by_label("Name", exact=True).fill("the shop dies")
     page.get_by_label("for", exact=True).fill("4s")
     page.get_by_text("Baseline and recovery").click()
@@ -76,7 +77,11 @@ def test_the_main_job(board: Board, server: Server, page: Page, tmp_path: Path) 
     page.get_by_label("recovered after").fill("2s")
     page.get_by_label("recovery timeout").fill("10m")  # the outage lasts until this test ends it
     page.locator("summary", has_text="Expectations").click()
-    page.get_by_label("max recovery time").fill("10m")
+    page.get_by_label("allowed impact").select_option("")
+    page.get_by_label("max p99 for users").clear()
+    page.get_by_label("users recover within").fill("10m")
+    expect(page.locator("#warnings")).to_contain_text("can't fail the recovery limit of 10 min")
+    page.reload()  # the draft has it all
     page.get_by_role("button", name="Save").click()
     expect(page.get_by_role("heading", name="the shop dies")).to_be_visible()
     (tmp_path / "closed").touch()  # the run waits for the recovery, so it cannot end before the reload

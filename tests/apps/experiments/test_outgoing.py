@@ -1,8 +1,6 @@
 """Faults on outgoing calls in the editor, on the map and in exports."""
 
-import html
 import os
-import re
 from types import SimpleNamespace
 
 import pytest
@@ -11,6 +9,7 @@ from django.urls import reverse
 
 from apps.experiments.foreign import to_chaos_toolkit
 from apps.experiments.models import Experiment
+from apps.experiments.outgoing import editor_url
 from apps.experiments.services import save_experiment
 from apps.journeys import services as journeys
 from apps.targets import hidden, veiled_documents
@@ -41,12 +40,10 @@ def lost(api: Target) -> Experiment:
     return save_experiment(kill_document(target="api", steady_state=[{"probe": "http"}], **WHOLE), by="ada")
 
 
-def test_an_arrow_of_the_map_leads_to_a_fault_on_these_calls(ada: Client, api: Target) -> None:
-    link = re.search(r'href="([^"]+)" aria-label="[^"]*from api to db"', ada.get(reverse("map")).text)
-    assert link
-    page = ada.get(html.unescape(link[1])).text
+def test_a_link_opens_the_editor_with_a_fault_on_these_calls(ada: Client, api: Target) -> None:
+    page = ada.get(editor_url(api, "db")).text
     assert '<datalist id="destinations"><option value="db">' in page
-    assert '<option value="lose-response">' in page  # not disabled, although the nodes have no link
+    assert '<option value="lose-response" data-title' in page  # not disabled, although the nodes have no link
     fields = fields_of(ada.post(DRAW, {**fields_of(page), "step-0-fault": "lose-response"}).text)
     assert ada.post(ADD, {**fields, "name": "lost", "step-0-lose-response-nodes": "n0"}).status_code == 302
     assert Experiment.objects.get().current.document["faults"][0]["lose-response"]["to"] == "db"
