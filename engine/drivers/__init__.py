@@ -13,12 +13,14 @@ from engine.drivers._remote import (
     answer_timeout,
 )
 from engine.drivers._roles import Roles
-from engine.errors import BadInput, EngineError, Problem, Refused
+from engine.errors import BadInput, EngineError, Fix, Problem, Refused
 from engine.parameters import Privilege, build, dump
 from engine.target import WORKER, Node, Target, kind_of, nowhere
 from engine.target.capabilities import (
     WORDS,
+    Either,
     Filter,
+    KeepDown,
     Needs,
     Network,
     Packets,
@@ -58,6 +60,13 @@ __all__ = [
 INCOMING = frozenset(
     {Filter, Network, Packets, Queueing, Redirect, Shaping}
 )  # capabilities that act on a node's port
+_NODES = {  # what the common drivers control
+    "process": "processes",
+    "systemd": "systemd units",
+    "docker": "containers",
+    "kubernetes": "Kubernetes pods",
+    "pod": "Kubernetes pods",
+}
 
 
 def privileges_of(node: Node, where: str) -> list[Privilege]:
@@ -149,7 +158,7 @@ def driver_for(node: Node, needs: Needs) -> tuple[str, Driver]:
         if not ways:
             raise Refused(
                 f"{node.name} has no port, so no traffic comes in.",
-                "Set `to` to a service that it calls.",
+                "Choose its calls to another service instead.",
             )
     for wanted in ways:
         for name, driver in drivers_of(node):
@@ -158,11 +167,11 @@ def driver_for(node: Node, needs: Needs) -> tuple[str, Driver]:
                     return name, driver
                 refused = driver, missing
     if refused:
-        raise refused[0].refusal(node, refused[1])
+        raise refused[0].error_for(node, refused[1])
     for wanted in ways if (own := control(node)) else ():
         if own and (remedy := own.remedy_for(wanted)):
             raise Refused(f"The {node.control} driver can't reach inside {node.name} by itself.", remedy)
-    raise Refused(*_why_not(node, ways[0]))
+    raise _unsupported(node, ways)
 
 
 def why_not_supported(node: Node, needs: Needs) -> str:
@@ -174,25 +183,37 @@ def why_not_supported(node: Node, needs: Needs) -> str:
     return ""
 
 
-def _why_not(node: Node, wanted: tuple[type, ...]) -> tuple[str, str]:
-    if wanted == (Network,):
-        return (
-            f"{node.name} has no link that could be disturbed.",
-            "Give it an upstream address: chaosboard then listens on its address and forwards.",
+def _unsupported(node: Node, ways: list[tuple[type, ...]]) -> Refused:
+    """The error for a node whose drivers offer none of the `ways` on any host."""
+    able = offering(Either(tuple(ways)))
+    if ways[0] == (Network,) and (node.control or (Packets,) not in ways):
+        return Refused(
+            "This fault needs a proxy in front of the service.",
+            "Inject it into another service's calls to this one instead.",
         )
-    if wanted == (Filter,):
-        return (
-            f"Single ports of {node.name} are cut, and what is cut is answered, only by the kernel of its host: "
-            "a link proxy and the switch of a lab know no ports.",
-            "Choose a driver that knows its processes, such as process, or leave out ports and answer.",
+    if ways[0] == (Filter,):
+        return Refused(
+            f"Can't block single ports of {node.name}, or answer in its place: that needs firewall rules on its host.",
+            "Remove `ports` and `answer`.",
         )
-    kinds = sorted({kind for name in offering(wanted) for kind in REGISTRY.get(name).kinds})
-    if kinds:
-        return f"{node.name} has no command for it.", f"It is there for services of kind {join(kinds)}."
+    if kinds := sorted({kind for name in able for kind in REGISTRY.get(name).kinds}):
+        return Refused(f"This fault works only on services of type {join(kinds)}.")
     if not node.control:
-        return f"Nothing controls {node.name}.", "Choose a driver for it, such as process with a pid file."
-    what = join([WORDS.get(capability, "do this to") for capability in wanted])
-    return f"The {node.control} driver of {node.name} cannot {what} it.", ""
+        return Refused(
+            f"chaosboard knows only the address of {node.name}.",
+            "Edit the service and choose the node's process or container.",
+            fix=Fix("driver"),
+        )
+    nodes = list(dict.fromkeys(words for name, words in _NODES.items() if name in able))
+    if nodes and _NODES.get(node.control) not in nodes:
+        return Refused(
+            f"{'`keep_down`' if KeepDown in ways[0] else 'This fault'} works only on {join(nodes)}."
+        )
+    others = [name for name in able if REGISTRY.get(name).chosen and name != node.control]
+    return Refused(
+        f"The {node.control} driver can't {WORDS.get(ways[0][0], 'inject this fault into')} {node.name}.",
+        f"Use the driver {' or '.join(others)}." if others else "",
+    )
 
 
 def offering(needs: Needs) -> list[str]:

@@ -86,7 +86,7 @@ class Driver:
         """Why an offered capability does not work on this host (no root, no engine, …); "" where it works."""
         return ""
 
-    def refusal(self, node: Node, capability: type) -> Refused:
+    def error_for(self, node: Node, capability: type) -> Refused:
         """The error for a capability that has a `why_not_offered`."""
         return Refused(f"{node.name}: {self.why_not_offered(capability)}")
 

@@ -52,11 +52,9 @@ class FoundProcess(Driver):
         }
         given = [name for name, value in ways.items() if value]
         if not given:
-            raise ValueError(f"says not which process is meant; give one of {', '.join(ways)}")
+            raise ValueError("Choose the process: enter its port, pid, pid_file, match or command.")
         if len(given) > 1:
-            raise ValueError(
-                f"says in {len(given)} ways which process is meant ({', '.join(given)}); give one"
-            )
+            raise ValueError(f"Choose the process in one way. Keep only one of {', '.join(given)}.")
 
     def find(self, node: Node) -> int:
         """The pid of the node's process; raises Unreachable where it does not run."""
@@ -111,7 +109,7 @@ class FoundProcess(Driver):
             some = "; ".join(describe(pid) for pid in eldest[:3])
             raise Refused(
                 f"{len(eldest)} processes have {self.match!r} in their command line: {some}.",
-                "Say more of it.",
+                "Enter a longer part of it.",
             )
         return eldest[0]
 
@@ -129,10 +127,10 @@ class FoundProcess(Driver):
                 f"The pid file {file} cannot be read: {error.strerror}.", "Start it and try again."
             ) from None
         if not text or not text[0].isdecimal():
-            raise Unreachable(f"The pid file {file} holds no process id.", "Is it the right file?")
+            raise Unreachable(f"The pid file {file} holds no process id.", "Check its path.")
         pid = int(text[0])
         if status(_identity_or_none(pid)) == "gone":
-            raise Unreachable(f"Its process, pid {pid} of {file}, is gone.", "Start it first.")
+            raise Unreachable(f"The process, pid {pid} of {file}, is gone.", "Start it first.")
         return pid
 
     def _by_pid(self, pid: int) -> int:
@@ -145,7 +143,7 @@ class FoundProcess(Driver):
         if place and (successor := self._successor(place, since=0 if place["endpoints"] else None)):
             self._remember(known["old"], identity(successor))
             return successor
-        raise Unreachable(f"There is no process with pid {pid}.", "It may have ended; look it up again.")
+        raise Unreachable(f"There is no process with pid {pid}.", "Enter its current pid.")
 
     def _successor(self, place: successors.Place, since: int | None = None) -> int:
         """As `successors.successor`, but never a worker that another node has claimed."""

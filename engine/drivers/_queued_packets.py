@@ -9,6 +9,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+import psutil
+
 from engine import proxy, state
 from engine.drivers import Driver, _peer_connections
 from engine.drivers._kernel_rules import Place, queue_rules
@@ -32,9 +34,9 @@ class QueuedPackets(Driver):
     def why_not_offered(self, capability: type) -> str:
         return str((packet_queue.refusal() if capability is Queueing else networks.refusal()) or "")
 
-    def refusal(self, node: Node, capability: type) -> Refused:
+    def error_for(self, node: Node, capability: type) -> Refused:
         of_host = packet_queue.refusal() if capability is Queueing else networks.refusal()
-        return of_host or super().refusal(node, capability)
+        return of_host or super().error_for(node, capability)
 
     def queue_packets(self, captured: Captured, how: LinkDisturbance, alive: Callable[[], bool]) -> None:
         from engine.proxy import delayed  # only Linux can import it
@@ -69,6 +71,9 @@ class QueuedPackets(Driver):
     def unqueue(self, captured: Captured, mark: str) -> None:
         from engine.proxy import in_container
 
+        with suppress(psutil.Error):
+            for process in actor.running(mark):
+                process.resume()  # a stopped one would not answer
         with suppress(EngineError):  # `unqueued` tells what is left
             in_container.call(mark, {"do": "clear", "mark": mark})  # passes on what is held
         actor.end(mark)

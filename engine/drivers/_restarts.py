@@ -21,7 +21,7 @@ def down(name: str, captured: Captured) -> ReadBack:
 
 def back(name: str, captured: Captured, pid: int) -> ReadBack:
     """Of a node that runs as `pid`."""
-    text, place, manager = f"{short(pid)} runs", captured.get("place"), managers.of(captured)
+    text, place, manager = f"{short(pid)} is running", captured.get("place"), managers.of(captured)
     if pid == captured["family"][0]["pid"]:
         return ReadBack(True, text, untouched=True)
     if place is None:

@@ -260,7 +260,7 @@ class Docker(Driver):
     def pause(self, captured: Captured) -> None:
         with _there(captured) as (api, attrs):
             if _born_again(captured, attrs):
-                raise Refused(f"Container {captured['name']} was started anew in this moment.", "Try again.")
+                raise Refused(f"Container {captured['name']} has just restarted.", "Try again.")
             containers.pause(api, captured["id"])
 
     def unpause(self, captured: Captured) -> None:
@@ -378,7 +378,7 @@ def _there(captured: Captured) -> Iterator[tuple[Any, containers.Attrs]]:
     """As `_now`; raises Unreachable where the container was removed."""
     with _now(captured) as (api, attrs):
         if attrs is None:
-            raise Unreachable(f"Container {captured['name']} was removed in this moment.")
+            raise Unreachable(f"Container {captured['name']} has just been removed.")
         yield api, attrs
 
 

@@ -20,6 +20,8 @@ from engine.target.disturbances import LinkDisturbance, PacketDisturbance
 from engine.text import join
 
 WEB_PORTS = (80, 443)  # other programs of a host call them too
+_ON_CALLS = "Inject the fault into another service's calls to it instead."
+_CANNOT_CHANGE = f"this kernel can't change the packets of a node. {_ON_CALLS}"
 
 
 @dataclass(frozen=True)
@@ -33,11 +35,11 @@ class Kernel(QueuedPackets):
     def why_not_offered(self, capability: type) -> str:
         if why := super().why_not_offered(capability):
             return why
-        return _no_netem() if capability is Shaping and "netem" not in shaping.kinds() else ""
+        return _CANNOT_CHANGE if capability is Shaping and "netem" not in shaping.kinds() else ""
 
     def why_not_inject(self, node: Node) -> str:
         own = control(node)
-        return own.why_not_inject(node) if own else "Nothing controls it."
+        return own.why_not_inject(node) if own else "The node has no driver."
 
     def victim(self, node: Node) -> str:
         try:
@@ -122,8 +124,8 @@ class Kernel(QueuedPackets):
         if unknown := [port for port in asked if not _may_be(port, captured, how["between"])]:
             ports = [str(port) for port in captured["bound"]]
             raise Refused(
-                f"Nothing of {captured['name']} is at port {unknown[0]}, so nothing would be cut.",
-                f"It is at {join(ports)}." if ports else "Start it and try again.",
+                f"{captured['name']} does not listen on port {unknown[0]}, so nothing would be blocked.",
+                f"It listens on {join(ports)}." if ports else "Start it and try again.",
             )
         _place(captured, how)
 
@@ -165,7 +167,7 @@ class Kernel(QueuedPackets):
         if entry := networks.path(captured["namespace"]):
             if "members" in captured:
                 networks.inside(entry, lambda: _peer_connections.detach(mark))
-            networks.inside(entry, lambda: _drop(mark))
+            networks.inside(entry, lambda: nft.drop(mark) if captured["shared"] else _drop(mark))
         if "members" in captured:
             actor.end(mark)
 
@@ -177,13 +179,15 @@ class Kernel(QueuedPackets):
             )
         if not (entry := networks.path(captured["namespace"])):
             return ReadBack(True, f"the network of {name} is gone, and its rules with it")
-        tables, left = networks.inside(entry, lambda: (nft.read(mark), shaping.left(mark)))
+        tables = networks.inside(entry, lambda: nft.read(mark))
+        # A shared network is never shaped, and loading pyroute2 would delay the end of the rollback.
+        left = [] if captured["shared"] else networks.inside(entry, lambda: shaping.left(mark))
         if not all(nft.is_ours(table, mark) for table in tables):
             return ReadBack(None, f"nftables has a table {nft.table_of(mark)} that chaosboard did not make")
         if tables or left:
             what = [f"the table {nft.table_of(mark)}"] * bool(tables) + left
             return ReadBack(False, f"{join(what)} is still in the network of {name}")
-        return ReadBack(True, "the kernel has no rule of it any more")
+        return ReadBack(True, "the firewall rules are removed")
 
 
 def _effect(mark: str, how: PacketDisturbance) -> Effect:
@@ -211,7 +215,7 @@ def _refuse_lifelines(captured: Captured) -> None:
     if captured["shared"] and (both := sorted(meant & set(captured["spared"]))):
         raise Refused(
             _lifeline(f"Port {both[0]}, at which {captured['name']} is reached,"),
-            "Is the address of the node right?",
+            "Check the address of the node.",
         )
     own = [(a, p) for a, p in captured["endpoints"] if a in captured["mine"] and p in meant]
     if any(a in captured["mine"] and p in meant for a, p in captured["names"]):
@@ -221,7 +225,7 @@ def _refuse_lifelines(captured: Captured) -> None:
 
 
 def _lifeline(what: str) -> str:
-    return f"{what} keeps this host or chaosboard reachable; it is never cut."
+    return f"{what} keeps this host or chaosboard reachable, so it gets no faults."
 
 
 def _may_be(port: int, captured: Captured, between: str) -> bool:
@@ -236,13 +240,6 @@ def _bound(families: Iterable[list[int]]) -> list[int]:
     return sorted({port for pids in families for port in networks.bound(pids, pids[0])})
 
 
-def _no_netem() -> str:
-    return (
-        "netem is missing in this kernel, so nothing is delayed, doubled or changed in it; the link proxy (give "
-        "the node an upstream address) or the switch of the lab does that instead."
-    )
-
-
 def _drop(mark: str) -> None:
     nft.drop(mark)
     shaping.drop(mark)
@@ -251,15 +248,15 @@ def _drop(mark: str) -> None:
 def _refuse_shape(name: str, how: PacketDisturbance, shaped: bool) -> None:
     if shaping.NETEM_EFFECTS & set(how) and not shaped:
         raise Refused(
-            f"{name} shares its network with others, and all of them would be delayed.",
-            "Give it a network namespace of its own, or an upstream address for the link proxy.",
+            f"{name} shares its network with others, and all of them would get the fault.",
+            _ON_CALLS,
         )
     if shaped and how.get("direction", "both") != "both":
         raise Refused("This kernel can't delay one direction alone.", "Remove `direction`.")
     if how.get("distribution", "uniform") != "uniform" and how.get("jitter"):
-        raise Refused("The kernel varies a delay uniformly only.", "Leave the distribution out.")
+        raise Refused("This kernel supports only uniform jitter.", "Remove `distribution`.")
     if shaped and "htb" not in shaping.kinds():
-        raise Refused("This kernel has no htb, so that nothing is narrowed in it.", "Use the link proxy.")
+        raise Refused("This kernel can't limit bandwidth.", "Load the module sch_htb.")
 
 
 def _pids_or_none(peer: Node) -> list[int]:
@@ -302,8 +299,8 @@ def _alike(own: list[str], peers: dict[str, list[str]]) -> list[str]:
 
 def _sharing(name: str, alike: list[str]) -> str:
     return (
-        f"{name} and its peers share the network of one host, at {join(alike)}: what they send one another "
-        "cannot be told apart. Give each a network namespace of its own, as the lab does."
+        f"{name} and its peers share the network of one host, at {join(alike)}. "
+        "This fault needs a network for each node, as in containers."
     )
 
 
@@ -333,7 +330,7 @@ def _place(captured: Captured, how: PacketDisturbance) -> Place:
     ports = [captured["port"]] if between == "clients" else captured["ports"]
     if not ports:
         raise Refused(
-            f"{captured['name']} shares its network with others, and no port of it is known: all would be cut.",
+            f"{captured['name']} shares its network with others, and listens on no known port.",
             "Open its port first, or give it its own network namespace.",
         )
     peers = () if alike else tuple(theirs)  # on one host, only the port tells clients from peers

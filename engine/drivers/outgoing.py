@@ -60,7 +60,7 @@ class Outgoing(Driver):
 
     def why_not_inject(self, node: Node) -> str:
         own = control(node)
-        return own.why_not_inject(node) if own else "Nothing controls it."
+        return own.why_not_inject(node) if own else "The node has no driver."
 
     def victim(self, node: Node) -> str:
         own = control(node)

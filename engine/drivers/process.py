@@ -387,7 +387,9 @@ class Process(FoundProcess):
     def running(self, node: Node, captured: Captured) -> ReadBack:
         if pid := self._runs(node, captured):
             untouched = pid == captured["family"][0]["pid"]
-            return ReadBack(True, f"{short(pid)} runs", untouched, own_wait=captured.get("own_wait", 0.0))
+            return ReadBack(
+                True, f"{short(pid)} is running", untouched, own_wait=captured.get("own_wait", 0.0)
+            )
         return _restarts.down(node.name, captured)
 
     def works(self, node: Node, captured: Captured) -> ReadBack:
@@ -395,7 +397,9 @@ class Process(FoundProcess):
         pid = self._runs(node, captured)
         answer = _restarts.back(node.name, captured, pid) if pid else _restarts.down(node.name, captured)
         if answer.gone and not self._has_pid_file(captured):
-            answer = ReadBack(False, f"{short(pid)} runs, but has not written its pid file", returning=True)
+            answer = ReadBack(
+                False, f"{short(pid)} is running, but has not written its pid file", returning=True
+            )
         answer = _former_leaders.read_back(captured, answer)
         answer = dependents.read_back(captured.get("dependents"), answer)
         return replace(answer, own_wait=captured.get("own_wait", 0.0))
@@ -458,7 +462,7 @@ class Process(FoundProcess):
         stopped = states.count(psutil.STATUS_STOPPED)
         if stopped:
             return ReadBack(False, f"{stopped} of its processes are still stopped")
-        return ReadBack(True, f"{short(main)} runs on")
+        return ReadBack(True, f"{short(main)} is running again")
 
     def capture_limits(self, node: Node) -> Captured:
         family = self.capture(node)["family"]

@@ -31,7 +31,7 @@ class Redirect(QueuedPackets):
     def why_not_inject(self, node: Node) -> str:
         own = control(node)
         if own is None or (why := own.why_not_inject(node)):
-            return why if own else "Nothing controls it."
+            return why if own else "The node has no driver."
         try:
             if not _is_in_host_network(node):  # there it depends on the fault
                 self.capture_redirect(node)

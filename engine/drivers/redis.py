@@ -54,7 +54,7 @@ class Redis(Driver):
                 "Leave out `to` and `back`.",
             )
         if not sentinels and servers.version(me) < (6, 2):
-            raise Refused(f"{node.name} has no command for it: Redis has one since version 6.2.")
+            raise Refused(f"{node.name} is too old for a leader change, which needs Redis 6.2.")
         return {"me": me, "to": to, "replicas": replicas, **servers.captured, **sentinels}
 
     def hand_over(self, captured: Captured) -> str:
@@ -86,7 +86,7 @@ class Redis(Driver):
         addresses = [captured["me"], *captured["replicas"]]
         places = [place for address in addresses if (place := _primary_or_none(servers, address))]
         if not places:
-            raise Unreachable(f"None of {join(addresses)} answers.", "Are they running?")
+            raise Unreachable(f"None of {join(addresses)} answers.", "Start them and try again.")
         votes = Counter(map(servers.run_id, places))
         leader, votes_for_it = votes.most_common(1)[0]
         place = next(place for place in places if servers.run_id(place) == leader)

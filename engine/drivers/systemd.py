@@ -41,7 +41,7 @@ class Systemd(Driver):
 
     def why_not_offered(self, capability: type) -> str:
         if capability is Limit and self.user_manager and not _systemctl.unified():
-            return "the limits of a user's units need cgroup v2, which this host has not."
+            return "the limits of a user's units need cgroup v2, which this host lacks."
         return _systemctl.why_not_available(self.user_manager)
 
     # What the board asks
@@ -271,7 +271,7 @@ class Systemd(Driver):
             raise Refused(why)
         if foreign := _at_run_time(unit):
             raise Refused(
-                f"{unit['Id']} has limits that were set at run time: {foreign[0]}.", "Take them back first."
+                f"{unit['Id']} has limits that were set at run time: {foreign[0]}.", "Remove them first."
             )
         return {"unit": unit["Id"], "before": {name: unit[shown] for name, shown in LIMITS.items()}}
 

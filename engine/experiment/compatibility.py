@@ -9,6 +9,7 @@ from engine.errors import BadInput, Problem
 from engine.experiment import Experiment, SteadyState
 from engine.parameters import build
 from engine.target import WORKER, Target
+from engine.text import join
 from engine.workloads import REGISTRY as WORKLOADS
 from engine.workloads import Workload
 
@@ -19,8 +20,8 @@ def why_not_compatible(name: str, kind: str) -> str:
     kinds = [client_kind for client_kind, client in CLIENTS if data in client.keeps]
     if kind in kinds:
         return ""
-    a = "an" if data[0] in "aeiou" else "a"
-    return f"no client keeps {a} {data} in {kind}; there are clients for {', '.join(kinds) or 'nothing'}"
+    others = f" It runs on {join(kinds)}." if kinds else ""
+    return f"This workload does not run on {kind}.{others}"
 
 
 def probe_problems(experiment: Experiment, target: Target) -> list[Problem]:

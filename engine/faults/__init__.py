@@ -215,7 +215,7 @@ class Fault(ABC):
 
     def why_not_extend(self, captured: Captured) -> str:
         """Why the end of the active fault cannot be moved; "" where it can."""
-        return "" if self.ends_by_record else "What it did carries its own end, which cannot be moved."
+        return "" if self.ends_by_record else "Its end was fixed at the injection."
 
     def prolong(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
         """Moves the end that the fault itself enforces, where it has one, after the end in the record was moved."""

@@ -48,7 +48,7 @@ class _DnsFault(Fault):
 
     def __post_init__(self) -> None:
         if not self.names:
-            raise ValueError("names no names; write * for all")
+            raise ValueError("Enter host names, or * for all.")
 
     @abstractmethod
     def harm(self) -> Harm:

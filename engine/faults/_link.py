@@ -158,7 +158,7 @@ class _LinkFault(Fault):
     def why_not_extend(self, captured: Captured) -> str:
         if "packets" not in captured:
             return ""
-        return "Its packets are let through again by the kernel, at an end of its own."
+        return "Its rules expire in the kernel at a fixed time."
 
     def prolong(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
         if "calls" in captured:

@@ -51,7 +51,7 @@ class DiskFill(Fault):
 
     def __post_init__(self) -> None:
         if self.size is not None and self.leave is not None:
-            raise ValueError("gives both a size and what to leave; give one")
+            raise ValueError("Set either `size` or `leave`, not both.")
 
     def line(self, nodes: Sequence[str]) -> str:
         where = f"{self.directory} of {join(nodes)}"

@@ -37,9 +37,11 @@ class Exec(Fault):
         if not self.command:
             raise ValueError("Enter a command.")
         if not self.undo and not self.needs_no_undo:
-            raise ValueError("needs an undo command; where nothing remains of it, set needs_no_undo")
+            raise ValueError(
+                "Enter an undo command, or set `needs_no_undo` if the command leaves nothing behind."
+            )
         if self.undo and self.needs_no_undo:
-            raise ValueError("has an undo command and says that it needs none; leave one of them out")
+            raise ValueError("Set either `undo` or `needs_no_undo`, not both.")
 
     def line(self, nodes: Sequence[str]) -> str:
         back = f"and back `{shlex.join(self.undo)}`" if self.undo else "which needs no undo"

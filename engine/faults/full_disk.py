@@ -36,7 +36,7 @@ class FullDisk(OnData):
     @classmethod
     def why_not_here(cls) -> str:
         if mounts.why_not_mount():
-            return "To fill a disk, one is mounted, and that takes root. Run chaosboard as root."
+            return "This fault mounts a small disk, which needs root. Run chaosboard as root."
         return ""
 
     def consider(self, directory: Path, size: int) -> None:

@@ -55,7 +55,7 @@ class Memory(Fault):
 
     def __post_init__(self) -> None:
         if self.size is not None and self.share is not None:
-            raise ValueError("gives both a size and a share; give one")
+            raise ValueError("Set either `size` or `share`, not both.")
 
     def line(self, nodes: Sequence[str]) -> str:
         if self.size is not None:

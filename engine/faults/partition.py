@@ -81,7 +81,7 @@ class Partition(_PacketFault):
         if self.coordinator == "cut" and self.between == "clients" and not (self.topology or self.links):
             raise ValueError("coordinator needs a cut between nodes. Add a topology, or set `to` instead.")
         if wrong := [word for word in self._ports() if not word.isdecimal() or not 0 < int(word) < 65536]:
-            raise ValueError(f"ports: {wrong[0]!r} is no port; they are numbers from 1 to 65535")
+            raise ValueError(f"ports: {wrong[0]!r} is not a port. Enter a number from 1 to 65535.")
 
     @property
     def filters(self) -> bool:
@@ -153,12 +153,11 @@ class Partition(_PacketFault):
             self.rehearse_at(node, others(target, [node.name]))
 
     def rehearse_at(self, node: Node, peers: Sequence[Node]) -> None:
-        if not self.filters:
-            return super().rehearse_at(node, peers)
-        _, driver = driver_for(node, Filter)
+        _, driver = driver_for(node, self.required())
         if isinstance(driver, Filter):
             self.capture_among(driver, node, peers)
-        return None
+        else:
+            super().rehearse_at(node, peers)
 
     def aim(
         self, target: Target, leader: str | None, dice: random.Random, busy: Collection[str] = ()

@@ -56,11 +56,9 @@ def why_not_available() -> str:
 
 def _closed(base: str) -> str:
     if os.statvfs(base).f_flag & os.ST_RDONLY:
-        return f"{base} is mounted read-only, so no control group can be made; that is usual in containers."
+        return f"Can't limit CPU or memory: {base} is mounted read-only. Mount it writable."
     if not (os.access(base, os.W_OK) and os.access(f"{base}/cgroup.procs", os.W_OK)):
-        return (
-            f"No control group can be made in {base}: it belongs to root and is not delegated to this user."
-        )
+        return "Limits on CPU and memory need root. Run chaosboard as root."
     return ""
 
 
@@ -72,7 +70,10 @@ def capture(pids: list[int]) -> Captured:
     groups = {str(pid): {c: str(p) for c in CONTROLLERS if (p := hierarchies.place(pid, c))} for pid in pids}
     main = groups[str(pids[0])]
     if not main:
-        raise Refused(f"No control group of pid {pids[0]} limits computing time or memory.")
+        raise Refused(
+            "Can't limit CPU or memory: no control groups (cgroups) are available.",
+            "Mount them at /sys/fs/cgroup.",
+        )
     bases = {c: str(hierarchies.base(Path(group))) for c, group in main.items()}
     off = {c: hierarchies.off(Path(base), c) for c, base in bases.items()}
     return {"main": main, "groups": groups, "bases": bases, "off": off}
@@ -90,8 +91,8 @@ def limit(
             raise Refused(f"This host has no control groups that limit {controller}.")
         if controller == "memory" and amount < MIN_MEMORY:
             raise Refused(
-                "It holds more memory than that already, and a new control group cannot take it away.",
-                "Allow more than it holds now.",
+                "The node already uses more memory than the limit.",
+                "Raise the limit.",
             )
         group = _make(captured, controller, mark)
         _limit(group, controller, amount)

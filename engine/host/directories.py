@@ -20,12 +20,13 @@ HOST_DIRECTORIES = ("/var/lib", "/var/log", "/var/cache", "/var/spool", "/var/tm
 def check(directory: Path, largest: float) -> int:
     """The bytes in `directory`. Raises Refused where a fault must not or cannot damage it."""
     if not directory.is_absolute():
-        raise Refused(f"{directory} says not where it is.", "Write the whole path, from / on.")
+        raise Refused(f"{directory} is not an absolute path.", "Begin it with /.")
     if not directory.is_dir():
-        raise Refused(f"There is no directory {directory} on this host.", "Is the path right?")
+        raise Refused(f"There is no directory {directory} on this host.", "Check the path.")
     if why := _precious(directory):
         raise Refused(
-            f"{directory} {why}; it is never damaged.", "Name the data directory of the node alone."
+            f"{directory} {why}, so chaosboard never changes it.",
+            "Name the data directory of the node alone.",
         )
     if memory_disks.within(directory):
         raise Refused(

@@ -41,10 +41,10 @@ class Mount(NamedTuple):
 def why_not_mount() -> str:
     """Why this process may not mount; "" where it may."""
     if not sys.platform.startswith("linux"):
-        return "Only Linux can lay a file over another one."
+        return "This fault needs Linux."
     if standing.holds(_CAP_SYS_ADMIN):
         return ""
-    return "Laying a file over another one needs root (CAP_SYS_ADMIN), and chaosboard runs without it."
+    return "This fault mounts a file, which needs root (CAP_SYS_ADMIN)."
 
 
 def table(pid: int) -> list[Mount]:

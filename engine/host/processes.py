@@ -49,9 +49,7 @@ def identity(pid: int) -> Identity:
             return {"pid": pid, "started": int(fields[19])}
         return {"pid": pid, "started": int(psutil.Process(pid).create_time() * 1000)}
     except (FileNotFoundError, ProcessLookupError, psutil.NoSuchProcess):
-        raise Unreachable(
-            f"There is no process with pid {pid}.", "It may have ended; look it up again."
-        ) from None
+        raise Unreachable(f"There is no process with pid {pid}.", "Enter its current pid.") from None
 
 
 def ticks() -> int:
@@ -309,9 +307,9 @@ def why_not_inject(pid: int) -> str:
     try:
         return why_protected(pid)
     except psutil.NoSuchProcess:
-        return f"There is no process with pid {pid}. It may have ended; look it up again."
+        return f"There is no process with pid {pid}. Enter its current pid."
     except psutil.AccessDenied:
-        return f"{describe(pid)} belongs to another user; chaosboard may not touch it."
+        return f"{describe(pid)} belongs to another user. Run chaosboard as that user, or as root."
 
 
 def why_protected(pid: int, holders: Mapping[int, set[int]] | None = None) -> str:

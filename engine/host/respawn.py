@@ -64,9 +64,7 @@ def capture(pid: int, restart_command: list[str] | None = None, login: tuple[str
                 "gid": None if as_root else process.gids().real,
             }
     except (psutil.NoSuchProcess, FileNotFoundError, ProcessLookupError):
-        raise Unreachable(
-            f"There is no process with pid {pid}.", "It may have ended; look it up again."
-        ) from None
+        raise Unreachable(f"There is no process with pid {pid}.", "Enter its current pid.") from None
     except psutil.AccessDenied:
         raise Refused(f"{describe(pid)} belongs to another user.", "Run chaosboard as that user.") from None
     if not launch["argv"]:

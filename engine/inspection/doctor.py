@@ -16,7 +16,7 @@ def local_drivers() -> dict[str, tuple[str, Json]]:
     """The drivers that act from this host, the simplest first: the nodes of each, and parameters to ask it with."""
     return {
         "process": ("Processes", {"pid": 1}),
-        "kernel": ("Packets of a process, best in a network namespace of its own", {}),
+        "kernel": ("Network traffic of processes, units and containers", {}),
         "link": ("Clients' traffic to nodes with an upstream address", {}),
         **{
             name: (f"Services of kind {', '.join(cls.kinds)}", {})
@@ -84,7 +84,7 @@ class _Host:
         """As `drivers.driver_for` decides for a node; None where the driver does not offer `needs` on any host."""
         ways = [way for way in ways_of(needs) if all(map(self.drivers[name].offers, way))]
         reasons = [next(filter(None, (self._ask(name, wanted) for wanted in way)), "") for way in ways]
-        return (reasons[0] if all(reasons) else "") if ways else None
+        return (reasons[-1] if all(reasons) else "") if ways else None
 
     def _ask(self, name: str, capability: type) -> str:
         if capability is Contained:  # the driver would look for its container, and there is none

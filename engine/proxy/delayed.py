@@ -20,6 +20,7 @@ from engine.proxy.loop import Loop
 from engine.target.disturbances import LinkDisturbance
 
 MAX_BATCH = 64  # packets to read in a row, before timers have their turn
+_MIN_MTU = 1280  # bytes, of IPv6
 _READABLE = 1  # EPOLLIN, level-triggered
 
 
@@ -99,8 +100,9 @@ class _Delay:
                 self.queue.accept(packet)
             elif segment:
                 self._disturb(packet, segment.ends)
-            else:  # a datagram waits in the kernel, since a raw socket would not fragment it
-                self._disturb(packet._replace(leaves=False), packet.id)
+            else:  # a long datagram waits in the kernel, since a raw socket would not fragment it
+                is_resent = packet.leaves and len(packet.data) <= _MIN_MTU
+                self._disturb(packet._replace(leaves=is_resent), packet.id)
 
     def _disturb(self, packet: Packet, flow: object) -> None:
         delay = max(0.0, self._draw(self._delay, self._jitter)) if self._jitter else self._delay

@@ -86,7 +86,7 @@ class Node:
 
     Where `upstream` is given ("host:port", for UDP "udp://host:port"), chaosboard's link proxy listens on
     `address` and forwards to `upstream`, so that the link can be delayed or cut. `control` is the name of a driver
-    and `control_params` its parameters; without a driver the node can be probed, but no fault injected. `tags`
+    and `control_params` its parameters; without a driver the node can be probed, and its traffic delayed. `tags`
     group nodes, as by zone; `aliases` are further addresses by which other nodes know it; `kind` and `connection` are
     those of the service. `quotable` is False under its `logs: false`: no text of the node may be kept.
     """

@@ -82,7 +82,7 @@ def resolve(
 
 def _hits_no_node(wanted: Sequence[str], target: Target) -> Refused:
     remedy = "A minority needs at least 3 nodes." if "minority" in wanted else ""
-    return Refused(f"{' '.join(wanted) or 'The blast radius'} hits no node of {target.name}.", remedy)
+    return Refused(f"The selection “{' '.join(wanted)}” hits no node of {target.name}.", remedy)
 
 
 def _resolve_word(
@@ -118,7 +118,7 @@ def _count(word: str, names: Sequence[str], dice: random.Random) -> int:
         return counts[word]
     if word.isdecimal():
         if int(word) > total:
-            raise Refused(f"{word} nodes should be hit, and there are only {total}.")
+            raise Refused(f"Can't select {word} nodes: there are only {total}.")
         return int(word)
     share = word.removeprefix(UP_TO)
     if not share.endswith("%"):

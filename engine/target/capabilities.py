@@ -509,13 +509,13 @@ class Act(Protocol):
 
 WORDS: dict[type, str] = {
     Kill: "kill", KeepDown: "keep down", Pause: "pause", Restart: "restart", Network: "disturb the link of",
-    Redirect: "redirect the connections of", Calls: "disturb the outgoing calls of",
-    Packets: "disturb the packets of", Filter: "cut single ports of", Shaping: "delay or change the packets of",
+    Redirect: "redirect the connections of", Calls: "reach the outgoing calls of",
+    Packets: "block the packets of", Filter: "cut single ports of", Shaping: "delay or change the packets of",
     Host: "work on the host of", Family: "find the processes of", Pids: "find the processes of",
     Contained: "enter", Process: "find the processes of",
-    Wrap: "change the surroundings of",
-    Limit: "limit the resources of", Isolate: "take the networks of",
-    Evict: "evict", Scale: "scale", Cordon: "close the machine of", Exec: "run a command in",
+    Wrap: "change the environment of",
+    Limit: "limit the resources of", Isolate: "disconnect",
+    Evict: "evict", Scale: "scale", Cordon: "cordon the Kubernetes node of", Exec: "run a command in",
     Apply: "apply a chaos resource to", Shell: "run a shell in",
     Lead: "change the leader of", Members: "change the members of", Follow: "detach",
     Act: "call actions on",

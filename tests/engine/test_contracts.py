@@ -112,6 +112,6 @@ def test_a_checker_does_not_judge_what_it_has_not_seen(cls: Any) -> None:
 
 def test_a_driver_that_comes_beside_others_is_not_named() -> None:
     with pytest.raises(
-        BadInput, match=r"driver\.kernel: is not named: .* process, systemd, docker, lab and pod"
+        BadInput, match=r"driver\.kernel: This driver can't be chosen.* process, systemd, docker, lab and pod"
     ):
         drivers.control(replace(NODE, control="kernel"))

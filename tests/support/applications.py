@@ -7,7 +7,7 @@ from unittest.mock import patch
 from engine.assessment import Options, Plan, planning
 from engine.drivers.kernel import Kernel
 from engine.target import Target
-from engine.target.capabilities import Shaping
+from engine.target.capabilities import Queueing, Shaping
 
 ORDER = {
     "name": "order",
@@ -41,5 +41,7 @@ def planned(options: Options | None = None, allow: planning.Allow = len, **chang
     """`changes` are other fields for services, by their names."""
     services = [replace(one, **changes.get(name, {})) for name, one in shop().items()]
     # The same plan with and without root or netem.
-    with patch.object(Kernel, "why_not_offered", lambda _, needed: "No netem." * (needed is Shaping)):
+    with patch.object(
+        Kernel, "why_not_offered", lambda _, needed: "No root." * (needed in (Shaping, Queueing))
+    ):
         return planning.plan(services[0], services, (), options or Options(), allow=allow, rehearse=False)

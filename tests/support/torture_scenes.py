@@ -27,6 +27,10 @@ def scenes(victims: Sequence[Victim]) -> Iterator[Scene]:
         for inner, outer in (("restart", "stop"), ("pause", "partition"), ("cold-start", "stop")):
             faults: list[Json] = [{"service": "store", "until": "500ms", outer: {}}, {**DURING, inner: {}}]
             yield Scene(web, f"{inner} during {outer} of store", faults)
+    if queued := named.get("queued"):
+        yield Scene(
+            queued, "kill during latency", [{"until": "500ms", "latency": {}}, {**DURING, "kill": {}}]
+        )
     for caller in (victim for victim in victims if type(victim) is Direct):  # a link has no `answer`
         refused = {"partition": {"to": caller.to, "answer": "reset"}}
         yield Scene(caller, "cold-start during partition", [refused, {**DURING, "cold-start": {}}])

@@ -16,6 +16,7 @@ import psutil
 from chaosboard import ports
 from engine import proxy
 from engine.errors import EngineError
+from engine.host import nft
 from engine.host.processes import listeners
 from engine.lab.cluster import Cluster as Lab
 from engine.lab.programs import VALKEY
@@ -132,6 +133,33 @@ class Web(Single):
 
     def command(self) -> list[str]:
         return [sys.executable, "-m", "http.server", str(self.port), "--bind", "127.0.0.1"]
+
+
+class Queued(Web):
+    """It has no link, so its packets wait in a queue."""
+
+    name = "queued"
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__(folder)
+        self.faults = {
+            "latency": {"delay": "100ms", "jitter": "20ms"},
+            "latency of responses": {"delay": "200ms", "direction": "from-node"},
+            "duplicate": {},
+            "reorder": {},
+        }
+
+    def service(self) -> dict[str, Any]:
+        node = {
+            "name": "one",
+            "address": f"127.0.0.1:{self.port}",
+            "driver": {"process": {"port": self.port}},
+        }
+        return {"name": self.name, "kind": self.kind, "nodes": [node]}
+
+    def wrong(self, state: Path) -> list[str]:
+        tables = [f"the table {nft.table_of(mark)} is left" for mark in nft.marks()]
+        return [f"{self.name}: {fault}" for fault in wrong_with(self.port, self.usual, state) + tables]
 
 
 class Store(Single):
@@ -293,5 +321,5 @@ def chosen(folder: Path, only: Sequence[str] = ()) -> list[Victim]:
         calling_victims.ThroughLink,
     ]
     if isolation.apart():
-        kinds += [networked_victims.Switched, networked_victims.Ruled, calling_victims.Direct]
+        kinds += [networked_victims.Switched, networked_victims.Ruled, calling_victims.Direct, Queued]
     return [kind(folder) for kind in kinds if not only or kind.name in only]

@@ -137,10 +137,7 @@ class Template:
             try:
                 return self._checked({**document, "faults": list(faults)}, aim, rehearse).to_document()
             except EngineError as error:
-                problems = (
-                    [problem.message for problem in error.problems] if isinstance(error, BadInput) else []
-                )
-                reasons.append(" ".join(dict.fromkeys(problems)) or str(error))
+                reasons.append(error.problems[0].message if isinstance(error, BadInput) else str(error))
         raise Refused(reasons[0])
 
     def reachable(self, aim: Aim, *, rehearse: bool) -> Aim:

@@ -90,6 +90,8 @@ def fit(
             return Fit(document, template.good_of(reachable))
     if refusals:
         raise refusals[0]
+    if template.aims_at == WORKER:
+        raise Refused(f"{service.name} has no worker.", "Add one that depends on the same queue.")
     raise Refused(f"{service.name} has no dependencies.", "Edit the service to set them.")
 
 

@@ -175,10 +175,10 @@ def test_faults_that_the_service_cannot_suffer_are_shown_disabled_with_the_reaso
     make_target("web", kind="http", control="", control_params={})
     html = ada.get(f"{ADD}?fault=kill").content.decode()
     selected, other = (re.search(rf'<option value="{name}"[^>]*>[^<]*', html)[0] for name in ("kill", "stop"))
-    assert "Nothing controls" in selected
+    assert "knows only the address" in selected
     assert "disabled" not in selected  # a browser would not send it
     assert "disabled" in other
-    assert "Nothing controls" in other
+    assert "knows only the address" in other
 
 
 def test_another_service_changes_what_is_offered(ada: Client, orders: Target) -> None:
@@ -305,7 +305,7 @@ def test_the_fault_library_is_searched_and_tells_what_a_service_supports(ada: Cl
     assert ">Kill</a>" not in page
     page = ada.get("/experiments/faults/?q=kill&service=web").content.decode()
     assert "No faults match “kill” for web" in page
-    assert "Nothing controls n0" in page
+    assert "knows only the address of n0" in page
 
 
 def test_a_fault_is_used_from_its_page(ada: Client, orders: Target) -> None:

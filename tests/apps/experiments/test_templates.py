@@ -64,7 +64,7 @@ def test_a_dependent_behind_a_tcp_balancer_counts(orders: Target) -> None:
 def test_a_slow_dependency_needs_a_link_and_is_judged_at_the_service(orders: Target) -> None:
     shop = make_target("shop", kind="http")
     shop.depends_on.add(orders)
-    assert "no link" in why_not("dependency-slow", shop)
+    assert "needs a proxy" in why_not("dependency-slow", shop)
     orders.nodes.update(upstream="127.0.0.1:9")
     document = offers.document_from("dependency-slow", shop)
     assert document["target"] == "orders"
@@ -102,7 +102,7 @@ def test_a_service_that_nothing_controls_says_what_its_templates_need(ada: Clien
     bare = make_target("bare", kind="http", control="", control_params={})
     page = ada.get(f"/services/{bare.pk}/").content.decode()
     assert "No template fits bare yet." in page
-    assert "Choose a driver for it" in page
+    assert "knows only the address" in page
     assert ada.post(f"/services/{bare.pk}/templates/node-paused/start/").url == f"/services/{bare.pk}/"
     assert not Experiment.objects.exists()
 

@@ -112,7 +112,7 @@ def test_what_stands_in_another_drivers_field_does_not_matter(admin_client, answ
         ({"address": "nonsense"}, "is not an address"),
         ({"address": "127.0.0.1:1", "control": "process", "process-pid": "abc"}, "is not a whole number"),
         ({"address": "127.0.0.1:1", "control": "process", "process-pid": "1"}, "t target"),
-        ({"control": "process"}, "which process"),
+        ({"control": "process"}, "Choose the process"),
         ({"address": "127.0.0.1:1", "control": "witchcraft"}, "not one of the available choices"),
     ],
 )
@@ -209,4 +209,4 @@ def test_the_map_has_every_node_and_link_and_its_table_says_what_can_cut_them(ad
         ("orders-n3", None, False),
     ]
     assert links.count('scope="row"') == 6
-    assert "Give it an upstream address" in links
+    assert "needs a proxy in front" in links

@@ -543,7 +543,7 @@ def test_what_was_done_to_a_container_that_was_removed_is_gone_with_it(engine: D
         lambda c: driver.isolate(c, "m"),
         lambda c: driver.signal(c, "KILL"),
     ):
-        with pytest.raises(Unreachable, match="was removed in this moment"):
+        with pytest.raises(Unreachable, match="has just been removed"):
             hurt(captured)
 
 

@@ -16,7 +16,6 @@ import pytest
 from engine import ROOT
 from engine.drivers import drivers_of
 from engine.faults import REGISTRY as FAULTS
-from engine.host import shaping
 from engine.target import Node
 from engine.target.capabilities import ways_of
 from tests.engine.drivers.test_docker import own_state
@@ -238,9 +237,6 @@ def everything(web: Inside) -> dict[str, object]:
 
 @pytest.mark.parametrize("fault", OFFERED)
 def test_each_fault_shows_in_the_system_and_leaves_it_as_it_was(web: Inside, fault: str) -> None:
-    if fault in ("duplicate", "reorder") and "netem" not in shaping.kinds():
-        assert "netem is missing" in web.prepare(fault)["error"]
-        return
     before, started = everything(web), web.container.attrs["State"]["StartedAt"]
     web.order(fault, **PARAMETERS.get(fault, {}))
     is_restart = fault in ("restart", "rolling-restart", "deploy", "cold-start")

@@ -30,7 +30,7 @@ from tests.support.systemd_host import MODES, Booted
 from tests.support.wardens import end_warden
 
 pytestmark = pytest.mark.systems
-GONE = "the kernel has no rule of it any more"
+GONE = "the firewall rules are removed"
 UP_TO = 15.0  # seconds after which the kernel itself ends a cut
 BARE = '#!/bin/sh\nexec {python} -S -s "$@"\n'  # a Python without anybody's packages
 ID = "a1"

@@ -73,7 +73,7 @@ def test_members_are_parted_at_one_port_and_reach_each_other_at_the_other(
     assert [opens(*way) for way in ways] == ["yes"] * len(ways)
     assert reaches(n2, n1)
     assert "tcp dport 2380" in tables(n1)
-    assert [record.text for record in undo.heal_all(state)] == ["the kernel has no rule of it any more"] * 2
+    assert [record.text for record in undo.heal_all(state)] == ["the firewall rules are removed"] * 2
     assert [opens(n2, n1, 2380), opens(n1, n2, 2380)] == ["yes", "yes"]
     assert [tables(space) for space in net.spaces] == ["", "", ""]
 
@@ -133,7 +133,7 @@ def test_a_whole_link_is_answered_too(net: Network, members: Target, state: Path
     [
         (
             Partition(nodes=["n1"], ports=["2390"]),
-            "Nothing of n1 is at port 2390, so nothing would be cut. It is at",
+            "n1 does not listen on port 2390, so nothing would be blocked. It listens on",
         ),
         (Partition(links=["n1 <-> n2"], ports=["2380", "2390"]), "Nothing of n. is at port 2390"),
     ],
@@ -157,7 +157,7 @@ def test_a_port_that_keeps_the_host_reachable_is_refused(net: Network, members: 
     until(lambda: networks.listening([part.pid], part.pid) == [6379])
     try:
         with pytest.raises(
-            Refused, match="Port 6379 keeps this host or chaosboard reachable; it is never cut"
+            Refused, match="Port 6379 keeps this host or chaosboard reachable, so it gets no faults"
         ):
             inject(state, members, Partition(nodes=["n1"], ports=["6379"]))
     finally:
@@ -170,7 +170,7 @@ def test_a_link_proxy_and_a_driver_without_processes_refuse_ports_in_words() -> 
     assert drivers.why_not_supported(lonely.nodes[0], Partition().required()) == ""
     why = drivers.why_not_supported(lonely.nodes[0], Filter)
     assert why.startswith(
-        "Single ports of n1 are cut, and what is cut is answered, only by the kernel of its host"
+        "Can't block single ports of n1, or answer in its place: that needs firewall rules on its host"
     )
     document = {
         "name": "x",

@@ -156,8 +156,8 @@ def scene(name: str, state: Path) -> list[str]:
 
 def test_nodes_that_share_a_network_are_told_apart_by_their_ports_or_not_at_all(state: Path) -> None:
     shared = (
-        "n1 and its peers share the network of one host, at 127.0.0.1: what they send one another cannot be told apart."
-        " Give each a network namespace of its own, as the lab does."
+        "n1 and its peers share the network of one host, at 127.0.0.1."
+        " This fault needs a network for each node, as in containers."
     )
     assert scene("two", state) == [
         "cut from clients: one False, two True",
@@ -165,7 +165,7 @@ def test_nodes_that_share_a_network_are_told_apart_by_their_ports_or_not_at_all(
         f"rehearsed: {shared}",
         f"refused: {shared}",
         "answered: one ConnectionRefusedError, two yes",
-        "another's port: Nothing of n1 is at port 82, so nothing would be cut.",
+        "another's port: n1 does not listen on port 82, so nothing would be blocked.",
         "no record, no table",
     ]
 
@@ -179,14 +179,14 @@ def test_on_one_host_a_peer_is_cut_off_by_its_address_and_other_services_are_not
 
 
 def test_what_keeps_the_host_and_the_board_reachable_is_spared_and_refused(state: Path) -> None:
-    reachable = "keeps this host or chaosboard reachable; it is never cut."
+    reachable = "keeps this host or chaosboard reachable, so it gets no faults."
     assert scene("spared", state) == [
         "spared: [22, 6379]",
         "all is cut: False but True True",
         "ssh's port: Port 22 is used by PID, not by PID.",
         "the broker's port: Port 6379 is used by PID, not by PID.",
         "sshd: Can't target PID: it keeps this host reachable.",
-        "no port is known: n1 shares its network with others, and no port of it is known: all would be cut.",
+        "no port is known: n1 shares its network with others, and listens on no known port.",
         f"the name server: n1 is the name server of this host, which {reachable}",
         f"by port: Port 22 {reachable}",
         "foreign tables are as they were: True",

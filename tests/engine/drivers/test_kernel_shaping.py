@@ -54,9 +54,9 @@ def test_what_this_kernel_cannot_do_is_said(three: Target) -> None:
     name, _ = drivers.driver_for(three.nodes[0], Packets)
     assert name == "kernel"
     if why := Kernel().why_not_offered(Shaping):
-        assert "netem is missing in this kernel" in why
-        assert "link proxy" in why
-        assert "netem is missing" in drivers.why_not_supported(three.nodes[0], Shaping)
+        assert "can't change the packets" in why
+        assert "calls to it" in why
+        assert why in drivers.why_not_supported(three.nodes[0], Shaping)
 
 
 def test_a_node_is_narrowed_towards_its_peers_only_and_both_ways(

@@ -143,7 +143,7 @@ def test_a_single_port_is_cut_by_the_kernel_inside_the_lab(nodes: tuple[Node, ..
     until(lambda: reads(nodes[1]))  # after an election, if n1 was the leader
     healed = undo.heal(state, injected.id)
     assert healed
-    assert healed.text == "the kernel has no rule of it any more"
+    assert healed.text == "the firewall rules are removed"
     until(lambda: reads(nodes[0]))
 
 

@@ -217,8 +217,8 @@ def test_a_command_is_started_once_and_ended() -> None:
 @pytest.mark.parametrize(
     ("values", "part"),
     [
-        ({}, "says not which process"),
-        ({"pid": 7, "port": 80}, "in 2 ways"),
+        ({}, "Choose the process: enter its port"),
+        ({"pid": 7, "port": 80}, "Keep only one of port, pid"),
         ({"pid": "seven"}, "not a whole number"),
         ({"port": 99999}, "too large"),
         ({"pidfile": "x"}, "unknown parameter"),

@@ -144,5 +144,5 @@ def test_the_plan_names_what_is_impossible() -> None:
 
 def test_a_link_fault_needs_a_link() -> None:
     whole = read(WHOLE.replace("pause: {nodes: [n1]}", "partition: {nodes: [n1]}"))
-    with pytest.raises(BadInput, match="has no link that could be disturbed"):
+    with pytest.raises(BadInput, match="needs a proxy in front of the service"):
         plan.plan(whole, whole.targets[0])

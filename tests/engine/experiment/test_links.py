@@ -39,7 +39,7 @@ def test_what_clients_send_to_a_node_with_an_upstream_can_be_cut_by_the_link_pro
 def test_what_nothing_can_cut_says_why() -> None:
     by = carriers(THREE)
     assert by[CLIENTS, "n1"].by == "" != by[CLIENTS, "n1"].why
-    assert "upstream" in by[CLIENTS, "n1"].why
+    assert "proxy in front of the service" in by[CLIENTS, "n1"].why
     assert by["n1", "n2"].by == "" != by["n1", "n2"].why
 
 
@@ -73,9 +73,7 @@ def test_a_preview_says_what_cuts_each_link_or_why_nothing_does() -> None:
         "text": "clients ↔ n2",
     }
     [cut] = preview(Partition(nodes=["n2"], answer="reset"), THREE, None)[0]
-    assert cut.by.startswith(
-        "not possible: Single ports of n2 are cut, and what is cut is answered, only by the kernel"
-    )
+    assert cut.by.startswith("not possible: Can't block single ports of n2, or answer in its place")
 
 
 def test_the_dry_run_prints_the_links_one_by_one(tmp_path: Path) -> None:

@@ -138,7 +138,7 @@ def test_a_template_uses_the_first_faults_that_the_drivers_can_inject() -> None:
         ("clock-jumps", service("tcp"), [], "Checks of api only connect."),
         ("leader-fails", service("ceph-mon"), [], "Needs a workload to find lost writes"),
         ("database-crashes", replace(service("redis"), max_down=0.5), [], "would hit 2 of 2 nodes"),
-        ("slow-database", service("postgres", driver={"memory": {}}), [service(name="web")], "no link"),
+        ("slow-database", service("postgres", driver={"memory": {}}), [service(name="web")], "a proxy"),
     ],
 )
 def test_a_template_that_could_not_test_its_question_says_what_is_missing(

@@ -357,7 +357,7 @@ REFUSED: dict[str, Callable[[Store], Path]] = {
     "belongs to the host": lambda store: Path("/etc/ssl"),
     "holds chaosboard itself": lambda store: store.directory.parents[1],
     "no directory": lambda store: store.directory / "nothing",
-    "whole path": lambda store: Path("data"),
+    "not an absolute path": lambda store: Path("data"),
 }
 
 

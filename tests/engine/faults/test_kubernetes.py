@@ -387,9 +387,9 @@ def test_a_command_that_cannot_be_run_is_told(
 @pytest.mark.parametrize(
     ("values", "why"),
     [
-        ({"command": "true"}, "needs an undo command"),
+        ({"command": "true"}, "Enter an undo command"),
         ({"command": "", "needs_no_undo": True}, "Enter a command"),
-        ({"command": "a", "undo": "b", "needs_no_undo": True}, "leave one of them out"),
+        ({"command": "a", "undo": "b", "needs_no_undo": True}, "not both"),
         ({}, "is missing"),
     ],
 )

@@ -112,14 +112,14 @@ def test_on_a_link_blocked_answers_let_the_request_arrive(proxy: Proxy) -> None:
         assert api.outcome()["status"] == 200
 
 
-def test_without_root_and_link_the_refusal_names_the_ways(
+def test_without_root_and_link_the_refusal_offers_exec(
     state: Path,  # noqa: F811
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(networks, "why_not_change", lambda: "not root")
+    monkeypatch.setattr(networks, "refusal", lambda: Refused("Not root."))
     with (
         caller() as api,
-        pytest.raises(Refused, match=r"exec -- COMMAND`, or point it at a link: a node of db with"),
+        pytest.raises(Refused, match=r"Restart api1 with `.* exec --` in front of its command.$"),
     ):
         prepared(state, Target("api", (api.node,)), "api1", "latency", to="db (127.0.0.1:2)")
     assert undo.records(state) == []
@@ -171,5 +171,5 @@ def test_a_container_is_called_at_the_port_behind_the_published_one() -> None:
 
 
 def test_doctor_says_that_the_kernel_needs_root(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(networks, "why_not_change", lambda: "Run as root.")
+    monkeypatch.setattr(networks, "refusal", lambda: Refused("Run as root."))
     assert next(iter(doctor.outgoing().values())) == "Run as root."

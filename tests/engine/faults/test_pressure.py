@@ -234,7 +234,7 @@ def test_so_much_that_the_host_would_be_in_danger_is_refused(openers: list[Opene
     with pytest.raises(Refused, match="must remain"):
         prepared(state, openers[1].node, "memory", size=f"{int(room * 0.7)}B")
     undo.heal_all(state)
-    with pytest.raises(BadInput, match="both a size and a share"):
+    with pytest.raises(BadInput, match="either `size` or `share`"):
         build(REGISTRY.get("memory"), {"size": "1MiB", "share": "1%"})
 
 

@@ -272,7 +272,7 @@ def test_a_process_that_needs_more_memory_than_it_may_have_is_ended_by_the_kerne
 def test_a_limit_below_what_is_held_already_is_refused(process: Obedient, mark: str) -> None:
     process.tell("take 32")
     assert process.hear() == "done"
-    with pytest.raises(Refused, match="holds more memory than that already"):
+    with pytest.raises(Refused, match="already uses more memory"):
         process.driver.limit(process.driver.capture_limits(process.node), mark, None, 16 * MIB)
 
 
@@ -396,7 +396,15 @@ def test_a_read_only_mount_and_a_missing_right_are_told_in_words(mark: str) -> N
     at = next(m.at for m in hierarchies.mounted() if str(base).startswith(m.at))
     output = asked(["unshare", "-m", "sh", "-c", f'mount -o remount,bind,ro {at} && exec "$@"', "sh"], "")
     assert "mounted read-only" in output
-    assert "belongs to root and is not delegated" in asked([], "os.setresuid(65534, 65534, 65534)")
+    assert "need root" in asked([], "os.setresuid(65534, 65534, 65534)")
+
+
+@pytest.mark.systems
+def test_without_control_groups_the_reason_names_no_process() -> None:
+    hidden = ["unshare", "-m", "sh", "-c", 'mount -t tmpfs none /sys/fs/cgroup && exec "$@"', "sh"]
+    why = asked(hidden, "")
+    assert why.startswith("Can't limit CPU or memory")
+    assert "pid" not in why
 
 
 def asked(before: list[str], first: str) -> str:

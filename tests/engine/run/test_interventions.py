@@ -167,5 +167,5 @@ def test_a_fault_that_was_healed_is_not_made_longer(state: Path, paused: undo.Un
 
 
 def test_a_fault_that_carries_its_own_end_is_refused(state: Path) -> None:
-    assert "cannot be moved" in FAULTS.get("restart")().why_not_extend({})
+    assert "fixed at the injection" in FAULTS.get("restart")().why_not_extend({})
     assert FAULTS.get("latency")(delay=0.1).why_not_extend({}) == ""

@@ -31,7 +31,7 @@ def find(
     try:
         step = Step(kind=fault, fault=build(FAULTS.get(fault), parameters, fault), at=0.0, duration=0.0)
     except BadInput as error:
-        return Obstacle(error.problems[0].message)
+        return Obstacle(str(error.problems[0]))
     if (to := step.fault.destination) and to.is_service:
         step = replace(step, destination=next((s for s in (service, *others) if s.name == to.name), None))
     with _snapshot.taken():
