@@ -5,6 +5,7 @@ from collections.abc import Iterator
 import numpy as np
 
 from engine import samples, text
+from engine.clock import NS
 from engine.experiment import SteadyState
 from engine.journeys import recorded
 from engine.judge.readings import deciding
@@ -23,9 +24,9 @@ def causes(run: Recording) -> list[Cause]:
 
 
 def _first_failure(run: Recording, name: str) -> tuple[int, int] | None:
-    """Returns when the check was due that failed first in the longest outage, and when it failed.
+    """Returns when the check was due that failed first under the fault with the longest outage, and when it failed.
 
-    As for the time to detect, checks that began before the injection count only if no later one failed.
+    That is the check which ends the time to detect. Without such a fault, it is the first one of that outage.
     """
 
     def length(outage: Outage) -> int:
@@ -34,15 +35,20 @@ def _first_failure(run: Recording, name: str) -> tuple[int, int] | None:
     due, ended, good, _ = run.judged[name]
     if (outage := max(outages(run.judged[name]), key=length, default=None)) is None:
         return None
-    failed = np.flatnonzero(~good & (due >= outage.start_ns) & (due <= (outage.end_ns or run.end)))
-    met = (injected for injected, _ in run.windows if outage.start_ns < injected <= ended[failed[0]])
-    later = failed[due[failed] >= min(met, default=outage.start_ns)]
-    first = min(later if len(later) else failed, key=lambda i: int(ended[i]))
+    end, stable = outage.end_ns or run.end, int(run.experiment.recovery.stable * NS)
+    failed = np.flatnonzero(~good & (due <= end))
+    own = failed[due[failed] >= outage.start_ns]
+    behind = [
+        at for at, healed in run.windows if at <= ended[own[0]] and outage.start_ns < (healed or end) + stable
+    ]
+    candidates = failed if outage.end_ns else own  # what never recovered is named by the error that stayed
+    later = candidates[due[candidates] >= max(behind, default=outage.start_ns)]
+    first = min(later if len(later) else own, key=lambda i: int(ended[i]))
     return int(due[first]), int(ended[first])
 
 
 def of_journey(run: Recording, i: int) -> Cause | None:
-    """The request and the error of the first pass in its longest outage."""
+    """The request and the error of its first failed pass."""
     state = run.journeys[i]
     if (failure := _first_failure(run, state.name)) is None:
         return None
@@ -58,7 +64,6 @@ def of_journey(run: Recording, i: int) -> Cause | None:
 
 
 def _of_probe(run: Recording, i: int, state: SteadyState) -> Cause | None:
-    """The first error of its longest outage."""
     if (failure := _first_failure(run, state.name)) is None:
         return None
     due, ended = failure

@@ -8,13 +8,14 @@ def key_figures(result: Result) -> list[str]:
     """Returns no line for what was not measured."""
     lines = []
     if result.impact and (users := result.users):
+        hit = {(fault.service, node) for fault in result.faults for node in fault.nodes}
         lines += [
             f"Impact on users: {result.impact}",
             f"Recovery time: {users.recovery.in_words}",
             *(
-                f"Recovery time of {node.node or node.service}: {node.in_words}"
+                f"Recovery time of {node.node}: {node.in_words}"
                 for node in result.nodes
-                if node.broken
+                if node.broken and (node.service, node.node) in hit
             ),
             f"Failed requests: {text.share(users.failed_share)} ({users.failed:,} of {users.requests:,})",
         ]

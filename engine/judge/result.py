@@ -156,7 +156,7 @@ class Users(JsonObject):
 
 @dataclass(frozen=True)
 class Cause(JsonObject):
-    """The first error of a probe's longest outage, or of the workload's writes or reads."""
+    """A probe's first error under the fault with its longest outage, or that of the workload's writes or reads."""
 
     what: Annotated[str, "the probe with its request, or `writes` or `reads`"]
     at: Annotated[float, "when it failed; a timeout fails at its end"]

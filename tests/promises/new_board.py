@@ -10,7 +10,7 @@ import django
 from django.apps import apps
 from django.core.checks import run_checks
 from django.core.management import call_command
-from django.db import connection
+from django.db import connection, transaction
 from django.utils import timezone
 
 PAGES = (
@@ -41,7 +41,15 @@ def main(written: Any) -> dict[str, Any]:
     def api(path: str) -> Any:
         return script.get(f"/api/v1{path}").json()
 
+    files = Run(pk=1).directory
+    with transaction.atomic():  # as if the files of the run were gone
+        moved = files.rename(files.with_name("moved"))
+        estimated = api("/runs/1/result")
+        moved.rename(files)
+        transaction.set_rollback(True)
+
     found: dict[str, Any] = {
+        "estimated": estimated,
         "database": connection.vendor,
         "api": {path: api(path) for path in written["api"]},
     }

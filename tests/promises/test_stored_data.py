@@ -194,6 +194,9 @@ def test_the_state_of_a_release_opens_and_its_faults_roll_back(
         ("kill", "clean"),
         ("pause", "clean"),
     ]
+    first = found["api"]["/runs/1/result"]
+    assert first["impact"] == found["again"]["run"]["impact"] == found["estimated"]["impact"] != ""
+    assert (first["users"]["estimated"], found["estimated"]["users"]["estimated"]) == (False, True)
     # The files of the run and of the history give the same results again.
     before, again = written["/runs/1/result"], found["again"]["run"]
     assert before["operations"]["acknowledged"] > 0

@@ -36,19 +36,21 @@ def _with_users(run: Recording, result: Result, source: str, readings: Mapping[s
     # Early releases stored only the worst probe of each service, the first one without its name.
     known = result.probes or result.services or [result.recovery]
     named = (replace(own, probe=own.probe or next(iter(readings), "")) for own in known)
-    recoveries = [_with_end(own, result) for own in named if own.probe in readings]
+    recoveries = [_with_end(run, own) for own in named if own.probe in readings]
     if not recoveries or not result.started or not any(len(own.good) for own in readings.values()):
         return replace(result, faults=faults)
     impact, users = measured(run, source, readings, recoveries)
     return replace(result, faults=faults, impact=impact, users=users)
 
 
-def _with_end(recovery: Recovery, result: Result) -> Recovery:
+def _with_end(run: Recording, recovery: Recovery) -> Recovery:
     """Earlier releases did not store `recovered_at`. With one fault, it follows from the recovery time."""
     took = recovery.time_to_recover_from_injected
-    if recovery.recovered_at is not None or took is None or len(result.faults) != 1:
+    if recovery.recovered_at is not None or took is None or len(run.faults) != 1:
         return recovery
-    return replace(recovery, recovered_at=round(result.faults[0].injected_at + took + recovery.own_wait, 6))
+    end = run.first_injection + round(took * NS)
+    waited = sum(until - since for since, until in run.own_waits if since < end)
+    return replace(recovery, recovered_at=run.at(end + waited))
 
 
 def _summary(run: Recording) -> Json:

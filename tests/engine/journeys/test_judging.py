@@ -1,6 +1,7 @@
 """The verdict on journeys, from recordings that are written here. The health page answers throughout."""
 
 import json
+import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
@@ -112,7 +113,7 @@ def test_each_fault_has_its_figures(tmp_path: Path) -> None:
     ] == [("f0", "failed", 0.0, None, 2.01, True), ("f1", "slower", 1.0, 0.4, 0.0, True)]
     assert (
         str(result.causes[0])
-        == "Journey order (POST /orders) failed at 5.00 s, during pause: status 500: no cache"
+        == "Journey order (POST /orders) failed at 5.01 s, during pause: status 500: no cache"
     )
     assert result.evidence[3].measured == "1 probe and 1 journey in steady state"
     assert recording.load(tmp_path).passes_begun(S, 3 * S) == {"order": 20}
@@ -140,7 +141,7 @@ def test_limits_apply_to_each_journey(
 ) -> None:
     result = judged(tmp_path, passes, journey={"expect": own}, expect=expect)
     assert result.verdict == ("violated" if headline else "held")
-    assert result.headline.partition("; ")[2].startswith(headline)  # after what users met
+    assert re.sub(r"^(Users got|Requests took) [^;]+; ", "", result.headline).startswith(headline)
 
 
 WITHOUT, TWICE = [at for at in EVERY if at not in (6.0, 19.5)], [*EVERY, 6.0, 21.0]
