@@ -27,7 +27,7 @@ class Entry:
     level: str = ""
     quoted: bool = False
     trace_id: str = ""
-    peer: str = ""  # the service that threads waited for
+    brief: str = ""  # a shorter title
 
     @property
     def trace_link(self) -> str:
@@ -116,7 +116,7 @@ def _stacks(rows: list[Json]) -> Iterator[Entry]:
     for same in _grouped(new, lambda row: (row["service"], row["text"])):
         row = same[0]
         trace = _frames.read(row["text"], row.get("root") or "")
-        title = f"{row['count']:,} of {text.count(row['total'], 'thread')} of {row['node']} waited"
+        brief = title = f"{row['count']:,} of {text.count(row['total'], 'thread')} of {row['node']} waited"
         title += f" in {trace.call}" if trace and trace.call else ""
         title += f" for {row['peer']}" if row.get("peer") else ""
         others = _nodes(other for other in same if other["node"] != row["node"])
@@ -129,7 +129,7 @@ def _stacks(rows: list[Json]) -> Iterator[Entry]:
             row["text"],
             location,
             row.get("source_line") or "",
-            peer=row.get("peer") or "",
+            brief=brief,
         )
 
 

@@ -199,7 +199,8 @@ def _timeout_setting(run: Run, result: Result, excerpt: _evidence.Entry | None) 
     """How to set a timeout in the library in which threads waited while requests failed."""
     if not excerpt or excerpt.quoted or result.impact not in ("errors", "down"):
         return ""
-    called = Target.objects.filter(name=excerpt.peer).first() or run.target
+    others = [*(calls.to for calls in result.calls), *(fault.service for fault in result.faults)]
+    called = Target.objects.filter(name__in=others).first() or run.target
     found = library_advice("no-timeout", called.kind, [excerpt.whole])
     return f"In {found.library}: {found.fix}" if found else ""
 
@@ -274,7 +275,8 @@ def context(run: Run) -> dict[str, object]:
     tones = colors.tones(
         [result.target, *(s.service for s in result.services), *(c.to for c in result.calls)]
     )
-    shapes = (intervals, result.faults, end, back, probe_labels(result), result.unmeasured, marks)
+    labeled = [replace(fault, line=fault.summary or fault.line) for fault in result.faults]
+    shapes = (intervals, labeled, end, back, probe_labels(result), result.unmeasured, marks)
     draw = partial(charts, *shapes, tones=line_tones(result, tones), users=users)
     explanation = _page.explanation(result, summary, collected)
     comparable = next((row for row in before if row["availability"] is not None), None)
@@ -313,7 +315,7 @@ def context(run: Run) -> dict[str, object]:
             "end": end,
             "tones": tones,
             "users": users,
-            "faults": [fault.to_dict() for fault in result.faults],
+            "faults": [fault.to_dict() for fault in labeled],
             "events": shown,
             "logs": _evidence.log_marks(result),
             "back": back and asdict(back),

@@ -1,5 +1,5 @@
 // The page of an active run, drawn from its numbered events. When the run ends, the same address has its report.
-import { count, label, make, percent, seconds } from './format.js'
+import { count, make, percent, seconds } from './format.js'
 import { Orders } from './interventions.js'
 import { Lanes } from './operation-lanes.js'
 import { Ledger } from './run-state.js'
@@ -60,7 +60,7 @@ const isBehind = () => ledger.bands.length > 0 && !ledger.duringFaults.total
 function rollback({ id }) {
   const { line, from, planned, state } = ledger.faults.get(id)
   const until = from + (planned?.end - planned?.start)
-  return `${label(line)}: ${state === 'active' && until ? `active, and rolls back automatically at about ${Math.round(until)} s` : shown(state).toLowerCase()}.`
+  return `${line}: ${state === 'active' && until ? `rolls back automatically at about ${Math.round(until)} s` : shown(state).toLowerCase()}.`
 }
 
 function nextStep(active) {

@@ -39,14 +39,15 @@ export class Statuses {
     const names = (chosen) => chosen.map(({ name }) => name)
     const checks = probes.filter(({ kind }) => kind !== 'journey')
     const service = (name) => ({ kind: 'service', name, probes: names(checks.filter((probe) => (probe.service ?? target) === name)) })
+    const callers = new Set([target])
+    for (const name of callers) for (const other of watched) if (other.depends_on.includes(name)) callers.add(other.name)
     this.users = names(probes.filter(({ users }) => users))
     this.probes = new Map(probes.map(({ name }) => [name, new ProbeStatus()]))
     this.rows = [
       { kind: 'users', name: 'Users', probes: this.users },
-      ...names(watched.filter(({ called }) => !called)).reverse().map(service),
-      service(target),
+      ...[...callers].reverse().map(service),
       ...(nodes.length > 1 ? nodes : []).map((name) => ({ kind: 'node', name })),
-      ...names(watched.filter(({ called }) => called)).map(service),
+      ...names(watched).filter((name) => !callers.has(name)).map(service),
     ].map((row) => ({ ...row, spans: [] }))
   }
 

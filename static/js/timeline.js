@@ -5,6 +5,7 @@ import { seconds } from './format.js'
 import { latency } from './series.js'
 
 const WIDTH = 1000 // of a strip's viewBox
+const HEADROOM = 1.1 // a timeout of 5.01 s fits on a scale of 5 s
 const MAX_TICKS = 6
 const BARS = { up: [7, 16], partly: [6, 18], down: [4, 22] } // top and height: the status shows without color too
 const NOW = { up: 'up', partly: 'slow or partly up', down: 'down' }
@@ -82,11 +83,11 @@ export class Timeline {
   _latency(end, c) {
     const chart = this.root.querySelector('#users-latency')
     const points = latency(this.ledger.intervals, this.ledger.statuses.users, 'p99', 'failed_after')
-    const top = nice(Math.max(...points.y, 1))
+    const top = nice(Math.max(...points.y, 1) / HEADROOM)
     const axis = (range) => ({ range, visible: false, fixedrange: true })
     this.root.querySelector('.track-top').textContent = seconds(top / 1e3).replace(/\.0+/, '')
     Plotly.react(chart, [{ ...points, mode: 'lines', line: { color: c.ink, width: 1.5, shape: 'hv' }, hovertemplate: '%{y:.1f} ms at %{x:.1f} s<extra></extra>' }], {
-      margin: { l: 0, r: 0, t: 8, b: 2 }, paper_bgcolor: 'rgba(0,0,0,0)', plot_bgcolor: 'rgba(0,0,0,0)', xaxis: axis([0, end]), yaxis: axis([0, top]),
+      margin: { l: 0, r: 0, t: 1, b: 2 }, paper_bgcolor: 'rgba(0,0,0,0)', plot_bgcolor: 'rgba(0,0,0,0)', xaxis: axis([0, end]), yaxis: axis([0, top * HEADROOM]),
     }, CONFIG)
     chart.dataset.points = String(points.x.length)
   }

@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 
 from apps.reports._evidence import Entry, Evidence
+from apps.reports._page.callers import paths_to_callers
 from apps.reports.templatetags.evidence import why
 from engine import text
 from engine.json_object import Json
@@ -48,9 +49,7 @@ def explanation(result: Result, summary: Json, evidence: Evidence) -> Explanatio
 
 
 def _passed(result: Result) -> str:
-    if result.impact == "unaffected" and result.faults:
-        return "The fault took effect, and all limits were met"
-    if result.impact and result.faults:
+    if result.impact not in ("", "unaffected"):
         return "Users were affected, but the limits of this experiment allow that"
     return "All limits were met"
 
@@ -91,18 +90,10 @@ def _wrong_data(result: Result) -> str:
 
 
 def _callers(result: Result, summary: Json, fault: Fault) -> list[str]:
-    """The shortest path of dependencies from the service with the fault to the one that users call."""
-    watched = summary.get("watched", ())
-    calls = {service["name"]: service["depends_on"] for service in watched}
-    calls[result.target] = [service["name"] for service in watched if service.get("called")]
-    source = fault.service or result.target
-    paths = {source: [source] if any(row.fault == fault.id for row in result.calls) else []}
-    for name in (queue := [source]):
-        for caller in calls:
-            if name in calls[caller] and caller not in paths:
-                paths[caller] = [*paths[name], caller]
-                queue.append(caller)
-    return paths.get(result.user_recovery.service or result.target, [])
+    """The services between the fault and users. A fault on outgoing calls reaches its own service first."""
+    paths = paths_to_callers(fault.service or result.target, result.target, summary)
+    path = paths.get(result.user_recovery.service or result.target, [])
+    return path if any(row.fault == fault.id for row in result.calls) else path[1:]
 
 
 def _error(result: Result) -> Cause | None:

@@ -11,7 +11,6 @@ from engine.verdict import Judgement, Verdict
 
 NOT_MEASURED = "Not measured"
 AFTER_ROLLBACK = "users recover after rollback"
-MAX_NODES = 2  # whose own recovery the tile names, the slowest first
 
 
 class Tile(NamedTuple):
@@ -61,10 +60,10 @@ def _recovery(result: Result, last: str) -> Tile:
     limit = _limit(result, "users recover", AFTER_ROLLBACK, own)
     hit = {(fault.service, node) for fault in result.faults for node in fault.nodes}
     nodes = [node for node in result.nodes if node.broken and (node.service, node.node) in hit and node.node]
-    nodes.sort(key=severity, reverse=True)
+    slowest = max(nodes, key=severity, default=None)
     notes = [
         _line(_in_words(limit), last and f"last run: {text.uncapitalize(last)}"),
-        *(f"{node.node} {recovery_note(node)}" for node in nodes[:MAX_NODES]),
+        slowest and f"{slowest.node} {recovery_note(slowest)}",
     ]
     return Tile(recovery.in_words, _tone(limit, affected=recovery.broken), list(filter(None, notes)))
 

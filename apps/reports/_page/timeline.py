@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from apps import axis
 from apps.reports._page import statuses
+from apps.reports._page.callers import paths_to_callers
 from apps.reports._page.statuses import DOWN, PARTLY, UP, Span
 from apps.reports.traces import Point, step_path, thinned
 from engine import text
@@ -18,6 +19,7 @@ WIDTH = 1000  # of a strip's viewBox
 BARS = {UP: (7, 16), PARTLY: (6, 18), DOWN: (4, 22)}  # top and height: the status shows without color too
 WINDOW = (-20, 120)  # beyond the edges, so that only its sides show
 LINE_TOP, LINE_BOTTOM = 8, 74
+HEADROOM = 1.1  # a timeout of 5.01 s fits on a scale of 5 s
 MAX_TICKS = 6
 MOSTLY = 0.5  # share of the fault's time from which a strip is called slower
 
@@ -77,7 +79,7 @@ def timeline(result: Result, summary: Json, intervals: Sequence[Interval]) -> Ti
 
     users = result.users.probes if result.users else tuple(intervals[0]["probes"])
     points = _latency(intervals, users)
-    top = axis.nice(max([0.001, *(value or 0.0 for _, value in points)]))
+    top = axis.nice(max([0.001, *(value or 0.0 for _, value in points)]) / HEADROOM)
     recovered_at = result.user_recovery.recovered_at
     return Timeline(
         end=end,
@@ -94,10 +96,10 @@ def timeline(result: Result, summary: Json, intervals: Sequence[Interval]) -> Ti
 
 
 def _services(result: Result, summary: Json) -> list[str]:
-    """The callers of the target, the target as "", and what it calls."""
-    watched = summary.get("watched") or [{"name": own.service} for own in result.services if own.service]
-    callers = [service["name"] for service in reversed(watched) if not service.get("called")]
-    return [*callers, "", *(service["name"] for service in watched if service.get("called"))]
+    """The callers of the target with the most distant first, the target as "", and then the others."""
+    callers = list(paths_to_callers(result.target, result.target, summary))[:0:-1]
+    watched = [service["name"] for service in summary.get("watched", ())]
+    return list(dict.fromkeys([*callers, "", *watched, *(own.service for own in result.services)]))
 
 
 def _rows(

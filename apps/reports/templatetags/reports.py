@@ -9,10 +9,12 @@ from django.utils.safestring import SafeString
 from apps.reports import charts
 from apps.runs.models import Run
 from apps.targets import colors
+from engine.judge.result import first_sentence
 from engine.text import bound
 
 register = template.Library()
 register.filter("legend", charts.legend)
+register.filter("first_sentence", first_sentence)
 
 
 @register.filter

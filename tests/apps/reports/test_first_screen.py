@@ -1,0 +1,130 @@
+"""The figures, the cause and the timeline at the top of a report."""
+
+import re
+from dataclasses import replace
+
+import pytest
+from django.test import Client
+
+from apps.reports import contents, exports, services
+from apps.runs.models import Run
+from apps.targets import colors
+from engine.events import Event
+from engine.judge.result import Cause, Fault, Operations, Outage, Recovery, Result, Users
+from engine.verdict import Judgement, Verdict
+from tests.apps.reports.test_contents import _state, finished
+from tests.apps.reports.test_evidence import words
+from tests.support import factories, planted
+
+__all__ = ["_state"]
+pytestmark = pytest.mark.django_db
+
+# The kill was planned for 2 s and came at 4 s. Users were back at 12 s, of which chaosboard waited 2 s for a supervisor.
+OUTAGE = Recovery(
+    broken=True,
+    time_to_recover_from_injected=6.0,
+    own_wait=2.0,
+    recovered_at=12.0,
+    availability=0.6,
+    outages=(Outage(4.0, 12.0, 8.0, 0.1),),
+)
+USERS = replace(OUTAGE, service="nginx", probe="nginx")
+STRAY = Recovery("mail", "mail", availability=0.99, outages=(Outage(18.0, 18.1, 0.1, 0.1),))
+PROBES = (replace(OUTAGE, probe="orders"), replace(OUTAGE, service="shop", probe="shop"), USERS, STRAY)
+FAILED = Result(
+    Verdict.VIOLATED,
+    "Users got errors for 6.00 s when n1 was killed",
+    "finished",
+    faults=(Fault("f0", "kill", "kill n1", ("n1",), "clean", "", 4.0, 9.0, 10.0, 2.0, summary="n1 killed"),),
+    expectations=(Judgement("users recover", Verdict.VIOLATED, "Recovery took 6.00 s (limit 5 s)", "≤ 5 s"),),
+    causes=(Cause("PING", 4.0, "refused"), Cause("GET /", 4.1, "status 502", "nginx")),
+    probes=PROBES,
+    services=PROBES,
+    nodes=(replace(OUTAGE, node="n1", time_to_recover_from_injected=14.0),),
+    impact="down",
+    users=Users("entry", ("nginx",), USERS, 50, 49, p99=5.0, usual_p99=0.094, faults=("f0",)),
+)
+
+
+def stored(result: Result, experiment: object = None) -> Run:
+    calls = {"shop": ["orders", "mail"], "nginx": ["shop"], "mail": []}
+    watched = [{"name": name, "depends_on": called} for name, called in calls.items()]
+    events = [Event(1, 0.0, "run", {"nodes": ["n1", "n2"], "watched": watched, "probes": []})]
+    up = {"good": 1, "total": 1, "p50": 0.01, "p99": 0.01}
+    for t in range(20):
+        hit = {"good": 0, "total": 1, "p50": None, "p99": None, "failed_after": 5.01} if 4 <= t < 12 else up
+        probes = {"orders": hit, "shop": hit, "nginx": hit, "mail": up}
+        data = {"t": t, "width": 1.0, "probes": probes, "nodes": {"n1": hit, "n2": up}}
+        events.append(Event(t + 2, t, "interval", data))
+    return finished(experiment, result.to_dict(), events)
+
+
+def part(page: str, attribute: str, tag: str = "div") -> str:
+    return words(page.partition(attribute)[2].partition(">")[2].partition(f"</{tag}>")[0])
+
+
+def test_each_form_of_a_report_begins_with_the_same_figures_and_cause(admin_client: Client) -> None:
+    experiment = factories.experiment()
+    stored(replace(FAILED, users=Users("entry", ("nginx",), Recovery(availability=1.0))), experiment)
+    run = stored(FAILED, experiment)
+    shared = services.share(run, 1, "ada").get_absolute_url()
+    for address in (f"/runs/{run.pk}/", f"/runs/{run.pk}/report/html", shared):
+        page = admin_client.get(address).text
+        assert [part(page, f'data-figure="{key}"') for key in ("recovery", "failed", "latency", "lost")] == [
+            "Recovery time 6.00 s limit 5 s · last run: no outage n1 recovered in 14.0 s",
+            "Failed requests during the fault 98.0% 49 of 50 health checks",
+            "Latency, p99 during the fault 5.00 s usually 94.0 ms",
+            "Lost writes Not measured needs a Check data experiment",
+        ]
+        assert part(page, 'id="next-step"', "section").startswith(
+            "Why it failed Recovery took 6.00 s (limit 5 s). "
+            "Cause n1 killed → shop → nginx → users got errors First error: status 502 (GET /) Next step "
+        )
+        assert page.index('id="details"') < page.index("2.00 s later than planned")
+        assert "mail – No outagefailed checks outside the fault" in words(page)
+
+
+def test_the_timeline_has_a_strip_for_each_service_and_real_times() -> None:
+    timeline = contents.context(stored(FAILED))["timeline"]
+    assert [(strip.name, strip.note) for strip in timeline.strips] == [
+        *((name, "recovered in 6.00 s") for name in ("Users", "nginx", "shop", "orders")),
+        ("n1", "recovered in 14.0 s"),
+        ("n2", "no outage"),
+        ("mail", "no outage"),
+    ]
+    assert re.match(r"M200.0 \S+h300.0v", timeline.windows)  # 50 units are one second
+    assert re.match(r"M200.0 \S+h400.0v", timeline.strips[0].paths["down"])
+    assert timeline.recovered.startswith("M600.0 ")
+    assert timeline.top == "5 s"
+
+
+@pytest.mark.parametrize(
+    ("changes", "said"),
+    [
+        ({"verdict": Verdict.HELD}, "Why it passed Users were affected, but the limits"),
+        ({"verdict": Verdict.UNKNOWN, "ending": "aborted"}, "Aborted The run stopped early."),
+        (
+            {"verdict": Verdict.UNKNOWN, "expectations": (Judgement("in effect", Verdict.UNKNOWN, "Hit 0"),)},
+            "Missing evidence Hit 0.",
+        ),
+        (
+            {"started": False, "faults": (), "ending": "failed", "ending_reason": "n1 is down. Start it."},
+            "Not started No fault was injected. Start it.",
+        ),
+        ({"operations": Operations(acknowledged=9, lost=3)}, "were missing afterward Next step"),
+        (
+            {"measurements": planted.in_result("orders", "prices")["measurements"]},
+            "8 of 9 threads of n1 waited at prices.py:41",
+        ),
+    ],
+)
+def test_each_outcome_is_explained(changes: dict[str, object], said: str) -> None:
+    assert said in part(exports.as_html(stored(replace(FAILED, **changes))), 'id="next-step"', "section")
+
+
+def test_a_service_keeps_its_color_whatever_its_place_in_a_run() -> None:
+    experiment, shop = factories.experiment(), factories.target("shop")
+    for probes in (PROBES, PROBES[::-1]):
+        context = contents.context(stored(replace(FAILED, probes=probes), experiment))
+        on_paper = {trace.name: trace.kind for trace in context["charts"][1].traces}
+        assert on_paper["shop"] == context["report_data"]["tones"]["shop"] == colors.tone(shop.pk)
