@@ -199,6 +199,7 @@ export class ServiceMap {
   constructor(root, { onLink = null, onNode = null } = {}) {
     this.root = root
     this.data = { nodes: [] }
+    this.meshed = Boolean(onLink) // open links between nodes are drawn where they can be picked, or once a node has led
     this.cy = cytoscape({
       container: root, autoungrabify: true, boxSelectionEnabled: false, userZoomingEnabled: false, userPanningEnabled: false,
       autounselectify: true, styleEnabled: true,
@@ -239,6 +240,8 @@ export class ServiceMap {
       this.cy.elements().remove()
       this.cy.add([...callers(data), ...nodes, ...edges(data), ...above(data)])
       if (data.watched?.some(({ called }) => !called)) this.cy.edges('.whole.client').not('.shared').remove() // clients reach the target through others
+      this.meshed ||= data.nodes.some(({ leads }) => leads)
+      if (!this.meshed) this.cy.edges('.whole').not('.client, .way').remove()
       this.cy.add(behind(data))
     })
     this._place()
