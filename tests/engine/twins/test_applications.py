@@ -51,7 +51,14 @@ def trials(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
         yield started
 
 
-@pytest.mark.parametrize(("application", "weakness"), [(app, name) for app in PLAN for name in PLAN[app]])
+@pytest.mark.parametrize(
+    ("application", "weakness"),
+    [
+        pytest.param(app, name, marks=() if app == SHOP else pytest.mark.sweep)
+        for app in PLAN
+        for name in PLAN[app]
+    ],
+)
 def test_the_weak_twin_fails_with_the_marks_of_its_ledgers_and_the_sound_one_passes(
     application: str, weakness: str, trials: Trials
 ) -> None:
