@@ -1,6 +1,7 @@
 """`make pictures`: the pictures of the documentation, of the demo in Chromium."""
 
 import os
+import re
 import shutil
 import tempfile
 from collections.abc import Callable
@@ -55,8 +56,9 @@ def _take(board: Board, page: Page) -> None:
     page.goto(f"{board.url}/runs/{run['id']}/report/")
     expect(page.locator("#player")).to_be_visible()
     page.screenshot(path=IMAGES / "report.png")
-    page.goto(f"{board.url}/experiments/{run['experiment']}/edit/")
-    page.wait_for_load_state("networkidle")
+    page.goto(f"{board.url}/experiments/start/?action=slow")
+    page.get_by_role("radio", name=re.compile("^Calls from .*api.* to .*payments")).click()
+    expect(page.locator("#summary[data-ready]")).to_be_visible()
     page.screenshot(path=IMAGES / "experiment.png")
     page.goto(f"{board.url}/services/add/")
     expect(page.get_by_text("Looking for running services")).to_have_count(0)
