@@ -8,7 +8,7 @@ from django.http import HttpRequest, StreamingHttpResponse
 from django.views.decorators.http import require_GET
 
 from apps.accounts.visibility import as_this_request
-from apps.runs import filters, results
+from apps.runs import _results, filters
 from apps.runs.models import Run
 from apps.spreadsheet import download
 
@@ -42,7 +42,7 @@ def rows(runs: QuerySet[Run]) -> Iterator[Iterable[Any]]:
     while page := filters.page(
         runs.select_related("version__experiment", "target", "figures"), before, size=BATCH
     ):
-        results.complete(page.runs)
+        _results.complete(page.runs)
         for run in filters.with_tags(page.runs):
             yield row(run)
         if page.older is None:

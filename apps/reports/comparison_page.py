@@ -87,9 +87,10 @@ class Compared:
 
 def differences(base: Compared, other: Compared) -> list[Difference]:
     rows = [statistics.shares("Availability", base.share(None), other.share(None))]
-    rows += [
+    rows += [  # phases are measured for the slowest service, which need not be what users met
         statistics.shares(f"Availability {words}", base.share(part), other.share(part))
         for part, words in PARTS
+        if all(side.result.recovery.probe in ("", side.result.user_recovery.probe) for side in (base, other))
     ]
     rows += _latencies(base, other)
     recoveries = base.result.user_recovery, other.result.user_recovery

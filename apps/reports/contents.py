@@ -15,8 +15,8 @@ from apps.reports._calls import of_calling_journeys
 from apps.reports.charts import Moment, charts
 from apps.reports.recommendations import TRY_MORE, Advice, advice
 from apps.reports.spread import spread
+from apps.runs._results import complete
 from apps.runs.models import Run
-from apps.runs.results import complete
 from apps.targets import colors
 from apps.targets.models import Target
 from engine.assessment import library_advice

@@ -7,8 +7,8 @@ from apps.reports import figures
 from apps.reports.templatetags.evidence import evidence_rows
 from apps.reports.templatetags.figures import Judged, judged
 from apps.runs.models import Run
+from engine.judge._users import key_figures
 from engine.judge.journey_result import wrong_marks
-from engine.judge.key_figures import key_figures
 from engine.judge.result import Result, with_reason
 from engine.text import printable
 from engine.verdict import Verdict

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from apps.runs import results
+from apps.runs import _results
 from apps.runs.filters import number
 from apps.runs.models import Figures, Run
 from engine.errors import BadInput, Problem, Refused
@@ -38,7 +38,7 @@ def share_of(text: str) -> float:
 def baseline_of(text: str) -> Figures:
     """The figures of the run of that number. Raises Refused where there are none."""
     pk = number(text)
-    results.complete(Run.objects.filter(pk=pk, impact=None))
+    _results.complete(Run.objects.filter(pk=pk, impact=None))
     figures = Figures.objects.filter(run=pk).first()
     if figures is None:
         why = "has no results" if Run.objects.filter(pk=pk).exists() else "does not exist"
@@ -48,7 +48,7 @@ def baseline_of(text: str) -> Figures:
 
 def figures_of(run: Run) -> Figures:
     """Of a run that measured nothing, only the verdict."""
-    results.complete([run])
+    _results.complete([run])
     return Figures.objects.filter(run=run).first() or Figures(run=run, verdict=run.verdict or "unknown")
 
 

@@ -10,7 +10,7 @@ from django.shortcuts import get_object_or_404, redirect, render
 from django.urls import reverse
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
-from apps.runs import bulk_actions, filters, rejudge, results, retention
+from apps.runs import _results, bulk_actions, filters, rejudge, retention
 from apps.runs.models import Retention, Run
 from apps.runs.retention import Rules
 from engine.errors import BadInput, Problem, Refused
@@ -27,7 +27,7 @@ def index(request: HttpRequest) -> HttpResponse:
     page = filters.page(
         asked.rows().select_related("figures"), _number(request.GET, "before"), _number(request.GET, "after")
     )
-    results.complete(page.runs, results.MAX_DELAY)
+    _results.complete(page.runs, _results.MAX_DELAY)
     context = {
         "filter": asked,
         "page": page,

@@ -13,7 +13,7 @@ from apps.audit.log import record
 from apps.audit.models import Entry
 from apps.audit.origin import acting
 from apps.experiments import _fault_services
-from apps.runs import agents, approvals, injections, lost_hosts, metrics, results, transitions
+from apps.runs import _results, agents, approvals, injections, lost_hosts, metrics, transitions
 from apps.runs.execution import execute, reap, why_waiting
 from apps.runs.halt import halt, halted, reconcile, resume
 from apps.runs.injections import active_faults
@@ -204,4 +204,4 @@ def look_after() -> None:
     if answered and _database_answered:
         reap()
         lost_hosts.end_runs()
-        results.complete_newest()
+        _results.complete_newest()

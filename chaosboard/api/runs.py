@@ -9,7 +9,7 @@ from ninja import Field, Query, Router, Schema, Status
 from pydantic import create_model
 
 from apps.reports import contents
-from apps.runs import baseline, filters, results, services
+from apps.runs import _results, baseline, filters, services
 from apps.runs.models import Run
 from chaosboard.api.answers import body, request_schema, response_schema
 from engine.errors import BadInput, Problem, Refused
@@ -136,14 +136,14 @@ def _all() -> QuerySet[Run]:
 def index(request: HttpRequest, asked: Query[RunFilter], before: int | None = None, limit: Limit = 50) -> Any:
     wanted = {name: "yes" if value is True else value or "" for name, value in asked.model_dump().items()}
     page = filters.page(filters.Filter(**wanted).rows(), before, size=limit)
-    results.complete(page.runs)
+    _results.complete(page.runs)
     return {"runs": filters.with_tags(page.runs)}
 
 
 @router.get("/{int:pk}", response=RunSummary, summary="Get a run")
 def get(request: HttpRequest, pk: int) -> Any:
     (run,) = filters.with_tags([get_object_or_404(_all(), pk=pk)])
-    results.complete([run])
+    _results.complete([run])
     return run
 
 

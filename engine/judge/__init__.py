@@ -20,8 +20,6 @@ from engine.judge import (
     untested,
 )
 from engine.judge._measurements import measurements
-from engine.judge._users import slow_above as slow_above
-from engine.judge._users import user_probes as user_probes
 from engine.judge.causes import causes
 from engine.judge.consistency import checked
 from engine.judge.convergence import convergence, looks_of
@@ -88,7 +86,7 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
         run, Result(ending=ending, faults=faults, probes=tuple(probes), started=run.started(ending))
     )
     stated = [*_users.judged(run, met, unchecked=met.user_recovery.service in lacking), *stated]
-    main = next(state for state in states if state.name == (met.user_recovery.probe or figures.probe))
+    main = next(state for state in states if state.name == figures.probe)
     coverage = [*([measured(run.gaps, run.at(run.end))] if run.gaps else []), *lacking.values()]
     coverage += untested.not_scraped(run)
     expected = [

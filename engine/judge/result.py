@@ -142,6 +142,9 @@ class Users(JsonObject):
     p99: Annotated[float | None, "the highest of any fault and probe; a timeout counts as slow"] = None
     usual_p99: Annotated[float | None, "of the same probe before the first fault"] = None
     slowdown: Annotated[float | None, "slow requests took this many times as long; null unless slower"] = None
+    usual_p50: Annotated[float | None, "the median before the first fault, which `slowdown` multiplies"] = (
+        None
+    )
     slow_share: Annotated[float, "share of slow requests, from 0 to 1"] = 0.0
     faults: Annotated[tuple[str, ...], "ids of the faults behind the impact, the worst first"] = ()
     samples: Annotated[int, "number of passes or checks behind the availability"] = 0
@@ -187,7 +190,7 @@ class Cause(JsonObject):
 
 @dataclass(frozen=True)
 class PhaseFigures(JsonObject):
-    """What the probe of `users.recovery` measured before the first injection, until the last rollback, and after it."""
+    """What the probe of `recovery` measured before the first injection, until the last rollback, and after it."""
 
     phase: Annotated[str, "before, during or after"]
     samples: Annotated[int, "number of checks"]

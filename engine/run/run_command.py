@@ -15,9 +15,9 @@ from engine.errors import BadInput, EngineError, Problem
 from engine.events import Event
 from engine.experiment import Experiment, destinations, journeys, plan, sizes
 from engine.installation import FILES, INSTALLED
+from engine.judge._users import key_figures
 from engine.judge.effect import NOT_MEASURED
 from engine.judge.journey_result import marks_title, wrong_marks
-from engine.judge.key_figures import key_figures
 from engine.judge.result import Result, with_reason
 from engine.target import Target, why_too_many_nodes
 from engine.text import expectation, shown, verdict_line

@@ -6,7 +6,7 @@ from engine.events import ProbeSummary
 from engine.events import Run as RunSummary
 from engine.experiment import Experiment, SteadyState, journeys
 from engine.experiment.plan import Plan
-from engine.judge import user_probes
+from engine.judge._users import user_probes
 from engine.judge.recording import Instrument
 from engine.target import Node, Target
 

@@ -6,7 +6,7 @@ from statistics import median_high
 from typing import NamedTuple
 
 from engine.events import Interval
-from engine.judge import slow_above
+from engine.judge._users import slow_above
 
 UP, PARTLY, DOWN = "up", "partly", "down"
 MAX_USUAL = 200  # intervals from which the usual median is taken

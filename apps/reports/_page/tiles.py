@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from apps.reports._page.timeline import recovery_note, severity
 from engine import text
-from engine.judge import slow_above
+from engine.judge._users import slow_above
 from engine.judge.result import Result, Users
 from engine.verdict import Judgement, Verdict
 
@@ -85,7 +85,10 @@ def _latency(result: Result, users: Users) -> Tile:
         and users.p99 > slow_above(users.usual_p99)
     )
     tone = _tone(limit, affected=slow or users.slowdown is not None)
-    return Tile(text.seconds(users.p99), tone, [_line(usual, _in_words(limit))])
+    notes = [_line(usual, _in_words(limit))]
+    if result.impact == "slower" and users.slowdown and (median := users.usual_p50):  # the headline's factor
+        notes.append(f"typical: {text.seconds(users.slowdown * median)} instead of {text.seconds(median)}")
+    return Tile(text.seconds(users.p99), tone, notes)
 
 
 def _lost(result: Result) -> Tile:

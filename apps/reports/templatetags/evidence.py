@@ -40,7 +40,9 @@ def why(result: Result) -> Why | None:
         heading, reasons = "First errors", []
     reasons = list(dict.fromkeys(reasons))
     # The service of the headline first: its errors explain the verdict.
-    causes = sorted(result.causes, key=lambda cause: cause.service != result.recovery.service)[:MAX_CAUSES]
+    causes = sorted(result.causes, key=lambda cause: cause.service != result.user_recovery.service)[
+        :MAX_CAUSES
+    ]
     if not reasons and not causes:
         return None
     heading = heading if reasons or result.verdict is Verdict.VIOLATED else "First errors"

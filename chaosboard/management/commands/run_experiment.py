@@ -13,12 +13,12 @@ from apps.experiments.models import Experiment
 from apps.experiments.services import import_experiment
 from apps.reports.exports import as_junit
 from apps.runs import baseline, services
+from apps.runs._results import result_of
 from apps.runs.models import Figures, Run
-from apps.runs.results import result_of
 from chaosboard.management.verdicts import VerdictCommand
 from engine import document
 from engine.errors import EngineError
-from engine.judge.key_figures import key_figures
+from engine.judge._users import key_figures
 from engine.judge.result import with_reason
 from engine.text import shown, verdict_line
 from engine.verdict import Verdict

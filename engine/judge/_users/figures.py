@@ -12,6 +12,8 @@ from engine.judge.readings import Readings
 from engine.judge.recording import Recording
 from engine.judge.result import Fault, Recovery, Users
 
+SAME = 0.1  # share by which the two times may differ, since the first good answers after an outage are slow
+
 
 def measured(
     run: Recording, source: str, readings: Mapping[str, Readings], recoveries: Sequence[Recovery]
@@ -40,7 +42,7 @@ def measured(
         replace(recovery, time_to_recover_from_healed=longest),
         requests,
         failed,
-        round(sum(end - start - run.own_wait_in(start, end) for start, end in merged(with_errors)) / NS, 6),
+        _error_time(run, merged(with_errors), recovery),
         samples=len(run.without_own_waits(readings[recovery.probe]).good),
     )
     if not found:
@@ -53,9 +55,19 @@ def measured(
         p99=latency.p99,
         usual_p99=latency.usual_p99,
         slowdown=worst.slowdown,
+        usual_p50=worst.usual_p50,
         slow_share=worst.slow_share,
         faults=tuple(dict.fromkeys(fault for met, fault in found if met.impact in alike)),
     )
+
+
+def _error_time(run: Recording, errors: Sequence[Period], recovery: Recovery) -> float:
+    """Errors from the injection until the recovery last as long as the recovery time: one fact gets one figure."""
+    total = sum(end - start - run.own_wait_in(start, end) for start, end in errors) / NS
+    took = recovery.time_to_recover_from_injected
+    if took and len(errors) == 1 and abs(took - total) <= max(2 * (recovery.uncertainty or 0), SAME * took):
+        return took
+    return round(total, 6)
 
 
 def _period(run: Recording, fault: Fault, errors: Sequence[Period], stable: int) -> Period:

@@ -32,6 +32,7 @@ class Experience:
     impact: str
     p99: float | None
     usual_p99: float | None
+    usual_p50: float | None
     slowdown: float | None
     slow_share: float
 
@@ -54,7 +55,10 @@ def experience(before: Readings, readings: Readings, periods: Sequence[Period]) 
         impact = UNAFFECTED if slowdown is None else SLOWER
     waited = (met.completed - met.scheduled)[~met.good]
     timeouts = waited[waited > slow_above(_p99(usual) or 0.0) * NS]  # a quick failure is no answer
-    return Experience(impact, _p99(np.concatenate((answered, timeouts))), _p99(usual), slowdown, share)
+    median = round(float(np.median(usual)) / NS, 6) if len(usual) else None
+    return Experience(
+        impact, _p99(np.concatenate((answered, timeouts))), _p99(usual), median, slowdown, share
+    )
 
 
 def error_periods(readings: Readings, stable: int) -> list[Period]:

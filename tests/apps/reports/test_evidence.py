@@ -102,4 +102,4 @@ def test_a_shared_link_and_a_notification_quote_no_service(
     shown = words(Client().get(link).text)
     assert "n1 exited with status 1" in shown
     assert "Shared links don't include logs" in shown
-    assert Notice.objects.get().text == "orders: Run error: GET / fails: status 500"
+    assert Notice.objects.get().text == "Run error: GET / fails: status 500\nService: orders"

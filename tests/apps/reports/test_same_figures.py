@@ -17,7 +17,7 @@ from apps.accounts import teams
 from apps.accounts.models import Team
 from apps.accounts.roles import Role
 from apps.reports.services import share
-from apps.runs import rejudge, results
+from apps.runs import _results, rejudge
 from apps.runs.models import Event, Figures, Run
 from apps.targets.models import Target
 from chaosboard.management.commands.run_experiment import Command
@@ -111,7 +111,7 @@ def test_pages_api_and_terminal_agree(
         assert (float(row[key]) if row[key] else None) == users["recovery"][key]
 
     run.refresh_from_db()
-    _print_findings(results.result_of(run))
+    _print_findings(_results.result_of(run))
     with pytest.raises(SystemExit):
         Command(stdout=(command := io.StringIO()))._finish(run, None, worse=True)
     junit = admin_client.get(f"{api}/report/junit").getvalue().decode()
@@ -137,14 +137,26 @@ def test_the_pdf_begins_with_the_same_figures(name: str, tmp_path: Path, admin_c
 def test_the_tick_estimates_the_impact_of_a_run_without_files(name: str, tmp_path: Path) -> None:
     before = stored(name, tmp_path)
     shutil.rmtree(before.directory)
-    results.complete_newest()
+    _results.complete_newest()
     run = Run.objects.get()
     assert (run.verdict, run.impact, Figures.objects.get().recovery_in_words) == RUNS[name][:3]
     assert (run.headline, run.result["recovery"]) == (before.headline, before.result["recovery"])
     assert run.result["users"]["estimated"]
 
 
-def test_a_reader_of_another_team_gets_the_impact_without_names_and_stores_it_whole(tmp_path: Path) -> None:
+def test_the_site_with_the_files_replaces_the_estimate_of_another(tmp_path: Path) -> None:
+    files = stored("down", tmp_path).directory
+    away = files.rename(tmp_path / "away")
+    Run.objects.update(site="other")
+    assert _results.result_of(Run.objects.get()).users.estimated
+    away.rename(files)
+    Run.objects.update(site="")
+    _results.complete_newest()
+    assert not Run.objects.get(impact="down").result["users"]["estimated"]
+
+
+@pytest.mark.parametrize("path", ["/api/v1/runs/{}/result", "/runs/{}/report/", "shared"])
+def test_the_first_view_hides_services_of_other_teams_and_stores_the_whole(path: str, tmp_path: Path) -> None:
     run, client = stored("slower", tmp_path), Client()
     blue, red = Team.objects.create(name="blue"), Team.objects.create(name="red")
     Target.objects.update(team=blue)
@@ -153,7 +165,7 @@ def test_a_reader_of_another_team_gets_the_impact_without_names_and_stores_it_wh
     teams.set_role(user := factories.user("eva", None), Role.OWNER, blue)
     client.force_login(user, "django.contrib.auth.backends.ModelBackend")
 
-    answer = client.get(f"/api/v1/runs/{run.pk}/result")
-    assert answer.json()["impact"] == "slower"
+    answer = client.get(share(run, 1, "eva").get_absolute_url() if path == "shared" else path.format(run.pk))
+    assert re.search(r'impact(=|": ?)"slower"', answer.text)
     assert re.findall(".{30}(?:nginx|cache|products)", answer.text) == []
     assert Run.objects.get().result["faults"][0]["summary"] == "calls to cache delayed"

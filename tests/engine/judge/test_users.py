@@ -12,8 +12,8 @@ from apps.reports.recommendations import advice
 from engine.errors import BadInput
 from engine.experiment import Experiment
 from engine.json_object import Json
-from engine.judge import judge, user_probes
-from engine.judge.fault_words import fault_words
+from engine.judge import judge
+from engine.judge._users import fault_words, user_probes
 from engine.judge.headline import missed
 from engine.judge.result import Result
 from engine.samples import Status
@@ -133,6 +133,12 @@ def test_lost_writes_come_before_users_with_a_plain_proof_and_the_setting(tmp_pa
     proof = result.checks[0].stories[0].sentences
     assert proof[0] == "Write #0 of client 0 was acknowledged at 2.344 s before the start."
     assert "appendonly" in advice(result, "redis", (), nodes=("primary", "replica"))[0].code
+
+
+def test_errors_from_the_injection_on_last_as_long_as_the_recovery_time(tmp_path: Path) -> None:
+    result = recorded("down", tmp_path)
+    assert result.headline == "Users got errors for 13.4 s while cache was cut off"
+    assert result.user_recovery.in_words == "13.4 s"
 
 
 def test_an_aborted_run_has_its_impact_but_no_verdict(tmp_path: Path) -> None:

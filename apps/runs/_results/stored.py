@@ -47,11 +47,12 @@ def complete(runs: Iterable[Run], seconds: float = math.inf) -> None:
             if time.monotonic() > deadline:
                 break
             run = pending[row.pk]
-            run.result = _completed(row)
+            run.result = _completed(row)  # whole: `per_reader` converts it on each read
             run.impact = (run.result or {}).get("impact", "")
-            if run.impact or run.result != row.result:
-                _store(run)
-            else:
+            is_final = row.site in sites.here()  # else the site with its files replaces the estimate
+            if run.result != row.result or (run.impact and is_final):
+                _store(run, run.impact if is_final else None)
+            elif is_final:
                 unmeasured.append(run.pk)
         with suppress(DatabaseError), transaction.atomic():
             Run.objects.filter(pk__in=unmeasured, impact=None).update(impact="")
@@ -65,7 +66,10 @@ def complete_newest() -> None:
 
 def _completed(run: Run) -> Json | None:
     stored: Json | None = run.result
-    if not stored or "impact" in stored or not stored.get("phases_measured"):
+    if not stored or not stored.get("phases_measured"):
+        return stored
+    can_improve = (stored.get("users") or {}).get("estimated") and run.site in sites.here()
+    if "impact" in stored and not can_improve:
         return stored
     try:
         found = _measured(run, Result.from_dict(stored)).to_dict()
@@ -87,9 +91,9 @@ def _measured(run: Run, result: Result) -> Result:
     return _users.from_events(recording.Recording(run.directory, experiment, target, events), result)
 
 
-def _store(run: Run) -> None:
+def _store(run: Run, impact: str | None) -> None:
     """A new analysis in the meantime wins. After a database error, the next reader computes the figures again."""
     with suppress(DatabaseError), transaction.atomic():
-        if Run.objects.filter(pk=run.pk, impact=None).update(impact=run.impact, result=run.result):
+        if Run.objects.filter(pk=run.pk, impact=None).update(impact=impact, result=run.result):
             Figures.objects.filter(run=run.pk).update(**metrics.of_users(Result.from_dict(run.result or {})))
             run._state.fields_cache.pop("figures", None)  # a list has read the row along with the run

@@ -1,0 +1,5 @@
+"""The result of a stored run of any release."""
+
+from apps.runs._results.stored import MAX_DELAY, complete, complete_newest, result_of
+
+__all__ = ["MAX_DELAY", "complete", "complete_newest", "result_of"]
