@@ -26,32 +26,34 @@ _MANAGER = re.compile(r"https?://(?:[\w.-]+|\[[\da-fA-F:]+\]|(?=:))(?::(\d{1,5})
 class Connection:
     """How clients, probes and monitors reach the nodes of a service."""
 
-    tls: bool = param(False, help="speak TLS")
-    verify: bool = param(True, help="check the server's certificate")
-    ca: str = param("", help="file with the certificates to trust; the system's if empty")
-    certificate: str = param("", privilege="secret", help="file with the client's certificate")
-    certificate_key: str = param("", privilege="secret", help="file with its key; if empty, in the same file")
-    server_name: str = param("", help="name in the server's certificate; the node's host if empty")
-    user: str = param("", help="user to log in as")
-    password: str = param("", secret=True, help="its password; env:NAME or file:PATH to keep it elsewhere")
-    token: str = param("", secret=True, help="bearer token, in place of user and password")
-    database: str = param("", help="name or number of the database")
-    options: dict[str, str] = param({}, help="options of the kind's client, as in {sslmode: verify-ca}")
+    tls: bool = param(False, help="Connect with TLS.")
+    verify: bool = param(True, help="Verify the server's certificate.")
+    ca: str = param("", help="File with the certificates to trust. Default: those of the system.")
+    certificate: str = param("", privilege="secret", help="File with the client certificate.")
+    certificate_key: str = param(
+        "", privilege="secret", help="File with the client's key. Default: the certificate file."
+    )
+    server_name: str = param("", help="Name in the server's certificate. Default: the node's host.")
+    user: str = param("", help="User to log in as.")
+    password: str = param(
+        "", secret=True, help="The password, or env:NAME or file:PATH to keep it elsewhere."
+    )
+    token: str = param("", secret=True, help="Bearer token, in place of user and password.")
+    database: str = param("", help="Name or number of the database.")
+    options: dict[str, str] = param({}, help="Client options, as in {sslmode: verify-ca}.")
     sentinel: str = param(
-        "", help="where the nodes are Redis Sentinels: their name for the service, as in mymaster"
+        "", help="If the nodes are Redis Sentinels: their name for the service, as in mymaster."
     )
-    path: str = param("", help="HTTP path that answers when the service is well; / if empty")
-    port: int | None = param(None, help="port of HTTP checks; the node's if empty", least=1, most=65535)
-    status: list[str] = param([], unit="names", help="good HTTP statuses, as in 2xx, 401; any 2xx if empty")
-    contains: str = param("", help="text that a good HTTP response contains")
-    json: str = param("", help="JMESPath condition on a good response, as in status == 'UP'")
-    host: str = param("", help="HTTP Host header; the node's address if empty")
-    headers: dict[str, str] = param({}, help="more HTTP headers, as in {X-Tenant: a}")
-    http2: bool = param(False, help="speak HTTP/2 only")
-    statistics: str = param(
-        "", help="of a balancer: URL of HAProxy's statistics page, or path of its admin socket"
-    )
-    statistics_login: str = param("", secret=True, help="user:password of that page")
+    path: str = param("", help="Path of the health check. Default: /.")
+    port: int | None = param(None, help="Port of HTTP checks. Default: the node's port.", least=1, most=65535)
+    status: list[str] = param([], unit="names", help="Healthy HTTP statuses, as in 2xx, 401. Default: 2xx.")
+    contains: str = param("", help="Text that a healthy response contains.")
+    json: str = param("", help="JMESPath condition on a healthy response, as in status == 'UP'.")
+    host: str = param("", help="HTTP Host header. Default: the node's address.")
+    headers: dict[str, str] = param({}, help="More HTTP headers, as in {X-Tenant: a}.")
+    http2: bool = param(False, help="Use only HTTP/2.")
+    statistics: str = param("", help="URL of HAProxy's statistics page, or path of its admin socket.")
+    statistics_login: str = param("", secret=True, help="Login of the statistics page, as user:password.")
     redirects: bool = param(True, help="Follow HTTP redirects.")
     timeout: float | None = param(
         None, unit="duration", least=0.1, most=60, help="Longest wait for a check. Default: 2s, in runs 1s."
@@ -61,7 +63,7 @@ class Connection:
         unit="names",
         help="URLs of Patroni's API. Without a host, as in https://:8008, that of each node.",
     )
-    manager_login: str = param("", secret=True, help="user:password of that API")
+    manager_login: str = param("", secret=True, help="Login of Patroni's API, as user:password.")
     port_only: bool = param(False, help="Check only that the port is open, which needs no login.")
 
     def __post_init__(self) -> None:

@@ -11,7 +11,7 @@ from engine.faults._link import _LinkFault
 from engine.host import _snapshot
 from engine.json_object import Json
 from engine.parameters import build
-from engine.target import Target, blast_radius
+from engine.target import WORKER, Target, blast_radius
 
 
 @dataclass(frozen=True)
@@ -68,7 +68,8 @@ def _through_caller(obstacle: Obstacle, step: Step, service: Target, others: Seq
     except ValueError:  # it is on the traffic between nodes
         return obstacle
     offers = []
-    for caller in (other for other in others if service.name in other.depends_on):
+    callers = [other for other in others if service.name in other.depends_on]
+    for caller in [one for one in callers if one.kind != WORKER] or callers:  # no user waits for a worker
         if (found := _check(on_calls, caller, look=True)) is None:
             remedy = f"Choose the calls from {caller.name} to {service.name} instead."
             return Obstacle(obstacle.message, remedy, Fix("calls", service=caller.name, to=service.name))

@@ -7,6 +7,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -59,7 +60,8 @@ def test_a_service_without_callers_needs_root(
 def test_after_the_offered_command_the_calls_can_be_delayed(tmp_path: Path) -> None:
     db = service("db", *ports.choose(1))
     with shop(tmp_path) as caller:
-        fix = _obstacles.find("latency", {}, db, [caller]).fix
+        worker = replace(caller, name="mailer", kind="worker")
+        fix = _obstacles.find("latency", {}, db, [worker, caller]).fix
         assert (fix.kind, fix.service, fix.to) == ("exec", "shop", "db")
         assert _obstacles.find("latency", {"to": "db"}, caller, [db]).fix == fix
     with shop(tmp_path, fix.command) as caller:
