@@ -10,7 +10,8 @@ from engine.collectors._stacks.sampling import APPLICATIONS, Sample, Sampler
 from engine.errors import Refused
 from engine.json_object import Json
 
-DURING = (5.0, 8.0, 16.0, 24.0)  # seconds after the injection; gunicorn kills a stuck worker after 30
+# Seconds after the injection. Two samples fit into a fault of 10 s on a busy host; gunicorn kills a stuck worker after 30.
+DURING = (5.0, 6.5, 8.0, 16.0, 24.0)
 AFTER = (1.0, 3.0, 8.0)  # seconds after the rollback
 LAST_SAMPLE = 1.5  # seconds that the end of a run waits for all nodes together
 MAX_NODES = 5  # of one service
