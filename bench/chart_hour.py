@@ -243,8 +243,8 @@ def report(name: str, result: dict[str, float]) -> bool:
         f"a run page after {HOUR:,} intervals, ten a second, {name}: ours {result['frames']:.0f} frames a second with "
         f"{result['traces']:.0f} traces (slowest frame {result['slowest']:.0f} ms), memory {result['before']:.1f} -> "
         f"{result['after']:.1f} MB, at most {result['points']:.0f} points a trace, bound {FRAMES:.0f} "
-        f"frames; {result['loaded'] / 1e3:.0f} kB loaded, the hour drawn in {result['drawn']:.1f} s, {result['busy']:.0%} of a core "
-        f"(load {os.getloadavg()[0]:.1f}): {'held' if held else 'NOT held'}"
+        f"frames; {result['loaded'] / 1e3:.0f} kB loaded, the hour drawn in {result['drawn']:.1f} s, "
+        f"{result['busy']:.0%} of a core (load {os.getloadavg()[0]:.1f}): {'held' if held else 'NOT held'}"
     )
     return held
 

@@ -137,6 +137,7 @@ def report(name: str, cost: Load) -> list[str]:
 
 def peaks(page: Page, name: str) -> list[str]:
     """A message if the latency chart of the large run does not show all peaks."""
+    page.get_by_role("tab", name="Charts").click()
     page.wait_for_function("document.getElementById('chart-latency')?.data")
     drawn = page.evaluate(
         "document.getElementById('chart-latency').data.find((trace) => trace.name === 'p99').y.filter((y) => y >= 499).length"

@@ -21,7 +21,7 @@ from apps.reports.resilience import Trial
 from apps.runs.models import Figures, Run
 from apps.schedules import permitted
 from apps.schedules.models import Schedule
-from apps.targets.colors import tone
+from apps.targets._colors import tone
 from apps.targets.models import Target
 from engine.errors import EngineError
 from engine.experiment.plan import plan

@@ -3,7 +3,6 @@
 from dataclasses import asdict, replace
 from datetime import datetime
 from functools import cache, partial
-from operator import attrgetter
 from statistics import median
 from typing import Literal, TypedDict
 
@@ -17,7 +16,7 @@ from apps.reports.recommendations import TRY_MORE, Advice, advice
 from apps.reports.spread import spread
 from apps.runs._results import complete
 from apps.runs.models import Run
-from apps.targets import colors
+from apps.targets import _colors
 from apps.targets.models import Target
 from engine.assessment import library_advice
 from engine.errors import EngineError
@@ -32,7 +31,7 @@ from engine.judge.story import story_of
 from engine.text import group_by_text, join, shown
 
 SHOWN = ("interval", "fault", "leader", "phase", "run", "violation", "note", "extension", "fact", "verdict")
-NARROW = 330  # the width of a chart on a telephone
+_NARROW = 330  # the width of a chart on a telephone
 MAX_EARLIER = 20  # earlier runs
 
 
@@ -224,7 +223,7 @@ def steady_again(result: Result) -> Moment | None:
     )
 
 
-def line_tones(result: Result, tones: dict[str, str]) -> dict[str, str]:
+def _line_tones(result: Result, tones: dict[str, str]) -> dict[str, str]:
     """The color of each line in the charts, by its name. `tones` are those of the services."""
     labels = probe_labels(result)
     lines = {f"to {service}": tone for service, tone in tones.items()}
@@ -262,22 +261,21 @@ def planned(run: Run) -> Json:
 
 def context(run: Run) -> dict[str, object]:
     """All that the page and every file of it show."""
-    prefetch_related_objects([run], "injections", "report_notes")
+    prefetch_related_objects([run], "report_notes")
     result, before, shown = report(run), earlier(run), events(run)
     measured = [event for event in shown if event["kind"] == "interval"]
     intervals = list(of_calling_journeys((event["data"] for event in measured), result))
     for event, interval in zip(measured, intervals, strict=True):
         event["data"] = interval
     back, marks, entry = steady_again(result), journeys.marks(result), entry_of(run, result)
-    summary = planned(run)
+    summary = next((event["data"] for event in shown if event["kind"] == "run"), {})
     collected, timeline = _evidence.evidence(result), _page.timeline(result, summary, intervals)
     end, users = timeline.end if timeline else 0.0, result.users.probes if result.users else ()
-    tones = colors.tones(
-        [result.target, *(s.service for s in result.services), *(c.to for c in result.calls)]
-    )
+    others = {*(own.service for own in result.services), *(calls.to for calls in result.calls)}
+    tones = _colors.tones(others) | {result.target: _colors.tone(run.target_id)}
     labeled = [replace(fault, line=fault.summary or fault.line) for fault in result.faults]
     shapes = (intervals, labeled, end, back, probe_labels(result), result.unmeasured, marks)
-    draw = partial(charts, *shapes, tones=line_tones(result, tones), users=users)
+    draw = partial(charts, *shapes, tones=_line_tones(result, tones), users=users)
     explanation = _page.explanation(result, summary, collected)
     comparable = next((row for row in before if row["availability"] is not None), None)
     return {
@@ -286,7 +284,7 @@ def context(run: Run) -> dict[str, object]:
         "timeout_setting": _timeout_setting(run, result, explanation.excerpt),
         "timeline": timeline,
         "charts": draw(),
-        "narrow_charts": cache(partial(draw, width=NARROW)),  # drawn only if the template asks
+        "narrow_charts": cache(partial(draw, width=_NARROW)),  # drawn only if the template asks
         "data_checks": [
             *(check for check in result.checks if check.counted),
             *(effect for journey in result.journeys for effect in journey.effects),
@@ -305,7 +303,6 @@ def context(run: Run) -> dict[str, object]:
         "advice": next_steps(run, result, entry),
         "collected": collected,
         "entry": entry,
-        "injections": sorted(run.injections.all(), key=attrgetter("step", "node")),
         "notes": [note for note in run.report_notes.all() if note.kind == "decision"],
         "told_plan": summary,
         "said": by_people(shown),

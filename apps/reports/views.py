@@ -31,15 +31,17 @@ ONLY_ITSELF = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; fon
 @require_GET
 def run_page(request: HttpRequest, pk: int) -> HttpResponse:
     """The live page of an active run, and its report after that."""
-    is_done = Run.objects.filter(pk=pk, state=Run.State.DONE).exists()
-    return report(request, pk) if is_done else live_page(request, pk)
+    run = get_object_or_404(ALL, pk=pk)
+    return _report(request, run) if run.done else live_page(request, pk)
 
 
 @require_GET
 def report(request: HttpRequest, pk: int) -> HttpResponse:
     run = get_object_or_404(ALL, pk=pk)
-    if not run.done:
-        return redirect(run)
+    return _report(request, run) if run.done else redirect(run)
+
+
+def _report(request: HttpRequest, run: Run) -> HttpResponse:
     return render(request, "reports/report.html", {**contents.context(run), **_people(request, run)})
 
 

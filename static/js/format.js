@@ -39,6 +39,9 @@ export function label(name) {
   return text.charAt(0).toUpperCase() + text.slice(1)
 }
 
+/** `500ms`, as an experiment has it, becomes `500 ms`. */
+export const spaced = (text) => text.replace(/(?<= [\d.]+)(ms|s)\b/g, ' $1')
+
 export function ago(date) {
   const passed = (Date.now() - date) / 1000
   if (passed < 0) return clockTime(date)

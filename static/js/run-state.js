@@ -77,6 +77,7 @@ export class Ledger {
     }
     if (data.state === 'injecting' || data.state === 'active') fault.from = at // as in the report
     else if (data.state !== 'planned') fault.from ??= at
+    if (data.state === 'healing') fault.rollback ??= at
     if (data.state === 'clean' || data.state === 'unverified') fault.to ??= at
   }
 
@@ -156,7 +157,7 @@ export class Ledger {
   get bands() {
     return [...this.faults.values()]
       .filter((fault) => fault.from !== null)
-      .map((fault) => ({ from: fault.from, to: fault.to ?? this.at, open: fault.to === null, line: fault.line, id: fault.id }))
+      .map((fault) => ({ from: fault.from, to: fault.to ?? this.at, rollback: fault.state === 'stuck' ? undefined : fault.rollback, open: fault.to === null, line: fault.line, id: fault.id }))
   }
 
   /** The leader according to most of the reachable nodes. */

@@ -36,7 +36,7 @@ export class RunView {
   update() {
     this._showMoment()
     this.player.say()
-    if (this.ledger.run) this.charts.request()
+    if (this.ledger.run || this.ledger.over) this.charts.request()
     document.body.dataset.lastEvent = String(this.ledger.last)
   }
 

@@ -1,5 +1,5 @@
 // The page of an active run, drawn from its numbered events. When the run ends, the same address has its report.
-import { count, make, percent, seconds } from './format.js'
+import { count, make, percent, seconds, spaced } from './format.js'
 import { Orders } from './interventions.js'
 import { Lanes } from './operation-lanes.js'
 import { Ledger } from './run-state.js'
@@ -9,7 +9,8 @@ import { Timeline } from './timeline.js'
 import { pill, shown } from './words.js'
 
 const RETRY = 2000 // ms
-const USERS = { up: 'Requests succeed', partly: 'Requests are slow or partly failing', down: 'Users are getting errors' }
+const RECENT = 5 // intervals
+const USERS = { up: 'Requests succeed', slow: 'Requests are slower than usual', partly: 'Some requests fail', down: 'Users are getting errors' }
 const PHASES = { preflight: 'Checking the nodes', baseline: 'Measuring normal behavior', judging: 'Writing the report', done: 'Writing the report' }
 
 const byId = (id) => document.getElementById(id)
@@ -42,7 +43,12 @@ function say(element, text) {
   if (element.textContent !== text) element.textContent = text
 }
 
-const usersNow = () => ledger.statuses.rows[0].spans.at(-1)?.[0]
+function usersNow() {
+  const { statuses: { rows, users }, intervals } = ledger
+  const status = rows[0].spans.at(-1)?.[0]
+  const hasFailures = ({ probes }) => users.some((name) => probes[name]?.failed_after !== undefined)
+  return status === 'partly' && !intervals.slice(-RECENT).some(hasFailures) ? 'slow' : status
+}
 
 function showHead() {
   const active = ledger.bands.filter(({ open }) => open)
@@ -50,7 +56,7 @@ function showHead() {
   if (byId('phase').textContent !== state.textContent) byId('phase').replaceChildren(state)
   say(document.querySelector('h1'), PHASES[ledger.phase] ?? (isBehind() ? 'Waiting for responses' : USERS[usersNow()]) ?? page.run.name)
   say(byId('watching'), socket?.watching > 1 ? ` · ${socket.watching} watching` : '')
-  say(byId('waiting'), nextStep(active))
+  say(byId('waiting'), spaced(nextStep(active)))
   for (const step of document.querySelectorAll('[data-phase]')) step.ariaCurrent = step.dataset.phase === ledger.phase ? 'step' : null
 }
 
@@ -81,6 +87,7 @@ function tile(name, value, note, tone = '') {
 function showFigures() {
   const { good, total, slowest } = ledger.duringFaults
   if (total) tile('failed', percent((total - good) / total), `${count(total - good)} of ${count(total)} so far`, good < total ? 'bad' : 'ok')
+  if (!ledger.run.workload) tile('lost', 'Not measured', 'no test data written', 'unknown')
   if (slowest) tile('latency', seconds(slowest), 'the highest so far')
   if (total) tile('recovery', '–', usersNow() === 'down' ? 'not recovered yet' : 'known when the run ends')
 }

@@ -1,13 +1,14 @@
 // The timeline of an active run. It fills the markup of reports/_timeline.html, which the server fills for a report.
 /* global Plotly */
 import { CONFIG } from './charts.js'
-import { seconds } from './format.js'
+import { seconds, spaced } from './format.js'
 import { latency } from './series.js'
 
 const WIDTH = 1000 // of a strip's viewBox
 const HEADROOM = 1.1 // a timeout of 5.01 s fits on a scale of 5 s
 const MAX_TICKS = 6
 const BARS = { up: [7, 16], partly: [6, 18], down: [4, 22] } // top and height: the status shows without color too
+const WINDOW = [-20, 120] // beyond the edges, so that only its sides show
 const NOW = { up: 'up', partly: 'slow or partly up', down: 'down' }
 
 /** The smallest of 1, 2 or 5 times a power of ten that is at least `least`. */
@@ -27,8 +28,10 @@ export class Timeline {
     const { bands, statuses } = this.ledger
     this.root.hidden = false
     for (const row of statuses.rows) this._strip(row, box)
-    const windows = bands.map(({ from, to }) => box(from, to, [-20, 120])).join('')
+    const windows = bands.map(({ from, to, rollback = to }) => box(from, rollback, WINDOW)).join('')
+    const rollbacks = bands.map(({ to, rollback }) => (rollback ? box(rollback, to, WINDOW) : '')).join('')
     for (const path of this.root.querySelectorAll('.window')) set(path, 'd', windows)
+    for (const path of this.root.querySelectorAll('.rolling-back')) set(path, 'd', rollbacks)
     for (const band of bands) this._label(band, end)
     if (end !== this.end) this._ticks(end)
     this.end = end
@@ -63,7 +66,7 @@ export class Timeline {
     const { id: first, element } = this.labels.get(step)
     if (id !== first) return
     set(element.firstElementChild, 'width', `${(from / end) * 100}%`)
-    element.lastElementChild.textContent = line
+    element.lastElementChild.textContent = spaced(line)
   }
 
   _ticks(end) {

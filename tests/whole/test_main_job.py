@@ -107,9 +107,7 @@ def test_the_main_job(board: Board, server: Server, page: Page, tmp_path: Path) 
     until(lambda: last_event(page) > before)
     (tmp_path / "closed").unlink()
 
-    expect(page.locator("#verdict")).to_contain_text(
-        re.compile(r"Users got errors for \d")
-    )  # without a click
+    expect(page.locator("#verdict")).to_contain_text(re.compile(r"Users got errors for \d"))
     page.evaluate("scrollTo(0, 0)")
     expect(page.locator("#next-step")).to_contain_text("bakery killed")
     expect(page.locator("#basis .pill.ok")).to_have_count(5)

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from apps.reports._evidence import Entry, Evidence
 from apps.reports._page.callers import paths_to_callers
 from apps.reports.templatetags.evidence import why
+from apps.runs._logs import rows_of
 from engine import text
 from engine.json_object import Json
 from engine.judge.headline import details
@@ -64,7 +65,10 @@ def _chain(result: Result, summary: Json) -> list[str]:
     leaders = [change.to for change in result.leader_changes if change.to and change.to != change.from_]
     failover = [f"{leader} took over" for leader in leaders[-1:]]
     if wrong := _wrong_data(result):
-        return [*chain, *failover, wrong]
+        exits = rows_of(result.measurements, "exits")
+        restarted = {row["node"] for row in exits if row.get("back_at") and not row.get("worker")} - {""}
+        restart = [f"{text.join(sorted(restarted))} restarted"] if restarted else []
+        return [*chain, *(failover or restart), wrong]
     if result.impact not in ("", "unaffected"):
         how = "users waited longer" if result.impact == "slower" else "users got errors"
         return [*chain, *_callers(result, summary, (blamed or result.faults)[0]), how]
@@ -82,7 +86,7 @@ def _wrong_data(result: Result) -> str:
     if result.verdict is not Verdict.VIOLATED:
         return ""
     if result.operations and result.operations.lost:
-        return "writes that had been acknowledged were missing afterward"
+        return f"{result.target} no longer had writes that it had acknowledged"
     if any(check.counted and check.verdict is Verdict.VIOLATED for check in result.checks):
         return "clients read inconsistent data"
     effects = (effect for journey in result.journeys for effect in journey.effects)

@@ -14,7 +14,7 @@ AFTER_ROLLBACK = "users recover after rollback"
 
 
 class Tile(NamedTuple):
-    """`tone` is ok, warn, bad or unknown. Each of `notes` is a line."""
+    """`tone` is ok, warn, bad, plain or unknown. Each of `notes` is a line."""
 
     value: str
     tone: str
@@ -37,6 +37,13 @@ def _limit(result: Result, *names: str) -> Judgement | None:
     return min(found, key=lambda judgement: judgement.verdict is not Verdict.VIOLATED, default=None)
 
 
+def _of_users(result: Result, name: str) -> str:
+    """The name of a limit of the journey or service that stands for users."""
+    recovery = result.user_recovery
+    subject = recovery.probe if recovery.journey else recovery.service
+    return f"{subject}: {name}" if subject else name
+
+
 def _tone(limit: Judgement | None, *, affected: bool) -> str:
     return "bad" if limit and limit.verdict is Verdict.VIOLATED else "warn" if affected else "ok"
 
@@ -55,9 +62,7 @@ def _recovery(result: Result, last: str) -> Tile:
     recovery = result.user_recovery
     if not result.started or recovery.availability is None:
         return Tile(NOT_MEASURED, "unknown", ["the run ended too early: run it again"])
-    subject = recovery.probe if recovery.journey else recovery.service
-    own = f"{subject}: recovers" if subject else "recovers"
-    limit = _limit(result, "users recover", AFTER_ROLLBACK, own)
+    limit = _limit(result, "users recover", AFTER_ROLLBACK, _of_users(result, "recovers"))
     hit = {(fault.service, node) for fault in result.faults for node in fault.nodes}
     nodes = [node for node in result.nodes if node.broken and (node.service, node.node) in hit and node.node]
     slowest = max(nodes, key=severity, default=None)
@@ -69,7 +74,8 @@ def _recovery(result: Result, last: str) -> Tile:
 
 
 def _failed(result: Result, users: Users) -> Tile:
-    tone = "ok" if not users.failed else "bad" if result.verdict is Verdict.VIOLATED else "warn"
+    own = (_of_users(result, name) for name in ("recovers", "availability", "availability during faults"))
+    tone = _tone(_limit(result, "impact", "users recover", *own), affected=True) if users.failed else "ok"
     counted = "requests" if users.source == "journeys" else "health checks"
     return Tile(text.share(users.failed_share), tone, [f"{users.failed:,} of {users.requests:,} {counted}"])
 
@@ -88,6 +94,9 @@ def _latency(result: Result, users: Users) -> Tile:
     notes = [_line(usual, _in_words(limit))]
     if result.impact == "slower" and users.slowdown and (median := users.usual_p50):  # the headline's factor
         notes.append(f"typical: {text.seconds(users.slowdown * median)} instead of {text.seconds(median)}")
+    if tone == "ok" and result.impact == "down":
+        tone = "plain"
+        notes.append(f"of {text.count(users.requests - users.failed, 'successful request')}")
     return Tile(text.seconds(users.p99), tone, notes)
 
 
@@ -102,5 +111,4 @@ def _lost(result: Result) -> Tile:
             notes.append(f"{duplicated:,} duplicated")
         failed = worst.lost and result.verdict is Verdict.VIOLATED
         return Tile(f"{worst.lost:,}", "bad" if failed else "warn" if worst.lost else "ok", notes)
-    how = "see the Data tab" if operations else "needs a Check data experiment"
-    return Tile(NOT_MEASURED, "unknown", [how])
+    return Tile(NOT_MEASURED, "unknown", ["see the Data tab"] if operations else [])

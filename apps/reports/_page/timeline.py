@@ -45,12 +45,13 @@ class Label(NamedTuple):
 
 @dataclass(frozen=True)
 class Timeline:
-    """`windows`, `latency` and `recovered` are paths. `end` is in seconds."""
+    """`windows`, `rollbacks`, `latency` and `recovered` are paths. `end` is in seconds."""
 
     end: float
     strips: list[Strip]
     labels: list[Label]
     windows: str
+    rollbacks: str
     recovered: str
     latency: str
     top: str
@@ -85,7 +86,10 @@ def timeline(result: Result, summary: Json, intervals: Sequence[Interval]) -> Ti
         end=end,
         strips=[strip(row) for row in _rows(result, summary, intervals, users) if row.spans],
         labels=list(_labels(result.faults, end)),
-        windows="".join(box(fault.injected_at, fault.healed_at or end, *WINDOW) for fault in result.faults),
+        windows="".join(box(fault.injected_at, _ended(fault) or end, *WINDOW) for fault in result.faults),
+        rollbacks="".join(
+            box(f.healing_at, f.healed_at or end, *WINDOW) for f in result.faults if f.healing_at
+        ),
         recovered="" if recovered_at is None else f"M{x(recovered_at)} 0v30",
         latency=step_path(
             points, x, lambda p99: round(LINE_BOTTOM - p99 / top * (LINE_BOTTOM - LINE_TOP), 1)
@@ -93,6 +97,11 @@ def timeline(result: Result, summary: Json, intervals: Sequence[Interval]) -> Ti
         top=f"{top:g} s" if top > 0.9 else f"{top * 1e3:g} ms",
         ticks=list(_ticks(end)),
     )
+
+
+def _ended(fault: Fault) -> float | None:
+    """When its rollback began. None where that rollback failed."""
+    return fault.healed_at and (fault.healing_at or fault.healed_at)
 
 
 def _services(result: Result, summary: Json) -> list[str]:
@@ -145,7 +154,7 @@ def _note(row: Row, result: Result) -> str:
         return text.shown(result.impact).lower()
     if any(_share_not_up(row.spans, fault) >= MOSTLY for fault in result.faults):
         return "failed checks" if any(span.status == DOWN for span in row.spans) else "slower"
-    return "no outage"
+    return "checks stayed up" if result.impact in ("errors", "down") else "no outage"
 
 
 def _share_not_up(spans: Sequence[Span], fault: Fault) -> float:
@@ -169,7 +178,7 @@ def _labels(faults: Sequence[Fault], end: float) -> Iterator[Label]:
     for fault in faults:
         steps.setdefault(fault.id.partition(".")[0], []).append(fault)
     for first, *others in steps.values():
-        lasted = text.seconds(first.healed_at - first.injected_at) if first.healed_at else "not rolled back"
+        lasted = text.seconds(ended - first.injected_at) if (ended := _ended(first)) else "not rolled back"
         how_long = f"{len(others) + 1} times" if others else lasted
         yield Label(axis.percent(first.injected_at / end * 100), f"{first.summary or first.line}, {how_long}")
 

@@ -9,7 +9,7 @@ from apps.reports.templatetags.figures import Judged, by_service, judged
 from engine import text
 from engine.judge._users import LIMITS as USER_LIMITS
 from engine.judge.call_result import CallsOfJourney, CallsUnderFault
-from engine.judge.headline import missed
+from engine.judge.headline import CHECKED, missed, only_lost
 from engine.judge.result import Cause, Result
 from engine.verdict import Judgement, Verdict
 
@@ -52,8 +52,16 @@ def why(result: Result) -> Why | None:
 
 def _with_limit(judgement: Judgement) -> str:
     """The other limits are in the headlines of their judgements already."""
-    limit = f" (limit: {judgement.expected})" if judgement.name == "impact" else ""
+    limit = (
+        f" (limit: {text.bound(judgement.expected)})" if judgement.name in ("impact", "lost writes") else ""
+    )
     return (judgement.headline or text.expectation(judgement.name)) + limit
+
+
+@register.filter
+def row_title(row: Judged) -> str:
+    """A checker is named by what it checks: `set` is `Data check: lost writes`."""
+    return f"Data check: {CHECKED[row.name].lower()}" if row.name in CHECKED else row.label
 
 
 @register.filter
@@ -86,9 +94,9 @@ def folded(result: Result) -> Folded:
     def is_open(row: Judged) -> bool:
         return row.verdict not in PASSED and (row.counted or row.verdict != Verdict.UNKNOWN)
 
-    groups = [
-        (name, [row for row in rows if row.name not in USER_LIMITS]) for name, rows in by_service(result)
-    ]
+    counts_lost = any(judgement.name == "lost writes" for judgement in result.expectations)
+    left_out = {*USER_LIMITS, *(check.name for check in result.checks if counts_lost and only_lost(check))}
+    groups = [(name, [row for row in rows if row.name not in left_out]) for name, rows in by_service(result)]
     if of_users := [row for row in judged(result) if row.name in USER_LIMITS]:
         groups = [("Users", of_users), *((name or result.target, rows) for name, rows in groups)]
     shown, hidden = (

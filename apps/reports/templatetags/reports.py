@@ -8,7 +8,7 @@ from django.utils.safestring import SafeString
 
 from apps.reports import charts
 from apps.runs.models import Run
-from apps.targets import colors
+from apps.targets import _colors
 from engine.judge.result import first_sentence
 from engine.text import bound
 
@@ -33,4 +33,6 @@ def told_tolerance(tolerance: Mapping[str, Any] | Iterable[str] | str) -> SafeSt
 @register.filter
 def service_tones(run: Run) -> dict[str, str]:
     """The colors of the services of an active run. Until it has begun, any service may be among them."""
-    return colors.tones([service["name"] for service in run.involved] if run.phase and run.involved else None)
+    return _colors.tones(
+        [service["name"] for service in run.involved] if run.phase and run.involved else None
+    )

@@ -137,7 +137,7 @@ def test_the_page_draws_from_the_stored_events() -> None:
     events = [*factories.notes(1, 1), interval(2, 0.0), interval(3, 1.0)]
     context = contents.context(finished(stored=result(faults=[results.fault()]), events=events))
     assert [e["n"] for e in context["report_data"]["events"]] == [1, 2, 3]
-    assert context["report_data"]["faults"] == [results.fault()]
+    assert context["report_data"]["faults"] == [results.fault(summary="")]
 
 
 def test_what_people_noted_and_asked_for_while_it_ran_is_in_the_report() -> None:

@@ -88,7 +88,7 @@ def test_the_files_of_a_run_tell_which_watched_service_the_fault_reached(
     services.execute(run.pk)
     run.refresh_from_db()
     assert run.verdict == "violated", run.headline
-    assert run.headline.startswith("shop: availability ")
+    assert "; shop: availability " in run.headline
     rows = spread(contents.report(run))
     assert [(row.service, row.out_at is None) for row in rows] == [
         ("shop", False),

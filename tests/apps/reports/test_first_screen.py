@@ -8,7 +8,7 @@ from django.test import Client
 
 from apps.reports import contents, exports, services
 from apps.runs.models import Run
-from apps.targets import colors
+from apps.targets import _colors
 from engine.events import Event
 from engine.judge.result import Cause, Fault, Operations, Outage, Recovery, Result, Users
 from engine.verdict import Judgement, Verdict
@@ -89,11 +89,12 @@ def test_the_timeline_has_a_strip_for_each_service_and_real_times() -> None:
     assert [(strip.name, strip.note) for strip in timeline.strips] == [
         *((name, "recovered in 6.00 s") for name in ("Users", "nginx", "shop", "orders")),
         ("n1", "recovered in 14.0 s"),
-        ("n2", "no outage"),
-        ("mail", "no outage"),
+        ("n2", "checks stayed up"),
+        ("mail", "checks stayed up"),
     ]
-    assert re.match(r"M200.0 \S+h300.0v", timeline.windows)  # 50 units are one second
+    assert re.match(r"M200.0 \S+h250.0v", timeline.windows)  # 50 units are one second
     assert re.match(r"M200.0 \S+h400.0v", timeline.strips[0].paths["down"])
+    assert re.match(r"M450.0 \S+h50.0v", timeline.rollbacks)
     assert timeline.recovered.startswith("M600.0 ")
     assert timeline.top == "5 s"
 
@@ -108,10 +109,10 @@ def test_the_timeline_has_a_strip_for_each_service_and_real_times() -> None:
             "Missing evidence Hit 0.",
         ),
         (
-            {"started": False, "faults": (), "ending": "failed", "ending_reason": "n1 is down. Start it."},
+            vars(Result(started=False, ending_reason="n1 is down. Start it.")),
             "Not started No fault was injected. Start it.",
         ),
-        ({"operations": Operations(acknowledged=9, lost=3)}, "were missing afterward Next step"),
+        ({"operations": Operations(acknowledged=9, lost=3)}, "writes that it had acknowledged Next step"),
         (
             {"measurements": planted.in_result("orders", "prices")["measurements"]},
             "8 of 9 threads of n1 waited at prices.py:41",
@@ -127,4 +128,4 @@ def test_a_service_keeps_its_color_whatever_its_place_in_a_run() -> None:
     for probes in (PROBES, PROBES[::-1]):
         context = contents.context(stored(replace(FAILED, probes=probes), experiment))
         on_paper = {trace.name: trace.kind for trace in context["charts"][1].traces}
-        assert on_paper["shop"] == context["report_data"]["tones"]["shop"] == colors.tone(shop.pk)
+        assert on_paper["shop"] == context["report_data"]["tones"]["shop"] == _colors.tone(shop.pk)
