@@ -22,6 +22,7 @@ def fault(**parts: Any) -> dict[str, Any]:
         "own_wait": 0.0,
         "service": "",
         "ended_by_restart": False,
+        "summary": "",
         **parts,
     }
 

@@ -1,8 +1,8 @@
 """The impact on users in one sentence."""
 
 from engine import text
-from engine.judge._users.impact import MIN_REQUESTS, SLOWER, UNAFFECTED
 from engine.judge._users.fault_words import FaultWords, fault_words
+from engine.judge._users.impact import MIN_REQUESTS, SLOWER, UNAFFECTED
 from engine.judge.recording import Recording
 from engine.judge.result import Fault, Result, Users
 
