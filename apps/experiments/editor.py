@@ -187,7 +187,11 @@ class Editor:
             document, problems = self.draft.document()
             return _drawn(document, problems)
         except BadInput as error:
-            return {"problems": self._at_their_fields(_once(error.problems)), "drawing": self._sketch()}
+            return {
+                "problems": self._at_their_fields(_once(error.problems)),
+                "drawing": self._sketch(),
+                "has_fault_problem": any(problem.where.startswith("faults.") for problem in error.problems),
+            }
 
     def _sketch(self) -> Drawing | None:
         if self.mode == "yaml":

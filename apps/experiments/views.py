@@ -196,7 +196,7 @@ def _editor_page(
     context |= {
         "editor": editor.drawn(),
         "experiment": editor.instance,
-        "any_target": "imported" in context or Target.objects.exists(),
+        "any_target": editor.instance or "imported" in context or Target.objects.exists(),
         "address": address,
         "query": address.partition("?")[2],
         **editor.preview(),

@@ -62,6 +62,7 @@ def test_a_dragged_block_is_later_or_longer_and_a_clicked_one_leads_to_its_field
             "baseline": "10s",
             "steady_state": [{"probe": "tcp", "tolerance": {"availability": ">= 50%"}}],
             "faults": [{"at": "10s", "for": "20s", "pause": {"nodes": "n1"}}],
+            "expect": {"users_recover_within": "5s"},
         },
     )["id"]
     log_in(page, board)
@@ -131,10 +132,11 @@ def test_links_are_picked_on_the_map_and_beside_it(
     page.get_by_text("All links").click()
     page.locator('#links button[data-from="n2"][data-to="n1"]').click()
     expect(links).to_have_value("n1 <-> n2")
+    expect(words).to_contain_text("Block n1 ↔ n2")
     size = page.locator("#map").bounding_box()
     assert size
     radius = min(size["width"] * 0.32, size["height"] * 0.37)  # n1 is at the top of the ring
-    page.mouse.click(size["x"] + size["width"] * 0.58, size["y"] + size["height"] / 2 - radius)
+    page.locator("#map").click(position={"x": size["width"] * 0.58, "y": size["height"] / 2 - radius})
     expect(links).to_have_value("n1 <-> n2; n1 <-> n3")
     expect(words).to_contain_text("2 of 6 links blocked")
     page.get_by_text("All links").click()

@@ -2,6 +2,7 @@
 
 import os
 import re
+import subprocess
 
 import pytest
 from django.test import Client
@@ -57,8 +58,9 @@ def test_limits_for_users_have_fields_and_are_in_the_plan(ada: Client) -> None:
 
 
 def test_faults_that_need_root_are_offered_only_to_root(ada: Client) -> None:
-    make_target("web", kind="http", control="process", control_params={"pid": os.getpid()})
-    disabled = re.findall('<option value="([^"]+)" disabled', ada.get(f"{ADD}?target=web").text)
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, start_new_session=True) as node:
+        make_target("web", kind="http", control="process", control_params={"pid": node.pid})
+        disabled = re.findall('<option value="([^"]+)" disabled', ada.get(f"{ADD}?target=web").text)
     need_root = {"latency", "hang", "full-disk"}
     assert need_root & {*disabled} == (need_root if os.geteuid() else set())
 

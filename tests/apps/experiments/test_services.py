@@ -90,7 +90,7 @@ def test_impossible_faults_are_named_where_they_stand_in_the_document(orders: Ta
 
 def test_a_service_without_control_cannot_be_killed(db) -> None:
     make_target("bare", control="", control_params={})
-    assert "controls" in " ".join(problems(kill_document(target="bare")).values())
+    assert "knows only the address" in " ".join(problems(kill_document(target="bare")).values())
 
 
 def test_a_workload_needs_a_client_for_the_kind(db) -> None:
