@@ -110,7 +110,7 @@ def test_what_the_environment_forbids_is_said_before_the_start(ada, orders):
 @pytest.mark.parametrize("button", ["start", "schedule"])
 def test_killing_all_nodes_of_a_store_needs_a_confirmation(ada, orders, button):
     question = ada.post(START, {"target": orders.pk, "nodes": "all", button: "yes"})
-    assert "ends all nodes of orders (n0, n1 and n2)" in text(question, ".confirm")
+    assert "takes down all nodes of orders (n0, n1 and n2)" in text(question, ".confirm")
     assert not Experiment.objects.exists()
     confirm(ada, question)
     assert (Experiment.objects.count(), Run.objects.count()) == (1, button == "start")
@@ -119,7 +119,9 @@ def test_killing_all_nodes_of_a_store_needs_a_confirmation(ada, orders, button):
 def test_a_template_shows_its_risk_and_needs_the_confirmation_each_time(ada):
     cache = make_target("cache", "redis")
     cards = text(ada.get("/experiments/templates/"), "#templates")
-    assert "Ends all nodes of cache (n0, n1 and n2). cache loses all data that it has not saved" in cards
+    assert (
+        "Takes down all nodes of cache (n0, n1 and n2). cache loses all data that it has not saved" in cards
+    )
     for runs in (0, 1):
         question = ada.post(f"/services/{cache.pk}/templates/database-crashes/start/")
         assert Run.objects.count() == runs
