@@ -30,7 +30,7 @@ class Found:
 
 
 def find(request: HttpRequest, experiment: Experiment | None, address: str) -> Found | None:
-    """The user's draft at `address`, or else their latest one of the same experiment."""
+    """The user's draft at `address`, or else their latest one under its path."""
     rows = _of_user(request).filter(address__startswith=address.partition("?")[0]).exclude(sealed="")
     rows = rows.filter(edited_at__gt=timezone.now() - LIFETIME)
     for row in sorted(rows, key=lambda row: row.address != address):

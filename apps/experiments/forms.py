@@ -261,7 +261,7 @@ class EditorForm(forms.Form):
             if takes_destination(kind):
                 to = self.fields[f"{prefix}-to"]
                 to.label, to.help_text = (
-                    "calls to",
+                    f"{_CALL_VERBS.get(kind, 'Affect')} its calls to:",
                     "Required: here, this fault only works on outgoing calls."
                     if self._needs_destination(kind, service)
                     else "Leave empty to affect incoming traffic.",
@@ -324,7 +324,7 @@ class EditorForm(forms.Form):
 
     def label_of(self, name: str) -> str:
         """The label of a field, with the number of its fault if there are several: `Fault 2, for`."""
-        label = capitalize(str(self[name].label))
+        label = capitalize(str(self[name].label)).rstrip(":")
         for number, step in enumerate(self.draft.steps, 1):
             if len(self.draft.steps) > 1 and name.startswith(f"step-{step}-"):
                 return f"Fault {number}, {label.lower()}"
@@ -412,7 +412,7 @@ class EditorForm(forms.Form):
         )
         options = self._fields(f"step-{step}-", but=(service.name, *main, *rhythm, *unasked))
         shown = [field for field in options if field.field.required or field.name.endswith(ALWAYS_SHOWN)]
-        unused = f"step-{step}-{kind}-between" if self.draft.values.get(f"step-{step}-{kind}-to") else ""
+        unused = f"step-{step}-{kind}-between"  # folded, since it reads like a second `to`
         shown += [field for field in options if field not in shown and field.name != unused][
             : max(MAX_OPTIONS - len(shown), 0)
         ]
@@ -423,7 +423,6 @@ class EditorForm(forms.Form):
             "to": next((field for field in options if field.name == f"step-{step}-{kind}-to"), None)
             if takes_destination(kind)
             else None,
-            "verb": _CALL_VERBS.get(kind, "Affect"),
             "dependencies": self._service(service.value() or "").depends_on,
             "service": service if service.value() or has_choice else None,
             "times": [self[name] for name in main[1:]],

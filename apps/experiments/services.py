@@ -9,10 +9,11 @@ from typing import Any
 
 from django.db import IntegrityError, transaction
 from django.db.models import ProtectedError
+from django.urls import reverse
 
 from apps import rights
 from apps.experiments import _fault_services, foreign, outgoing
-from apps.experiments.models import Experiment, ExperimentVersion, SavedTemplate
+from apps.experiments.models import Experiment, ExperimentVersion, KeptDraft, SavedTemplate
 from apps.rights import By
 from apps.targets import guard_rails, veiled_documents
 from apps.targets.models import Target
@@ -243,11 +244,13 @@ def delete_experiment(experiment: Experiment) -> str:
 
     Raises Refused while it has schedules.
     """
+    drafts = KeptDraft.objects.filter(address__startswith=reverse("experiments:edit", args=[experiment.pk]))
     try:
         experiment.delete()
     except ProtectedError as error:
         protected = error.protected_objects
     else:
+        drafts.delete()
         return f"{experiment.name} deleted."
     schedules = [str(row) for row in protected if row._meta.label == "schedules.Schedule"]
     if schedules:

@@ -39,6 +39,7 @@ def index(request: HttpRequest) -> HttpResponse:
         "listing": listing,
         "experiments": with_last_runs(listing.rows),
         "archived": archived,
+        "kept": _kept_drafts.find(request, None, request.path),
         "any_archived": Experiment.objects.filter(LISTED, archived=True).exists(),
         "any_target": Target.objects.exists(),
     }
@@ -126,7 +127,9 @@ def add(request: HttpRequest) -> HttpResponse:
 @remembered()
 def open_editor(request: HttpRequest, document: ExperimentDocument) -> HttpResponse:
     """The editor with an unsaved document, as the answer of another page."""
-    return _unsaved(request, Editor.filled(document))
+    editor = Editor.filled(document)
+    editor.draft.values["suggested_name"] = document.get("name", "")
+    return _unsaved(request, editor)
 
 
 @page

@@ -9,6 +9,9 @@ export class ExperimentForm {
       else if (to) this.goTo(to)
       else if (event.target.dataset.fills) this.fill(event.target)
     })
+    form.addEventListener('change', ({ target }) => {
+      if (target.matches('#id_target, .picker select')) this.suggestName()
+    }, { capture: true })
     form.addEventListener('toggle', () => this.showProblems(), { capture: true })
     document.addEventListener('htmx:after:swap', () => {
       for (const outdated of form.querySelectorAll('.field > ul.errors')) this.removeError(outdated)
@@ -52,6 +55,13 @@ export class ExperimentForm {
       button.setAttribute('aria-pressed', String(document.getElementById(button.dataset.fills).value === button.value))
     }
     this.showProblems()
+  }
+
+  /** A name that chaosboard suggested follows the service and the first fault, until the user changes it. */
+  suggestName() {
+    const { name, target, suggested_name: suggested } = this.form.elements
+    const fault = this.form.querySelector('.picker option:checked')
+    if (fault && name.value && name.value === suggested.value) name.value = suggested.value = `${fault.dataset.title} on ${target.value}`
   }
 
   /** Puts the value of a button into its field. A second click empties the field. */

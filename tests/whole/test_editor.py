@@ -100,7 +100,7 @@ def test_a_dragged_block_is_later_or_longer_and_a_clicked_one_leads_to_its_field
     expect(page.get_by_text("Valid", exact=True)).to_be_visible()
     page.get_by_role("button", name="Start", exact=True).click()
     page.wait_for_url("**/runs/*/")
-    expect(page.locator("h1")).to_contain_text("dragged")
+    expect(page.locator("main .meta").first).to_contain_text("dragged")
     board.api("POST", f"runs/{page.url.split('/')[-2]}/abort")
 
 
@@ -160,7 +160,7 @@ def test_a_fault_is_found_by_keyboard_and_the_draft_survives_leaving(
     page.get_by_label("Search faults").fill("latency")
     page.keyboard.press("Enter")
     expect(page.locator(".plan")).to_contain_text("Latency")
-    page.get_by_role("group", name="Delay its calls to:").get_by_role("button", name="called").click()
+    page.locator(".field", has_text="Delay its calls to:").get_by_role("button", name="called").click()
     page.locator("#id_step-0-for").fill("7")
     expect(page.get_by_text("Add a unit").locator("visible=true")).to_have_count(1)
     page.get_by_role("link", name="Runs", exact=True).click()

@@ -66,6 +66,13 @@ def test_a_draft_of_an_older_version_opens_only_on_request(ada: Client, dies: Ex
     assert fields_of(ada.post(address, {"draft": "open"}).text)["baseline"] == "3s"
 
 
+def test_the_list_offers_a_draft_until_its_experiment_is_deleted(ada: Client, dies: Experiment) -> None:
+    address = f"/experiments/{dies.pk}/edit/"
+    keep(ada, address, baseline="3s")
+    assert f'href="{address}">Open draft' in ada.get("/experiments/").text
+    assert "Open draft" not in ada.post(f"/experiments/{dies.pk}/delete/", follow=True).text
+
+
 def test_a_draft_is_sealed_and_expires(ada: Client) -> None:
     keep(ada, ADD, mode="yaml", text="connection: {password: hunter2", edited_at="nan")
     assert "hunter2" not in str(list(KeptDraft.objects.values()))
