@@ -155,7 +155,7 @@ class Partition(_PacketFault):
     def rehearse_at(self, node: Node, peers: Sequence[Node]) -> None:
         _, driver = driver_for(node, self.required())
         if isinstance(driver, Filter):
-            self.capture_among(driver, node, peers)
+            self.capture_among(driver, node, peers if self.filters or self.between == "peers" else ())
         else:
             super().rehearse_at(node, peers)
 

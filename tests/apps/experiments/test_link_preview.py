@@ -72,7 +72,7 @@ def test_single_ports_and_answers_are_said_at_the_map_and_why_they_cannot_be(ada
     factories.target().nodes.update(upstream="127.0.0.1:9")
     text, _ = shown(ada, nodes="orders-n1", ports="2380", answer="reset")
     assert "at port 2380, answered by a reset." in text
-    assert "Single ports of orders-n1 are cut" in text
+    assert "block single ports of orders-n1" in text
 
 
 def test_a_fault_that_cuts_links_is_one_click_away(ada: Client) -> None:

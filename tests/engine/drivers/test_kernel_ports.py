@@ -135,7 +135,7 @@ def test_a_whole_link_is_answered_too(net: Network, members: Target, state: Path
             Partition(nodes=["n1"], ports=["2390"]),
             "n1 does not listen on port 2390, so nothing would be blocked. It listens on",
         ),
-        (Partition(links=["n1 <-> n2"], ports=["2380", "2390"]), "Nothing of n. is at port 2390"),
+        (Partition(links=["n1 <-> n2"], ports=["2380", "2390"]), "n. does not listen on port 2390"),
     ],
 )
 def test_a_port_at_which_nobody_is_is_refused_before_anything_is_cut(
@@ -183,7 +183,7 @@ def test_a_link_proxy_and_a_driver_without_processes_refuse_ports_in_words() -> 
 
 
 def test_what_is_no_port_is_said() -> None:
-    with pytest.raises(ValueError, match="'ssh' is no port"):
+    with pytest.raises(ValueError, match="'ssh' is not a port"):
         Partition(ports=["22", "ssh"])
     assert Partition(ports=["2380, 2379"]).packets()["ports"] == [2379, 2380]
     with suppress(ValueError):

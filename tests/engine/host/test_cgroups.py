@@ -401,7 +401,7 @@ def test_a_read_only_mount_and_a_missing_right_are_told_in_words(mark: str) -> N
 
 @pytest.mark.systems
 def test_without_control_groups_the_reason_names_no_process() -> None:
-    hidden = ["unshare", "-m", "sh", "-c", 'mount -t tmpfs none /sys/fs/cgroup && exec "$@"', "sh"]
+    hidden = ["unshare", "-m", "sh", "-c", 'umount -l /sys/fs/cgroup && exec "$@"', "sh"]
     why = asked(hidden, "")
     assert why.startswith("Can't limit CPU or memory")
     assert "pid" not in why
