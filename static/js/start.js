@@ -1,4 +1,5 @@
 // New experiment: asks the server for the summary after each choice. Start works only for what the summary shows.
+import './copy.js'
 import { drawPicker } from './target-picker.js'
 
 const TYPING_PAUSE = 400 // ms

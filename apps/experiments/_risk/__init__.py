@@ -27,11 +27,11 @@ class Risk:
 
     store: Target
     ends_all: bool
-    ends_leader: bool
+    may_end_leader: bool
 
     @property
     def needs_confirmation(self) -> bool:
-        return self.ends_all or (self.ends_leader and kinds.of(self.store.kind).in_memory)
+        return self.ends_all or (self.may_end_leader and kinds.of(self.store.kind).in_memory)
 
     @property
     def nodes(self) -> str:
@@ -47,7 +47,9 @@ class Risk:
             return f"{name} can lose its latest writes, unless they are already on disk or on another node."
         if self.ends_all:
             return f"{name} loses all data that it has not saved to disk."
-        return f"If the leader of {name} restarts, it loses all data that is not on disk. Its replicas then drop it too."
+        if self.may_end_leader:
+            return f"If its leader restarts, all nodes of {name} lose the data that is not on its disk."
+        return f"A replica of {name} must copy its data from the leader again."
 
 
 def is_store(service: Target) -> bool:
@@ -59,10 +61,11 @@ def risks(experiment: Experiment, target: TargetRow) -> list[Risk]:
     ending, found = list(_ending_steps(experiment, target.to_engine())), []
     for name, store in {store.name: store for store, _ in ending}.items():
         steps = [step for hit, step in ending if hit.name == name]
-        leader = {"leader", target.leader if name == target.name else ""}
-        found.append(
-            Risk(store, _ends_all(store, steps), any(leader & {*step.fault.nodes} for step in steps))
-        )
+        followers = {"followers", "one-follower"}
+        if name == target.name and target.leader:
+            followers |= {node.name for node in store.nodes} - {target.leader}
+        may_end_leader = any(not followers.issuperset(step.fault.nodes) for step in steps)
+        found.append(Risk(store, _ends_all(store, steps), may_end_leader))
     return found
 
 

@@ -15,6 +15,7 @@ from engine.text import shorten
 
 AFTER_ROLLBACK = 5.0  # seconds in which users must recover where errors are allowed
 ROUND_TRIPS = 10  # that a delayed request may need before it counts as failed
+SLOW_CHECKS = "1s"  # between two checks: at the usual rate, delayed checks would occupy the service's workers
 MAX_TIMEOUT = 60.0  # seconds
 
 
@@ -115,6 +116,8 @@ class Recipe:
         check: Json = {"probe": {usual_for(row.to_engine().checked_as): {}}, **templates.STEADY_STATE}
         if self.action == SLOW or self.values["allowed"] == "slower":
             check["timeout"] = _time(self._timeout)
+        if self.action == SLOW:
+            check["every"] = SLOW_CHECKS
         return check if row == self.service else {"service": row.name, **check}
 
     def _journey(self, path: str) -> Json:

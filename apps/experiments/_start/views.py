@@ -1,5 +1,6 @@
 """The page, and the parts of it that follow each choice."""
 
+from collections.abc import Iterable
 from urllib.parse import urlencode
 
 from django.http import HttpRequest, HttpResponse
@@ -58,7 +59,8 @@ def summary(request: HttpRequest) -> HttpResponse:
 def _submit(request: HttpRequest, form: StartForm, recipe: Recipe) -> HttpResponse:
     document = recipe.document(recipe.values["path"] or recipe.values["found"])
     if "editor" in request.POST:
-        return open_editor(request, document | {"name": services.free_name(document["name"])})
+        named = document | {"name": services.free_name(document["name"])}
+        return open_editor(request, Definition.from_dict(named).to_document())
     definition = _rehearsed(recipe, document, request.user)
     verb = "Schedule" if "schedule" in request.POST else "Start"
     if question := _risk.confirmation(request, definition, recipe.service, _address(form), verb):
@@ -72,7 +74,10 @@ def _submit(request: HttpRequest, form: StartForm, recipe: Recipe) -> HttpRespon
 def _saved(definition: Definition, by: By) -> Experiment:
     """The same choices lead to the same experiment, so that its runs can be compared."""
     document = definition.to_document()
-    for earlier in Experiment.objects.filter(archived=False, name__startswith=definition.name):
+    namesakes: Iterable[Experiment] = Experiment.objects.filter(
+        archived=False, name__startswith=definition.name
+    )
+    for earlier in namesakes:
         if earlier.current and earlier.current.document == {**document, "name": earlier.name}:
             return earlier
     return services.save_experiment({**document, "name": services.free_name(definition.name)}, by=by)
@@ -124,7 +129,7 @@ def _refusal(form: StartForm, error: EngineError) -> dict[str, object]:
     elif form.service and not (fix and fix.command):
         button = f"Edit {form.service.name}", reverse("targets:edit", args=[form.service.pk])
     message = error.problems[0].message if isinstance(error, BadInput) else str(error)
-    return {"checked": True, "refusal": message, "command": fix and fix.command, "button": button}
+    return {"checked": True, "refusal": message, "fix": fix, "button": button}
 
 
 def _address(form: StartForm) -> str:

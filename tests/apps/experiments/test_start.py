@@ -132,12 +132,14 @@ def test_a_template_shows_its_risk_and_needs_the_confirmation_each_time(ada):
 @pytest.mark.parametrize(
     ("kind", "steps", "asks"),
     [
-        ("redis", [("0s", "kill", "100%")], True),
-        ("redis", [("0s", "kill", "n0 n1"), ("2s", "kill", "n2")], True),
-        ("redis", [("0s", "kill", "n0 n1"), ("9s", "kill", "n2")], False),
+        ("postgres", [("0s", "kill", "100%")], True),
+        ("postgres", [("0s", "kill", "n0 n1"), ("2s", "kill", "n2")], True),
+        ("postgres", [("0s", "kill", "n0 n1"), ("9s", "kill", "n2")], False),
         ("redis", [("0s", "pause", "all")], False),
         ("redis", [("0s", "kill", "leader")], True),
         ("postgres", [("0s", "kill", "leader")], False),
+        ("redis", [("0s", "kill", "one")], True),
+        ("redis", [("0s", "kill", "followers")], False),
         ("http", [("0s", "kill", "all")], False),
     ],
 )
