@@ -21,7 +21,7 @@ from apps.runs.filters import number
 from apps.runs.injections import ActiveRow
 from apps.runs.services import active_faults as stored_faults
 from apps.runs.services import halted
-from apps.targets import health
+from apps.targets import _health
 from apps.targets.models import Target
 from engine.host import reserves
 from engine.text import count, shown
@@ -83,7 +83,7 @@ def _indicator(faults: list[ActiveRow]) -> dict[str, str]:
 
 def _service(asked: QueryDict) -> dict[str, Any]:
     targets = Target.objects.select_related("environment").prefetch_related("nodes", "depends_on")
-    return {"health": health.context(get_object_or_404(targets, pk=number(asked.get("service", ""))))}
+    return {"health": _health.context(get_object_or_404(targets, pk=number(asked.get("service", ""))))}
 
 
 PARTS: dict[str, tuple[str, Callable[[QueryDict], dict[str, Any]]]] = {

@@ -146,6 +146,6 @@ def _breadth(newest: dict[str, Trial], area: Callable[[str], str], possible: Col
         return Part("Fault coverage", 0.0, BREADTH, "Not tested")
     missing = [name for name in areas if name not in tried]
     basis = f"{len(tried)} of {len(areas)} areas: {', '.join(sorted(tried))}"
-    basis += f"; missing: {', '.join(missing)}" if missing else ""
+    basis += f". Still to test: {', '.join(missing)}" if missing else ""
     points = BREADTH * sum(map(worth, tried.values())) / len(areas)
     return Part("Fault coverage", points, BREADTH, basis, max(tried.values()))

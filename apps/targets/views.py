@@ -5,7 +5,7 @@ from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_http_methods, require_POST, require_safe
 
 from apps import paging
-from apps.targets import _ownership, discovery, health, node_map, services
+from apps.targets import _health, _ownership, discovery, node_map, services
 from apps.targets.forms import TargetForm
 from apps.targets.models import Target
 from engine.errors import BadInput, EngineError, Refused
@@ -33,7 +33,7 @@ def detail(request: HttpRequest, pk: int) -> HttpResponse:
         "experiments": target.experiments.listed(),
         "runs": target.runs.listed().select_related("version__experiment")[:8],
         "asked": f"service={pk}",
-        "health": health.context(target),
+        "health": _health.context(target),
         "takes_journeys": target.kind == "http" or target.journey_count,
     }
     return render(request, "targets/detail.html", context)

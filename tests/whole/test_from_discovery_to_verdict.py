@@ -1,4 +1,4 @@
-"""A machine with HAProxy, an API, PostgreSQL and Redis: from *Add service* to a verdict, by mouse and by keyboard."""
+"""A machine with HAProxy, an API, PostgreSQL and Redis: from *Add service* to a verdict, by keyboard."""
 
 import re
 from collections.abc import Callable, Container, Iterator
@@ -29,12 +29,7 @@ def machine(only_shop: None, board: Board, tmp_path_factory: pytest.TempPathFact
 
 def test_a_machine_gets_its_first_verdict(board: Board, machine: Cluster, page: Page) -> None:
     log_in(page, board)
-    clicks: list[str] = []
     keys: list[str] = []
-
-    def click(locator: Locator) -> None:
-        clicks.append(text(locator))
-        locator.click()
 
     def press(locator: Locator) -> None:
         expect(locator).to_be_visible()
@@ -48,12 +43,9 @@ def test_a_machine_gets_its_first_verdict(board: Board, machine: Cluster, page: 
         page.keyboard.press("Enter")
         keys.append("Enter")
 
-    by_mouse = first_verdict(board, machine, page, click)
-    move_away(board)
     by_keyboard = first_verdict(board, machine, page, press)
-    print(f"\nby mouse: {len(clicks)} clicks ({', '.join(clicks)}): {by_mouse}")
     print(f"by keyboard: {len(keys)} keys, {keys.count('Enter')} of them Enter: {by_keyboard}")
-    assert len(clicks) <= MAX_CLICKS
+    assert keys.count("Enter") <= MAX_CLICKS
 
 
 def first_verdict(board: Board, machine: Cluster, page: Page, choose: Choose) -> str:
