@@ -145,7 +145,7 @@ const share = { range: [-4, 104], tickmode: 'array', tickvals: [0, 50, 100], tic
 const MAGNITUDES = { tickmode: 'array', ticks: '', tickvals: [0, 2, 4, 6, 8, 10, 12, 14, 16, 18, 20, 22], ticktext: ['0.1 ms', '0.3 ms', '1 ms', '3 ms', '10 ms', '30 ms', '100 ms', '0.3 s', '1 s', '3 s', '10 s', '30 s'] }
 
 export const PLOTS = [
-  { name: 'availability', title: 'Availability', subtitle: 'successful requests of users', has: () => true, traces: availabilityTraces, yaxis: share, labels: true },
+  { name: 'availability', title: 'Availability', subtitle: 'requests of users that succeeded, at the time they were sent', has: () => true, traces: availabilityTraces, yaxis: share, labels: true },
   {
     name: 'marks', title: 'Lost, duplicated and partial marks', subtitle: 'when their passes began', has: ({ marks }) => marks.length > 0,
     traces: markTraces, hovermode: 'closest', height: () => 84,
@@ -157,7 +157,7 @@ export const PLOTS = [
     yaxis: { type: 'category', categoryorder: 'array', categoryarray: ['logs', 'exits'], range: [1.6, -0.6], tickmode: 'array', tickvals: ['logs', 'exits'] },
   },
   { name: 'latency', title: 'Latency', subtitle: 'of successful requests', has: () => true, traces: latencyTraces, yaxis: { ...rising, ticksuffix: ' ms' } },
-  { name: 'calls', title: 'Outgoing calls', subtitle: 'for each pass, mean of all journeys', has: (data) => hasCalls(data) && data.journeys, traces: (data, c) => callTraces(data, c, 'per_pass', '%{y:.1f} for each pass'), yaxis: rising },
+  { name: 'calls', title: 'Outgoing calls', subtitle: 'per journey, on average', has: (data) => hasCalls(data) && data.journeys, traces: (data, c) => callTraces(data, c, 'per_pass', '%{y:.1f} per journey'), yaxis: rising },
   { name: 'call-rate', title: 'Outgoing calls', subtitle: 'per second', has: (data) => hasCalls(data) && !data.journeys, traces: (data, c) => callTraces(data, c, 'calls', '%{y:.0f} per second'), yaxis: { ...rising, ticksuffix: '/s' } },
   { name: 'wait', title: "Caller's wait", subtitle: 'longest; red dot: the caller gave up', has: hasCalls, traces: waitTraces, yaxis: { ...rising, ticksuffix: ' s' } },
   { name: 'heat', title: 'Latency distribution', subtitle: 'darker = more requests', has: ({ intervals }) => intervals.some((i) => i.heat), traces: heatTraces, yaxis: MAGNITUDES, hovermode: 'closest' },

@@ -14,6 +14,6 @@ if (ledger.statuses) ledger.statuses.users = users
 for (const fault of faults) ledger.faults.set(fault.id, { ...fault, from: fault.injected_at, to: fault.healed_at ?? null })
 
 // The analysis knows which journeys make the calls. The live page has the mean of all.
-PLOTS.find(({ name }) => name === 'calls').subtitle = 'for each pass of the calling journeys, 2 s mean'
+PLOTS.find(({ name }) => name === 'calls').subtitle = 'per journey that makes such calls'
 
 new RunView(ledger, { tones }).update()

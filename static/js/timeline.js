@@ -5,7 +5,7 @@ import { seconds, spaced } from './format.js'
 import { latency } from './series.js'
 
 const WIDTH = 1000 // of a strip's viewBox
-const HEADROOM = 1.1 // a timeout of 5.01 s fits on a scale of 5 s
+const HEADROOM = 1.03 // a timeout of 5.01 s fits on a scale of 5 s
 const MAX_TICKS = 6
 const BARS = { up: [7, 16], partly: [6, 18], down: [4, 22] } // top and height: the status shows without color too
 const WINDOW = [-20, 120] // beyond the edges, so that only its sides show
@@ -90,7 +90,7 @@ export class Timeline {
     const axis = (range) => ({ range, visible: false, fixedrange: true })
     this.root.querySelector('.track-top').textContent = seconds(top / 1e3).replace(/\.0+/, '')
     Plotly.react(chart, [{ ...points, mode: 'lines', line: { color: c.ink, width: 1.5, shape: 'hv' }, hovertemplate: '%{y:.1f} ms at %{x:.1f} s<extra></extra>' }], {
-      margin: { l: 0, r: 0, t: 1, b: 2 }, paper_bgcolor: 'rgba(0,0,0,0)', plot_bgcolor: 'rgba(0,0,0,0)', xaxis: axis([0, end]), yaxis: axis([0, top * HEADROOM]),
+      margin: { l: 0, r: 0, t: 6, b: 2 }, paper_bgcolor: 'rgba(0,0,0,0)', plot_bgcolor: 'rgba(0,0,0,0)', xaxis: axis([0, end]), yaxis: axis([0, top * HEADROOM]),
     }, CONFIG)
     chart.dataset.points = String(points.x.length)
   }

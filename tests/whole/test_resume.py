@@ -52,7 +52,7 @@ def opened(page: Page, board: Board, address: str) -> Page:
     """Somebody else's page, in which every chart is in sight, and so drawn."""
     browser = page.context.browser
     assert browser
-    another = browser.new_page(viewport={"width": 1440, "height": 2400})
+    another = browser.new_page(viewport={"width": 1440, "height": 3000})
     another.add_init_script(STAY_LIVE)
     log_in(another, board)
     another.goto(address)
@@ -81,7 +81,7 @@ def test_no_event_is_missed_and_none_comes_twice(board: Board, page: Page) -> No
             "recovery": {"timeout": "30s", "stable": "2s"},
         },
     )
-    page.set_viewport_size({"width": 1440, "height": 2400})  # every chart is in sight, and so drawn
+    page.set_viewport_size({"width": 1440, "height": 3000})  # every chart is in sight, and so drawn
     page.add_init_script(STAY_LIVE + KEEP_TOLD)
     log_in(page, board)
     run = board.api("POST", f"experiments/{experiment['id']}/start")

@@ -77,8 +77,8 @@ def _chain(result: Result, summary: Json) -> list[str]:
         own.service or result.target for own in result.services if own.broken and own.service not in hit
     ]
     chain += failover
-    chain += [f"{text.join(failed)} failed"] if failed else []
-    return [*chain, "requests kept succeeding"] if result.impact else chain
+    chain += [f"health checks of {text.join(failed)} failed"] if failed else []
+    return [*chain, "the requests of users still succeeded"] if result.impact else chain
 
 
 def _wrong_data(result: Result) -> str:

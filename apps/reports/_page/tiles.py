@@ -6,7 +6,8 @@ from typing import NamedTuple
 from apps.reports._page.timeline import recovery_note, severity
 from engine import text
 from engine.judge._users import slow_above
-from engine.judge.result import Result, Users
+from engine.judge.journey_result import EffectResult
+from engine.judge.result import Operations, Result, Users
 from engine.verdict import Judgement, Verdict
 
 NOT_MEASURED = "Not measured"
@@ -49,9 +50,8 @@ def _tone(limit: Judgement | None, *, affected: bool) -> str:
 
 
 def _in_words(limit: Judgement | None) -> str:
-    after = " after rollback" if limit and limit.name == AFTER_ROLLBACK else ""
     bound = text.bound(limit.expected).partition("≤ ")[2] if limit else ""
-    return bound and f"limit {bound}{after}"
+    return bound and f"limit {bound}"
 
 
 def _line(*parts: str) -> str:
@@ -66,9 +66,12 @@ def _recovery(result: Result, last: str) -> Tile:
     hit = {(fault.service, node) for fault in result.faults for node in fault.nodes}
     nodes = [node for node in result.nodes if node.broken and (node.service, node.node) in hit and node.node]
     slowest = max(nodes, key=severity, default=None)
+    bound = _in_words(limit)
+    if limit and limit.name == AFTER_ROLLBACK:  # it applies to another figure than the large one
+        bound = f"after the rollback: {text.seconds(recovery.time_to_recover_from_healed)}, {bound}"
     notes = [
-        _line(_in_words(limit), last and f"last run: {text.uncapitalize(last)}"),
-        slowest and f"{slowest.node} {recovery_note(slowest)}",
+        _line(bound, last and f"last run: {text.uncapitalize(last)}"),
+        f"{slowest.node} {recovery_note(slowest)}" if slowest else "",
     ]
     return Tile(recovery.in_words, _tone(limit, affected=recovery.broken), list(filter(None, notes)))
 
@@ -104,8 +107,10 @@ def _lost(result: Result) -> Tile:
     """Of the workload, or else of the journey's effect that lost the most."""
     operations = result.operations
     effects = [effect for journey in result.journeys for effect in journey.effects if effect.lost is not None]
-    counted = [operations] if operations and operations.lost is not None else []
-    if worst := max([*counted, *effects], key=lambda each: each.lost or 0, default=None):
+    counted: list[Operations | EffectResult] = [*effects]
+    if operations and operations.lost is not None:
+        counted.insert(0, operations)
+    if worst := max(counted, key=lambda each: each.lost or 0, default=None):
         notes = [f"of {worst.acknowledged or 0:,} acknowledged"]
         if duplicated := max((effect.duplicated or 0 for effect in effects), default=0):
             notes.append(f"{duplicated:,} duplicated")

@@ -19,9 +19,9 @@ WIDTH = 1000  # of a strip's viewBox
 BARS = {UP: (7, 16), PARTLY: (6, 18), DOWN: (4, 22)}  # top and height: the status shows without color too
 WINDOW = (-20, 120)  # beyond the edges, so that only its sides show
 LINE_TOP, LINE_BOTTOM = 8, 74
-HEADROOM = 1.1  # a timeout of 5.01 s fits on a scale of 5 s
+HEADROOM = 1.03  # a timeout of 5.01 s fits on a scale of 5 s
 MAX_TICKS = 6
-MOSTLY = 0.5  # share of the fault's time from which a strip is called slower
+MOSTLY = 0.5  # share of a time from which a status describes all of it
 
 
 class Row(NamedTuple):
@@ -115,6 +115,7 @@ def _rows(
     result: Result, summary: Json, intervals: Sequence[Interval], users: Sequence[str]
 ) -> Iterator[Row]:
     injected_at = min((fault.injected_at for fault in result.faults), default=inf)
+    end = intervals[-1]["t"] + intervals[-1]["width"]
     yield Row("users", "Users", statuses.of_probes(intervals, users, injected_at), result.user_recovery)
     for service in _services(result, summary):
         own = [p for p in result.probes or result.services or [result.recovery] if p.service == service]
@@ -123,22 +124,20 @@ def _rows(
         worst = max(checks, key=severity, default=None)
         yield Row("service", service or result.target, spans, worst)
         nodes = {node.node: node for node in result.nodes if node.service == service and node.node}
-        if service and any(fault.service == service for fault in result.faults):
-            yield from (Row("node", name, _outages(node, intervals), node) for name, node in nodes.items())
-        elif not service and len(names := summary.get("nodes", ())) > 1:
-            yield from (
-                Row("node", name, statuses.of_node(intervals, name), nodes.get(name)) for name in names
-            )
+        if service:  # intervals have only the nodes of the target
+            had_fault = any(fault.service == service for fault in result.faults)
+            checked = {name: [Span(UP, 0.0, end)] for name in nodes if had_fault}
+        else:
+            names = summary.get("nodes", ())
+            checked = {name: statuses.of_node(intervals, name) for name in names if len(names) > 1}
+        for name, spans in checked.items():
+            outages = nodes[name].outages if name in nodes else ()
+            down = [Span(DOWN, outage.start, outage.end or end) for outage in outages]
+            yield Row("node", name, [*spans, *down], nodes.get(name))
 
 
 def severity(recovery: Recovery) -> tuple[bool, float]:
     return recovery.broken, recovery.time_to_recover_from_injected or inf
-
-
-def _outages(node: Recovery, intervals: Sequence[Interval]) -> list[Span]:
-    """Intervals have only the nodes of the target. Those of other services are drawn from their outages."""
-    end = intervals[-1]["t"] + intervals[-1]["width"]
-    return [Span(UP, 0.0, end), *(Span(DOWN, outage.start, outage.end or end) for outage in node.outages)]
 
 
 def recovery_note(recovery: Recovery) -> str:
@@ -149,7 +148,11 @@ def recovery_note(recovery: Recovery) -> str:
 
 def _note(row: Row, result: Result) -> str:
     if row.recovery and row.recovery.broken:
-        return recovery_note(row.recovery)
+        down = row.recovery.out_of_tolerance
+        is_brief = row.kind != "users" and 0 < down < MOSTLY * (
+            row.recovery.time_to_recover_from_injected or 0
+        )
+        return f"down for {text.seconds(down)}" if is_brief else recovery_note(row.recovery)
     if row.kind == "users" and result.impact:
         return text.shown(result.impact).lower()
     if any(_share_not_up(row.spans, fault) >= MOSTLY for fault in result.faults):

@@ -288,7 +288,7 @@ def test_a_report_begins_with_the_cause_and_folds_what_passed() -> None:
     assert headings == sorted(headings)
     assert "GET /books on b1 failed at 0:02.5, during" in page
     assert "<code>&lt;b&gt;no&lt;/b&gt;</code>" in page
-    assert page.index("Recovery time") < page.index("2 expectations passed") < page.index("P99")
+    assert page.index("Recovery time") < page.index("Passed expectations") < page.index("P99")
     assert '<error type="unknown" message="expected to pass; measured hit 0 requests"' in exports.as_junit(
         run
     )
