@@ -137,6 +137,11 @@ def _data(trial: Trial | None) -> Part:
     return _part("Data integrity", DATA, [(bool(trial.data), trial.age)], basis, "")
 
 
+def _listed(areas: Collection[str]) -> str:
+    titles = {"clock and names": "clock and DNS faults", "roles and members": "leader and membership changes"}
+    return ", ".join(titles.get(name, name) for name in sorted(areas))
+
+
 def _breadth(newest: dict[str, Trial], area: Callable[[str], str], possible: Collection[str]) -> Part:
     tried: dict[str, float] = {}
     for fault, trial in newest.items():
@@ -145,7 +150,7 @@ def _breadth(newest: dict[str, Trial], area: Callable[[str], str], possible: Col
     if not tried:
         return Part("Fault coverage", 0.0, BREADTH, "Not tested")
     missing = [name for name in areas if name not in tried]
-    basis = f"{len(tried)} of {len(areas)} areas: {', '.join(sorted(tried))}"
-    basis += f". Still to test: {', '.join(missing)}" if missing else ""
+    basis = f"{len(tried)} of {len(areas)} areas: {_listed(tried)}"
+    basis += f". Still to test: {_listed(missing)}" if missing else ""
     points = BREADTH * sum(map(worth, tried.values())) / len(areas)
     return Part("Fault coverage", points, BREADTH, basis, max(tried.values()))

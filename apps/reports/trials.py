@@ -22,8 +22,8 @@ AREAS = {  # by the capability that a fault needs
     "processes": ("Kill", "Pause", "Restart", "Scale", "Evict"),
     "network": ("Network", "Packets", "Filter", "Shaping", "Isolate"),
     "resources": ("Host", "Limit"),
-    "clock and DNS faults": ("Wrap", "Family"),
-    "leader and membership changes": ("Lead", "Members", "Follow", "Cordon"),
+    "clock and names": ("Wrap", "Family"),
+    "roles and members": ("Lead", "Members", "Follow", "Cordon"),
 }
 JUDGED = Figures.objects.filter(verdict__in=("held", "violated"), shared=False)
 COLUMNS = ("target", "run", "at", "verdict", "recover", "evidence")
