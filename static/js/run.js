@@ -119,7 +119,9 @@ function tell(word, text) {
   place.textContent = text
   place.className = word === 'lost' ? 'warn-text' : ''
   document.body.dataset.connection = word
-  if (word === 'over') location.reload()
+  if (word !== 'over') return
+  history.scrollRestoration = 'manual' // the report opens at its headline
+  location.reload()
 }
 
 page.events.splice(0).forEach(take)

@@ -108,7 +108,6 @@ def test_the_main_job(board: Board, server: Server, page: Page, tmp_path: Path) 
     (tmp_path / "closed").unlink()
 
     expect(page.locator("#verdict")).to_contain_text(re.compile(r"Users got errors for \d"))
-    page.evaluate("scrollTo(0, 0)")
     expect(page.locator("#next-step")).to_contain_text("bakery killed")
     expect(page.locator("#basis .pill.ok")).to_have_count(5)
     for part in ("[data-figure=recovery]", "#next-step", "[data-strip=Users]"):
@@ -122,6 +121,7 @@ def test_the_main_job(board: Board, server: Server, page: Page, tmp_path: Path) 
 
 
 def use_the_tabs(page: Page) -> None:
+    expect(page.locator("#player")).to_be_visible()  # the scripts have loaded
     page.get_by_role("tab", name="Logs and stacks").click()
     expect(page.locator("#evidence-logs").get_by_text(LOGGED)).to_be_visible()
     page.keyboard.press("ArrowRight")
@@ -142,6 +142,7 @@ def share(page: Page) -> None:
     page.context.grant_permissions(["clipboard-read", "clipboard-write"])
     page.get_by_role("button", name="Share").click()
     page.get_by_role("button", name="Create link").click()
+    page.wait_for_url("**/report/#share")
     page.get_by_role("button", name="Copy").click()
     expect(page.get_by_role("button", name="Copied")).to_be_visible()
     page.set_viewport_size({"width": 390, "height": 900})
