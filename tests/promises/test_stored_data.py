@@ -77,6 +77,8 @@ def differences(old: Any, new: Any, path: str = "") -> Iterator[str]:
 def other_forms(old: Any, new: Any, path: str = "") -> Iterator[str]:
     """The fields of `old` that `new` lacks, or has with another type. Their values may differ between two runs."""
     if isinstance(old, dict) and isinstance(new, dict):
+        if new.keys() >= {"can", "cannot"}:  # a fault that a node supports now needs no reason any more
+            new = {**new, "cannot": dict.fromkeys(new["can"], "") | new["cannot"]}
         for key, value in old.items():
             yield from (
                 other_forms(value, new[key], f"{path}.{key}") if key in new else [f"{path}.{key} is gone"]
