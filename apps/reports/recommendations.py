@@ -187,7 +187,7 @@ def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
         yield Advice(f"Users call {service} directly. Put a balancer in front that avoids slow nodes.")
     elif is_behind and users.p99 and users.p99 >= max(LONG_WAIT, slow_above(users.usual_p99 or 0.0)):
         yield Advice(
-            f"Requests waited up to {text.seconds(users.p99)} for {service}. "
+            f"Requests hung while they waited for {service}. "
             "Set a shorter timeout on these calls, then use another node or answer without it."
         )
     elif called:

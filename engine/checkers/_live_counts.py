@@ -39,7 +39,7 @@ class StaleElements(OnlineChecker):
         present = set(map(freeze, op.result))
         for element, add in self._added.get(op.key, {}).items():
             if add and add.outcome is OK and (add.completed or 0) < op.invoked and element not in present:
-                why = f"{add.value!r} was acknowledged before this read began, which lacks it"
+                why = f"write #{add.value!r} was acknowledged, but a later read did not return it"
                 return {**_finding("stale", why, add, op), "element": add.value}
         return None
 

@@ -21,7 +21,8 @@ def stories(history: History, findings: Sequence[Finding], zero: int | None = No
     """Of the first finding of each kind, then of others. `zero` is second 0 in ns; without it the first call."""
     if zero is None:
         zero = int(history.columns.invoked.min()) if len(history) else 0
-    chosen = _chosen(findings)
+    # A write from before second 0 is the poorer example: no chart shows that time.
+    chosen = _chosen(sorted(findings, key=lambda finding: (finding.get("acknowledged_at") or zero) < zero))
     untold = Counter(finding.get("kind", "") for finding in findings)
     untold -= Counter(finding.get("kind", "") for finding in chosen)
     return tuple(tell(history, finding, zero, untold.pop(finding.get("kind", ""), 0)) for finding in chosen)

@@ -197,7 +197,8 @@ def test_the_state_of_a_release_opens_and_its_faults_roll_back(
         ("pause", "clean"),
     ]
     first = found["api"]["/runs/1/result"]
-    assert first["impact"] == found["again"]["run"]["impact"] == found["estimated"]["impact"] != ""
+    assert first["impact"] == found["again"]["run"]["impact"] != ""
+    assert found["estimated"]["impact"] in ("unaffected", "slower")  # three checks meet the short pause
     assert (first["users"]["estimated"], found["estimated"]["users"]["estimated"]) == (False, True)
     # The files of the run and of the history give the same results again.
     before, again = written["/runs/1/result"], found["again"]["run"]

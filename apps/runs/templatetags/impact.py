@@ -14,6 +14,5 @@ def impact_pill(verdict: str, impact: str | None) -> str:
     if not impact:
         return ""
     tone = {"unaffected": "ok", "slower": "warn"}.get(impact, "bad" if verdict == "violated" else "warn")
-    return format_html(
-        '<span class="pill {}" data-impact="{}">Users: {}</span>', tone, impact, shown(impact).lower()
-    )
+    words = "Users unaffected" if impact == "unaffected" else f"{shown(impact)} for users"
+    return format_html('<span class="pill {}" data-impact="{}">{}</span>', tone, impact, words)

@@ -16,19 +16,26 @@ SAME = 0.1  # share by which the two times may differ, since the first good answ
 
 
 def measured(
-    run: Recording, source: str, readings: Mapping[str, Readings], recoveries: Sequence[Recovery]
+    run: Recording,
+    source: str,
+    readings: Mapping[str, Readings],
+    recoveries: Sequence[Recovery],
+    nodes: Sequence[Recovery],
 ) -> tuple[str, Users]:
     """Returns the impact and the figures. `readings` and `recoveries` are those of the users' probes."""
     stable = int(run.experiment.recovery.stable * NS)
     recovery = slowest(recoveries)
-    after_rollback = [own.time_to_recover_from_healed for own in recoveries]
+    after_rollback = [_after_rollback(run, own) for own in recoveries]
     longest = None if None in after_rollback else max(time or 0.0 for time in after_rollback)
     found, requests, failed = [], 0, 0
     with_errors: list[Period] = []
     for raw in readings.values():
         errors, own = error_periods(raw, stable), run.without_own_waits(raw)
         before = own.where(own.completed < run.first_injection)
-        periods = {fault.id: _period(run, fault, errors, stable) for fault in run.faults}
+        periods = {
+            fault.id: _period(run, fault, [*errors, *_absences(run, fault, nodes)], stable)
+            for fault in run.faults
+        }
         for step in steps(run.faults):
             of_step = [periods[fault.id] for fault in step]
             if met := experience(before, own, of_step):
@@ -70,8 +77,23 @@ def _error_time(run: Recording, errors: Sequence[Period], recovery: Recovery) ->
     return round(total, 6)
 
 
+def _after_rollback(run: Recording, recovery: Recovery) -> float | None:
+    """Also counts the wait for the first good answer, where each request since the rollback succeeded late."""
+    took, back = recovery.time_to_recover_from_healed, recovery.recovered_at
+    if took != 0 or back is None:
+        return took
+    waited = back - max((f.healed_at or back for f in run.faults if f.injected_at < back), default=back)
+    return round(waited, 6) if waited > (recovery.uncertainty or 0) else took
+
+
+def _absences(run: Recording, fault: Fault, nodes: Sequence[Recovery]) -> list[Period]:
+    """Returns the outages of the fault's nodes: the restart is a part of a kill."""
+    hit = (node for node in nodes if node.service == fault.service and node.node in fault.nodes)
+    return [(run.ns(o.start), run.ns(o.end)) for node in hit for o in node.outages if o.end is not None]
+
+
 def _period(run: Recording, fault: Fault, errors: Sequence[Period], stable: int) -> Period:
-    """Extends the fault's period over the errors that follow its rollback, up to the next fault."""
+    """Extends the fault's period over the errors of users and nodes that follow its rollback, up to the next fault."""
     start, end = period_of(run, fault)
     if fault.healed_at is None or restarts_node(fault):  # then chaosboard's own restart causes them
         return start, end

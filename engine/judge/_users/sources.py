@@ -39,7 +39,7 @@ def _with_users(run: Recording, result: Result, source: str, readings: Mapping[s
     recoveries = [_with_end(run, own) for own in named if own.probe in readings]
     if not recoveries or not result.started or not any(len(own.good) for own in readings.values()):
         return replace(result, faults=faults)
-    impact, users = measured(run, source, readings, recoveries)
+    impact, users = measured(run, source, readings, recoveries, result.nodes)
     return replace(result, faults=faults, impact=impact, users=users)
 
 

@@ -39,9 +39,9 @@ class Expected(NamedTuple):
 
 
 RUNS = {
-    "unaffected": Expected("held", "unaffected", "No outage", "0%", "0 of 40", "19.4 ms"),
+    "unaffected": Expected("held", "unaffected", "No outage", "0%", "0 of 41", "19.4 ms"),
     "slower": Expected("held", "slower", "No outage", "0%", "0 of 41", "1.63 s"),
-    "errors": Expected("held", "errors", "3.24 s", "40.0%", "16 of 40", "1.00 s"),
+    "errors": Expected("held", "errors", "3.24 s", "39.0%", "16 of 41", "1.00 s"),
     "down": Expected("held", "down", "13.4 s", "93.9%", "124 of 132", "1.02 s"),
     "lost": Expected("violated", "down", "4.18 s", "97.6%", "41 of 42", "119 ms", "54"),
 }
@@ -130,7 +130,9 @@ def test_the_pdf_begins_with_the_same_figures(name: str, tmp_path: Path, admin_c
     read = subprocess.run(["pdftotext", "-l", "1", "-", "-"], input=pdf, capture_output=True, check=True)
     top = words(read.stdout.decode()).partition("Timeline")[0]
     verdict, impact, *figures = RUNS[name]
-    assert [part for part in (text.shown(verdict), f"Users: {impact}", *figures) if part not in top] == []
+    assert [
+        part for part in (text.shown(verdict), f"{text.shown(impact)} for users", *figures) if part not in top
+    ] == []
 
 
 @pytest.mark.parametrize("name", RUNS)

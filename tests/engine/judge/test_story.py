@@ -106,6 +106,8 @@ def test_a_lost_element_is_told_with_the_last_read_that_had_it(tmp_path: Path) -
         "read → write #8814 missing",
     ]
     assert story.sentences[-1] == "No client deleted write #8814, so it is lost."
+    (early,) = stories(history, own_checker("set").check(history).findings, zero=3_000_000)
+    assert early.sentences[0].endswith("acknowledged at 2 ms before the start.")
 
 
 def test_sessions_are_told_by_what_the_client_knew(tmp_path: Path) -> None:
