@@ -60,7 +60,8 @@ def _store(request: HttpRequest, sealed: str, edited_at: datetime) -> None:
     """Requests may overtake each other: the latest edit wins."""
     values = {"sealed": sealed, "edited_at": edited_at}
     address = request.get_full_path()[: KeptDraft.MAX_ADDRESS]
-    row, is_new = KeptDraft.objects.get_or_create(values, user_id=request.user.pk, address=address)
+    assert request.user.is_authenticated
+    row, is_new = KeptDraft.objects.get_or_create(values, user=request.user, address=address)
     if is_new:
         surplus = list(_of_user(request).values_list("pk", flat=True)[MAX_DRAFTS:])
         KeptDraft.objects.filter(pk__in=surplus).delete()
@@ -70,4 +71,5 @@ def _store(request: HttpRequest, sealed: str, edited_at: datetime) -> None:
 
 
 def _of_user(request: HttpRequest) -> QuerySet[KeptDraft]:
-    return KeptDraft.objects.filter(user__pk=request.user.pk).order_by("-edited_at")
+    assert request.user.is_authenticated
+    return KeptDraft.objects.filter(user=request.user).order_by("-edited_at")

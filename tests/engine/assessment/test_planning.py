@@ -106,7 +106,7 @@ def test_without_journeys_the_health_check_judges_and_the_plan_says_so() -> None
     }
     why = reasons(plan)
     assert "Add a journey" in why["api api "]
-    assert "Add an effect" in why["api db lost-response"]
+    assert "with an effect" in why["api db lost-response"]
     assert why["api ghost "].startswith("ghost is no known service.")
 
 
