@@ -108,7 +108,7 @@ class Kernel(QueuedPackets):
         place = _place(captured, {"between": "all" if by_process else between})
         if between == "clients" and not place.shared:  # spares the calls that the node makes
             place = replace(place, ports=(*captured["bound"], *(to for _, to in captured["redirected"])))
-        kept = {key: captured[key] for key in ("name", "namespace", "members") if key in captured}
+        kept: Captured = {key: captured[key] for key in ("name", "namespace", "members") if key in captured}
         return {**kept, "between": between, "place": asdict(place)}
 
     def with_coordinators(self, node: Node, captured: Captured) -> Captured:
