@@ -35,8 +35,8 @@ def explanation(result: Result, summary: Json, evidence: Evidence) -> Explanatio
     elif result.verdict is Verdict.VIOLATED:
         heading, reason = "Why it failed", reasons[0] if reasons else result.headline
     elif result.ending != "finished":
-        rest = "The figures cover the time until then" if result.faults else details(result)
-        heading, reason = text.shown(result.ending), f"The run stopped early. {rest}".strip()
+        rest = "The figures cover only the time until the run stopped" if result.faults else details(result)
+        heading, reason = text.shown(result.ending), rest or "The run has no measurements of a fault"
     elif result.verdict is Verdict.UNKNOWN:
         heading, reason = "Missing evidence", reasons[0] if reasons else "This run does not count as passed"
     else:

@@ -27,7 +27,7 @@ def tiles(result: Result, last_recovery: str) -> dict[str, Tile]:
     if result.users and result.users.requests:
         measured = {"failed": _failed(result, result.users), "latency": _latency(result, result.users)}
     else:
-        why = "no request met the fault: make it longer" if result.faults else "no fault was injected"
+        why = "no request met the fault: make it longer" if result.faults else "no fault was recorded"
         measured = dict.fromkeys(("failed", "latency"), Tile(NOT_MEASURED, "unknown", [why]))
     return {"recovery": _recovery(result, last_recovery), **measured, "lost": _lost(result)}
 
@@ -116,4 +116,6 @@ def _lost(result: Result) -> Tile:
             notes.append(f"{duplicated:,} duplicated")
         failed = worst.lost and result.verdict is Verdict.VIOLATED
         return Tile(f"{worst.lost:,}", "bad" if failed else "warn" if worst.lost else "ok", notes)
+    if result.ending != "finished":
+        return Tile(NOT_MEASURED, "unknown", ["the run ended too early"])
     return Tile(NOT_MEASURED, "unknown", ["see the Data tab"] if operations else [])

@@ -103,7 +103,7 @@ def test_the_timeline_has_a_strip_for_each_service_and_real_times() -> None:
     ("changes", "said"),
     [
         ({"verdict": Verdict.HELD}, "Why it passed Users were affected, but the limits"),
-        ({"verdict": Verdict.UNKNOWN, "ending": "aborted"}, "Aborted The run stopped early."),
+        ({"verdict": Verdict.UNKNOWN, "ending": "aborted"}, "Aborted The figures cover only"),
         (
             {"verdict": Verdict.UNKNOWN, "expectations": (Judgement("in effect", Verdict.UNKNOWN, "Hit 0"),)},
             "Missing evidence Hit 0.",
