@@ -21,7 +21,7 @@ const given = JSON.parse(await new Promise((done) => {
 let kept = []
 for (const interval of given) { kept.push(interval); kept = thinned(kept) }
 console.log(JSON.stringify({
-  kept, availability: availability(kept, 'http').y, p99: latency(kept, 'http', 'p99').y, failed: operations(kept, 'fail').y,
+  kept, availability: availability(kept, ['http']).y, p99: latency(kept, ['http'], 'p99').y, failed: operations(kept, 'fail').y,
 }))
 """
 
