@@ -1,4 +1,4 @@
-"""The page of a run shows the same figures as its report."""
+"""The live page of a run has the same users, fault times and strips as its report."""
 
 import json
 import shutil
@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from apps.reports._page import statuses
 from engine import ROOT
-from engine.judge.headline import details
 from tests.engine.run.test_runner import Heard, folder, perform
 
 __all__ = ["folder"]  # the fixture
@@ -18,17 +18,15 @@ import { readFileSync } from 'node:fs'
 import { Ledger } from './run-state.js'
 const ledger = new Ledger()
 JSON.parse(readFileSync(0)).forEach((event) => ledger.take(event))
-const [probe] = ledger.run.probes
-const faults = [...ledger.faults.values()].map(({ from, to }) => [from, to])
-console.log(JSON.stringify({ availability: ledger.availability(probe.name), faults, headline: ledger.verdict.headline,
-  details: ledger.verdict.details, operations: ledger.totals }))
+const faults = [...ledger.faults.values()].map(({ from, rollback, to }) => [from, rollback, to])
+console.log(JSON.stringify({ faults, users: ledger.statuses.users, strip: ledger.statuses.rows[0].spans }))
 """
 
 
 def test_the_page_and_the_report_of_a_run_show_the_same_figures(folder: Path) -> None:
     heard = Heard()
     result = perform(folder, heard, workload={"set": {"clients": 2, "rate": "100/s"}})
-    for module in ("run-state.js", "series.js"):
+    for module in ("run-state.js", "series.js", "statuses.js"):
         shutil.copy(ROOT / "static" / "js" / module, folder)
     (folder / "page.mjs").write_text(PAGE)
     (folder / "package.json").write_text('{"type": "module"}')
@@ -37,16 +35,12 @@ def test_the_page_and_the_report_of_a_run_show_the_same_figures(folder: Path) ->
         ["node", "page.mjs"], input=json.dumps(events), cwd=folder, capture_output=True, text=True, check=True
     )
     assert 0 < (result.recovery.availability or 0) < 1
-    assert result.operations
-    assert result.operations.acknowledged
+    assert result.users
+    intervals = [event.data for event in heard if event.kind == "interval"]
+    strip = statuses.of_probes(intervals, result.users.probes, result.faults[0].injected_at)
+    assert len({span.status for span in strip}) > 1
     assert json.loads(shown.stdout) == {
-        "availability": result.recovery.availability,
-        "faults": [[fault.injected_at, fault.healed_at] for fault in result.faults],
-        "headline": result.headline,
-        "details": details(result),
-        "operations": {
-            "ok": result.operations.acknowledged,
-            "fail": result.operations.failed,
-            "info": result.operations.unknown,
-        },
+        "faults": [[fault.injected_at, fault.healing_at, fault.healed_at] for fault in result.faults],
+        "users": list(result.users.probes),
+        "strip": [list(span) for span in strip],
     }
