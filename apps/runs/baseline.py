@@ -1,11 +1,12 @@
 """The comparison of a run with a baseline run, as a gate for pipelines."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from apps.runs import _results
+from apps.runs import _results, metrics
 from apps.runs.filters import number
 from apps.runs.models import Figures, Run
 from engine.errors import BadInput, Problem, Refused
+from engine.judge.result import Result
 from engine.text import seconds, share, shown
 from engine.verdict import Verdict
 
@@ -56,11 +57,24 @@ def worse(run: Figures, base: Figures, tolerance: Tolerance) -> list[str]:
     """Each way in which the run is worse, in words; [] where it is as good.
 
     A time counts as longer only beyond the measurement errors of both runs. A run that never recovers is worse than
-    any that does.
+    any that does. Where users fared no worse, the service that the faults hit hardest is compared too.
     """
     differences = []
     if Verdict.of(run.verdict) > Verdict.of(base.verdict):
         differences.append(f"verdict {shown(run.verdict)} (baseline {shown(base.verdict)})")
+    if of_users := _worse_figures(run, base, tolerance):
+        return differences + of_users
+    of_service = _worse_figures(_of_worst_service(run), _of_worst_service(base), tolerance)
+    return differences + [f"{line} in the most affected service" for line in of_service]
+
+
+def _of_worst_service(figures: Figures) -> Figures:
+    result = Result.from_dict((figures.run.result if figures.run_id else None) or {})
+    return Figures(**metrics.of_users(replace(result, users=None))) if result.users else figures
+
+
+def _worse_figures(run: Figures, base: Figures, tolerance: Tolerance) -> list[str]:
+    differences = []
     if base.availability is not None:
         differences += _less(run.availability, base.availability, tolerance.less_available)
     error = (run.uncertainty or 0.0) + (base.uncertainty or 0.0)

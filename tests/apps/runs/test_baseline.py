@@ -5,6 +5,7 @@ import pytest
 from apps.runs.baseline import Tolerance, share_of, worse
 from apps.runs.models import Figures
 from engine.errors import BadInput
+from engine.judge.result import Recovery, Result, Users
 from tests.apps.runs.test_commands import status, worker  # noqa: F401
 from tests.support import factories
 
@@ -85,3 +86,17 @@ def test_the_command_ends_with_1_where_the_run_is_worse_and_says_how(worker, cap
     assert status(experiment.name, baseline="999") == 3
     assert status(experiment.name, baseline=base, slower="much") == 3
     assert experiment.runs.count() == 4
+
+
+def test_a_service_that_recovers_more_slowly_is_worse_although_users_notice_nothing(db) -> None:
+    experiment, users = factories.experiment(), Users("entry", ("web",), Recovery(availability=1.0))
+
+    def run(seconds: float) -> Figures:
+        recovery = Recovery(broken=True, time_to_recover_from_injected=seconds)
+        result = Result(recovery=recovery, users=users, impact="unaffected").to_dict()
+        return factories.run(experiment, state="done", verdict="held", result=result).figures
+
+    assert worse(run(2.0), run(2.0), Tolerance()) == []
+    assert worse(run(9.0), run(2.0), Tolerance()) == [
+        "recovery time 9.00 s (baseline 2.00 s, tolerance 10%) in the most affected service"
+    ]
