@@ -235,10 +235,10 @@ def _overlap(a: Step, b: Step) -> bool:
 
 
 def reach(step: Step, target: Target) -> str:
-    """How many nodes the step hits, and how many it may: `at most 1 of 3 nodes at once; staging allows 2`."""
+    """How many nodes the step hits, and how many it may: `at most 1 of 3 nodes at once (…)`."""
     target = step.service_in(target)
     most = step.fault.max_nodes(target)
     return (
-        f"at most {most} of {count(len(target.nodes), 'node')} at once; "
-        f"{target.environment} allows {blast_radius.allowed(target)}"
+        f"at most {most} of {count(len(target.nodes), 'node')} at once "
+        f"(the {target.environment} environment allows {blast_radius.allowed(target)})"
     )

@@ -18,7 +18,7 @@ class Bandwidth(_PacketFault):
 
     def line(self, nodes: Sequence[str]) -> str:
         if self.between != "clients":
-            return f"narrow what passes {self.whose(join(nodes))} to {units.show(self.rate, 'size')} a second"
+            return f"limit the traffic {self.whose(join(nodes))} to {units.show(self.rate, 'size')} a second"
         return f"narrow the link {self.whom(nodes)} to {units.show(self.rate, 'size')} a second"
 
     def how(self) -> LinkDisturbance:

@@ -23,7 +23,7 @@ class Corrupt(_PacketFault):
     def line(self, nodes: Sequence[str]) -> str:
         if self.to or self.between != "clients":
             return f"corrupt {units.show(self.share, 'share')} of the packets {self.whose(join(nodes))}"
-        return f"corrupt {units.show(self.share, 'share')} of what passes to and from {join(nodes)}"
+        return f"corrupt {units.show(self.share, 'share')} of the traffic to and from {join(nodes)}"
 
     def how(self) -> LinkDisturbance:
         return {"corrupt": self.share}

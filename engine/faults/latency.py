@@ -41,7 +41,7 @@ class Latency(_ShapingFault):
         if self.to:
             return f"calls {self.whom(nodes)}"
         if self.direction == "both":
-            return names if self.between == "clients" else f"what passes {self.whose(names)}"
+            return names if self.between == "clients" else f"the traffic {self.whose(names)}"
         if self.between == "clients":
             return f"requests to {names}" if self.direction == "to-node" else f"responses of {names}"
         kind = "peer traffic" if self.between == "peers" else "all traffic"

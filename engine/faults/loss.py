@@ -21,7 +21,7 @@ class Loss(_PacketFault):
 
     def line(self, nodes: Sequence[str]) -> str:
         if self.to or self.between != "clients":
-            return f"lose {units.show(self.share, 'share')} of what passes {self.whose(join(nodes))}"
+            return f"lose {units.show(self.share, 'share')} of the traffic {self.whose(join(nodes))}"
         return f"lose {units.show(self.share, 'share')} of the connections to {join(nodes)}"
 
     def how(self) -> LinkDisturbance:

@@ -21,7 +21,7 @@ class Slicer(_LinkFault):
     def line(self, nodes: Sequence[str]) -> str:
         apart = f", {units.show(self.gap, 'duration')} apart" if self.gap else ""
         size = units.show(self.size, "size")
-        what = f"calls {self.whom(nodes)}" if self.to else f"what passes to and from {join(nodes)}"
+        what = f"calls {self.whom(nodes)}" if self.to else f"the traffic to and from {join(nodes)}"
         return f"slice {what} into pieces of {size}{apart}"
 
     def how(self) -> LinkDisturbance:
