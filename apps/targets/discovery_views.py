@@ -21,7 +21,7 @@ from engine import credentials, inspection, kinds
 from engine.errors import BadInput, EngineError
 from engine.json_object import Json
 from engine.target.connection import Connection
-from engine.text import capitalize, count
+from engine.text import capitalize, count, join, shorten
 
 SIGN_IN = ["user", "password"]
 SECRETS = ("password", "token")
@@ -98,10 +98,10 @@ def _edit(request: HttpRequest, documents: list[Json], number: int, only: str) -
 
 
 def _add(request: HttpRequest, documents: list[Json], only: str) -> HttpResponse:
-    before = Target.objects.count()
+    before = set(Target.objects.values_list("name", flat=True))
     problems = discovery.add(documents, by=request.user, only=only)
-    if added := Target.objects.count() - before:
-        messages.success(request, f"{count(added, 'service')} added.")
+    if added := sorted(set(Target.objects.values_list("name", flat=True)) - before):
+        messages.success(request, f"{count(len(added), 'service')} added: {shorten(join(added), 200)}.")
     if problems:
         incomplete = [
             Incomplete(str(i), document, problems[document.get("name", "")])

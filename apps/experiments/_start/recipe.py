@@ -15,7 +15,7 @@ from engine.text import shorten
 
 AFTER_ROLLBACK = 5.0  # seconds in which users must recover where errors are allowed
 ROUND_TRIPS = 10  # that a delayed request may need before it counts as failed
-SLOW_CHECKS = "1s"  # between two checks: at the usual rate, delayed checks would occupy the service's workers
+SLOW_CHECKS = "500ms"  # between checks: at the usual rate, delayed checks would occupy the service's workers
 MAX_TIMEOUT = 60.0  # seconds
 
 

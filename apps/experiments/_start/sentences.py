@@ -18,6 +18,8 @@ def describe(recipe: Recipe) -> Iterator[str]:
     subject, lasts = _subject(recipe), limit(recipe.values["duration"], "duration")
     if recipe.action == DATA:
         yield format_html("Writes test data to <b>{}</b>, reads it back and removes it.", recipe.service.name)
+        if recipe.service.leader and len(recipe.service.nodes.all()) > 1:
+            yield "All reads go to the leader."
     if recipe.kills:
         verb = "Stops" if _stops_gracefully(recipe) else "Kills"
         yield format_html("{} {}. After {}, chaosboard restarts what is still down.", verb, subject, lasts)

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from apps.reports._evidence import Entry, Evidence
 from apps.reports._page.callers import paths_to_callers
+from apps.reports._page.tiles import has_no_stale_read
 from apps.reports.templatetags.evidence import why
 from apps.runs._logs import rows_of
 from engine import text
@@ -50,9 +51,10 @@ def explanation(result: Result, summary: Json, evidence: Evidence) -> Explanatio
 
 
 def _passed(result: Result) -> str:
+    data = "No read was stale. " if has_no_stale_read(result) else ""
     if result.impact not in ("", "unaffected"):
-        return "Users were affected, but the limits of this experiment allow that"
-    return "All limits were met"
+        return f"{data}Users were affected, but the limits of this experiment allow that"
+    return f"{data}All limits were met"
 
 
 def _chain(result: Result, summary: Json) -> list[str]:

@@ -71,7 +71,7 @@ def _recovery(result: Result, last: str) -> Tile:
         bound = f"after the rollback: {text.seconds(recovery.time_to_recover_from_healed)}, {bound}"
     notes = [
         _line(bound, last and f"last run: {text.uncapitalize(last)}"),
-        f"{slowest.node} {recovery_note(slowest)}" if slowest else "",
+        f"node {slowest.node} {recovery_note(slowest)}" if slowest else "",
     ]
     return Tile(recovery.in_words, _tone(limit, affected=recovery.broken), list(filter(None, notes)))
 
@@ -96,11 +96,16 @@ def _latency(result: Result, users: Users) -> Tile:
     tone = _tone(limit, affected=slow or users.slowdown is not None)
     notes = [_line(usual, _in_words(limit))]
     if result.impact == "slower" and users.slowdown and (median := users.usual_p50):  # the headline's factor
-        notes.append(f"typical: {text.seconds(users.slowdown * median)} instead of {text.seconds(median)}")
+        which = "the median" if users.slow_share >= 0.5 else "slow requests"
+        notes.append(f"{which} rose from {text.seconds(median)} to {text.seconds(users.slowdown * median)}")
     if tone == "ok" and result.impact == "down":
         tone = "plain"
-        notes.append(f"of {text.count(users.requests - users.failed, 'successful request')}")
+        notes.append(f"only {text.count(users.requests - users.failed, 'request')} succeeded")
     return Tile(text.seconds(users.p99), tone, notes)
+
+
+def has_no_stale_read(result: Result) -> bool:
+    return any(check.name == "linearizable" and check.verdict is Verdict.HELD for check in result.checks)
 
 
 def _lost(result: Result) -> Tile:
@@ -114,6 +119,8 @@ def _lost(result: Result) -> Tile:
         notes = [f"of {worst.acknowledged or 0:,} acknowledged"]
         if duplicated := max((effect.duplicated or 0 for effect in effects), default=0):
             notes.append(f"{duplicated:,} duplicated")
+        if has_no_stale_read(result):
+            notes.append("no stale reads")
         failed = worst.lost and result.verdict is Verdict.VIOLATED
         return Tile(f"{worst.lost:,}", "bad" if failed else "warn" if worst.lost else "ok", notes)
     if result.ending != "finished":

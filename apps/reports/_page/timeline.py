@@ -130,6 +130,9 @@ def _rows(
         else:
             names = summary.get("nodes", ())
             checked = {name: statuses.of_node(intervals, name) for name in names if len(names) > 1}
+        is_only_slow = not (worst and worst.broken) and result.impact == "slower"
+        if is_only_slow and not any(node.outages for node in nodes.values()):
+            continue  # the strip of a node knows no latency, and would call a slow node up
         for name, spans in checked.items():
             outages = nodes[name].outages if name in nodes else ()
             down = [Span(DOWN, outage.start, outage.end or end) for outage in outages]

@@ -71,7 +71,7 @@ def test_each_form_of_a_report_begins_with_the_same_figures_and_cause(admin_clie
     for address in (f"/runs/{run.pk}/", f"/runs/{run.pk}/report/html", shared):
         page = admin_client.get(address).text
         assert [part(page, f'data-figure="{key}"') for key in ("recovery", "failed", "latency", "lost")] == [
-            "Recovery time 6.00 s limit 5 s · last run: no outage n1 recovered in 14.0 s",
+            "Recovery time 6.00 s limit 5 s · last run: no outage node n1 recovered in 14.0 s",
             "Failed requests during the fault 98.0% 49 of 50 health checks",
             "Latency, p99 during the fault 5.00 s usually 94.0 ms",
             "Lost writes Not measured needs a Check data experiment",
@@ -99,10 +99,22 @@ def test_the_timeline_has_a_strip_for_each_service_and_real_times() -> None:
     assert timeline.top == "5 s"
 
 
+def test_the_nodes_of_a_slowed_service_are_not_drawn_as_up() -> None:
+    slowed = replace(FAILED, impact="slower", probes=(Recovery(probe="orders"),), nodes=())
+    assert [strip.name for strip in contents.context(stored(slowed))["timeline"].strips] == [
+        "Users",
+        "orders",
+    ]
+
+
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
         ({"verdict": Verdict.HELD}, "Why it passed Users were affected, but the limits"),
+        (
+            {"verdict": Verdict.HELD, "checks": (Judgement("linearizable", Verdict.HELD, ""),)},
+            "Why it passed No read was stale.",
+        ),
         ({"verdict": Verdict.UNKNOWN, "ending": "aborted"}, "Aborted The figures cover only"),
         (
             {"verdict": Verdict.UNKNOWN, "expectations": (Judgement("in effect", Verdict.UNKNOWN, "Hit 0"),)},
