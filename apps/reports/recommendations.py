@@ -182,7 +182,7 @@ def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
     if result.impact == "slower" and is_behind:
         yield Advice(
             f"Requests wait for {service}. If that is too slow, give its callers a timeout "
-            "and a fallback, such as another node or a cached answer."
+            "and a fallback, such as another node or an earlier answer."
         )
     elif result.impact == "slower":
         yield Advice(f"Users call {service} directly. Put a balancer in front that avoids slow nodes.")
