@@ -154,7 +154,7 @@ def needed(method: str, path: str) -> str:
         return "administrator"
     if path in READS_BY_POST or path.startswith(("/account/", "/weekly/")):
         return "viewer"
-    if path.endswith(("/add/", "/edit/", "/delete/", "/import/", "/services/discovery/")):
+    if path.endswith(("/add/", "/edit/", "/delete/", "/import/", "/services/discovery/", "/experiments/start/")):
         return "editor"
     if method == "GET":
         return "viewer"
