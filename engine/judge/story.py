@@ -21,8 +21,11 @@ def stories(history: History, findings: Sequence[Finding], zero: int | None = No
     """Of the first finding of each kind, then of others. `zero` is second 0 in ns; without it the first call."""
     if zero is None:
         zero = int(history.columns.invoked.min()) if len(history) else 0
-    # A write from before second 0 is the poorer example: no chart shows that time.
-    chosen = _chosen(sorted(findings, key=lambda finding: (finding.get("acknowledged_at") or zero) < zero))
+    # No chart shows the time before second 0, so a later write is the better example, if it can be proved.
+    early = [f for f in findings if (f.get("acknowledged_at") or zero) < zero]
+    later = [f for f in findings if (f.get("acknowledged_at") or zero) >= zero]
+    write = next((f for f in later if "acknowledged_at" in f), None) if early else None
+    chosen = _chosen([*later, *early] if write and tell(history, write, zero).operations else findings)
     untold = Counter(finding.get("kind", "") for finding in findings)
     untold -= Counter(finding.get("kind", "") for finding in chosen)
     return tuple(tell(history, finding, zero, untold.pop(finding.get("kind", ""), 0)) for finding in chosen)

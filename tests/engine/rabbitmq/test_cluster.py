@@ -153,7 +153,7 @@ def test_transient_messages_are_lost_in_a_crash(cluster: Cluster, tmp_path: Path
         f"{missed} of {result.operations.acknowledged} acknowledged writes lost"
     )
     assert "the workload's queue is down" in samples.strings(tmp_path / "run" / "strings.jsonl")
-    assert "did not find" in " ".join(result.checks[0].stories[0].sentences)
+    assert "was missing" in " ".join(result.checks[0].stories[0].sentences)
     assert any("x-queue-type: quorum" in tip.code for tip in advice(result, "rabbitmq", ()))
 
 
