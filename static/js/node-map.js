@@ -205,6 +205,8 @@ export class ServiceMap {
       autounselectify: true, styleEnabled: true,
     })
     root.querySelectorAll('canvas').forEach((canvas) => canvas.setAttribute('aria-hidden', 'true'))
+    // Cytoscape caches where its container is, and misses a move of the page's layout.
+    if (onLink) root.addEventListener('pointerdown', () => this.cy.resize(), { capture: true })
     if (onLink) this._listen('edge', (edge) => onLink(edge.data('source'), edge.data('target'), edge.hasClass('way')))
     if (onNode) this._listen('node[id != "more nodes"]', (node) => onNode(node.id()))
     document.addEventListener('themechange', () => this._style())
