@@ -119,6 +119,7 @@ def tested(board: Board, server: Server) -> dict[str, str]:
             journey,
         ),
         "assessments:detail": assessment,
+        "experiments:start": "/experiments/start/",
         "unbegun": f"/runs/{unbegun}/report/",
         "change_password": "/account/password/",
         "choose_password": "/password/x/x/",

@@ -18,7 +18,12 @@ MAX_CLICKS = 5
 FIRST_SCREEN = 900  # pixels
 JOBS = {  # the two choices, the headline, and the cause
     "kill": ("Kill", "postgres", r"Users got errors for .+ postgres was killed.*Failed", "postgres killed"),
-    "slow": ("Slow down", "redis", r"Requests took .+ redis was slowed down.*Passed", "redis slowed down"),
+    "slow": (
+        "Slow down",
+        "postgres",
+        r"Requests took .+ postgres was slowed down.*Passed",
+        "postgres slowed down",
+    ),
     "cut": (
         "Cut off",
         "Calls from shop to redis",

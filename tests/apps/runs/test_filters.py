@@ -222,7 +222,7 @@ def test_a_stored_run_is_judged_again_from_its_files_and_the_old_judgement_is_ke
         **truth,
         "verdict": "violated",
         "headline": "It broke.",
-        "recovery": {**truth["recovery"], "availability": 0.5},
+        "users": {**truth["users"], "recovery": {**truth["users"]["recovery"], "availability": 0.5}},
     }
     Run.objects.filter(pk=run.pk).update(verdict="violated", headline="It broke.", result=wrong)
     before = rejudge.judge_again(run.pk, "ada")
