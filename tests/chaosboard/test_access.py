@@ -154,7 +154,9 @@ def needed(method: str, path: str) -> str:
         return "administrator"
     if path in READS_BY_POST or path.startswith(("/account/", "/weekly/")):
         return "viewer"
-    if path.endswith(("/add/", "/edit/", "/delete/", "/import/", "/services/discovery/", "/experiments/start/")):
+    if path.endswith(
+        ("/add/", "/edit/", "/delete/", "/import/", "/services/discovery/", "/experiments/start/")
+    ):
         return "editor"
     if method == "GET":
         return "viewer"

@@ -33,7 +33,8 @@ def test_the_plan_is_told_in_order_with_what_stops_it_and_what_is_expected(order
     )
     words = dict(drawn.words)
     assert (
-        words["10 s"] == "Kill one of n0, n1, n2 (SIGKILL): at most 1 of 3 nodes at once (the default environment allows 3)."
+        words["10 s"]
+        == "Kill one of n0, n1, n2 (SIGKILL): at most 1 of 3 nodes at once (the default environment allows 3)."
     )
     assert words["Any time"] == "Abort if memory has availability < 20% for 3 s."
     assert words["End"] == "Pass if recovery time ≤ 5 s and no lost writes."
