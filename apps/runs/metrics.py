@@ -5,7 +5,7 @@ import json
 from collections.abc import Sequence
 from datetime import datetime
 
-from apps.runs import outcomes
+from apps.runs import _changes, outcomes
 from apps.runs.models import Figures, Label, Run
 from apps.runs.outcomes import evidence as evidence
 from engine.experiment import Experiment
@@ -76,6 +76,8 @@ def store(run: Run, result: Result) -> None:
     """Writes or replaces the row of a run. The runs of an assessment have none: it sums them up itself."""
     if run.assessment_id is None:
         Figures.objects.update_or_create(run_id=run.pk, defaults=measured(run, result))
+        _changes.forget(run)
+        _changes.compare(run.version.experiment_id)
         if outcomes.is_shared(result):
             outcomes.store(run, result)
 

@@ -380,6 +380,7 @@ class Figures(models.Model):
         db_default=False,
         help_text="whether its outcomes count for scores, in place of this row",
     )
+    comparison = models.JSONField(null=True, help_text="with earlier runs; null until computed")
 
     objects = VisibleManager()
 
@@ -388,6 +389,7 @@ class Figures(models.Model):
             models.Index(fields=["experiment", "run"], name="figures_of_experiment"),
             models.Index(fields=["target", "run"], name="figures_of_target"),
             models.Index(fields=["at"], name="figures_by_time"),
+            models.Index(fields=["run"], condition=Q(comparison__isnull=True), name="figures_to_compare"),
         ]
 
     def __str__(self) -> str:

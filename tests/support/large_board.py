@@ -13,7 +13,7 @@ from apps.histories.models import History
 from apps.monitors.models import Bucket, Incident, Watch
 from apps.monitors.rollup import floor
 from apps.notifications.models import Delivery, Route
-from apps.runs import metrics
+from apps.runs import _changes, metrics
 from apps.runs.models import Event, Figures, Injection, Label, Run
 from apps.schedules.models import Schedule, Slot
 from apps.status.forms import MAX_SERVICES
@@ -148,6 +148,7 @@ def _runs(experiments: list[Experiment], count: int) -> None:
         Figures(run=run, **_figures(run, measured))
         for run in made.select_related("version", "target").iterator(BATCH)
     )
+    _changes.compare_pending()
     pks = list(made.values_list("pk", flat=True))
     store(Label(run_id=pk, sort=Label.Sort.FAULT, name=FAULTS[pk % 3]) for pk in pks)
     store(Label(run_id=pk, sort=Label.Sort.TAG, name=f"tag-{pk % 50}") for pk in pks[::10])

@@ -13,7 +13,7 @@ from django.db import DatabaseError, transaction
 
 from apps import sites
 from apps.accounts.visibility import everything
-from apps.runs import metrics
+from apps.runs import _changes, metrics
 from apps.runs.models import Figures, Run
 from engine.errors import EngineError
 from engine.events import Event
@@ -61,7 +61,8 @@ def complete(runs: Iterable[Run], seconds: float = math.inf) -> None:
 def complete_newest() -> None:
     """Works through the runs whose files are at this site, a few in each tick."""
     pending = Run.objects.filter(impact=None, state=Run.State.DONE, site__in=sites.here())
-    complete(pending.only("state", "impact")[:BATCH], MAX_DELAY)
+    complete(pending.only("state", "impact", "version")[:BATCH], MAX_DELAY)
+    _changes.compare_pending(MAX_DELAY)
 
 
 def _completed(run: Run) -> Json | None:
@@ -96,4 +97,5 @@ def _store(run: Run, impact: str | None) -> None:
     with suppress(DatabaseError), transaction.atomic():
         if Run.objects.filter(pk=run.pk, impact=None).update(impact=impact, result=run.result):
             Figures.objects.filter(run=run.pk).update(**metrics.of_users(Result.from_dict(run.result or {})))
+            _changes.forget(run)
             run._state.fields_cache.pop("figures", None)  # a list has read the row along with the run

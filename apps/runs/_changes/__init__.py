@@ -1,0 +1,6 @@
+"""What got worse or better: each run against the earlier runs of its experiment."""
+
+from apps.runs._changes.reading import Change, Changes, between, of_run, standing
+from apps.runs._changes.storing import compare, compare_pending, forget
+
+__all__ = ["Change", "Changes", "between", "compare", "compare_pending", "forget", "of_run", "standing"]

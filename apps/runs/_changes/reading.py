@@ -1,0 +1,108 @@
+"""The stored comparisons, as the present reader may see them."""
+
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+
+from django.db import DatabaseError
+from django.db.models import Max
+
+from apps.runs._changes.figures import FIGURES
+from apps.runs._changes.shifts import Shift
+from apps.runs._changes.storing import CONCLUSIVE, Comparison, compare_pending
+from apps.runs.models import Figures, Run
+
+COLUMNS = ("comparison", "experiment", "experiment__name", "target", "run")
+MAX_DELAY = 1.0  # seconds that a page waits for runs to be compared
+
+
+@dataclass(frozen=True)
+class Change:
+    experiment: int
+    name: str  # of the experiment
+    target: int
+    run: int  # the latest that shows the change
+    found_in: int  # the run that made it certain
+    figure: str  # a key of FIGURES
+    worse: bool
+    text: str
+    at: datetime  # of the first run that shows it
+    version: str  # of the service in that run; empty if unknown
+
+
+@dataclass(frozen=True)
+class Changes:
+    """The numbers count experiments that ran in the period."""
+
+    changes: list[Change]
+    compared: int
+    without_history: int
+    pending: int  # still to be compared, after an upgrade
+
+
+def between(start: datetime, end: datetime) -> Changes:
+    """Returns the changes of the period that still stood at its end: one of each experiment, the worst first."""
+    period = Figures.objects.filter(CONCLUSIVE, at__gte=start, at__lt=end)
+    latest = period.values("experiment").annotate(last=Max("run")).values("last")
+    rows = _rows(run__in=latest, run__archived=False)
+    recent = (_main(change for change in _changes(*row) if change.at >= start) for row in rows)
+    earlier = [row[0]["earlier"] for row in rows if row[0]]
+    return Changes(
+        sorted(filter(None, recent), key=_rank),
+        compared=len(earlier) - earlier.count(0),
+        without_history=earlier.count(0),
+        pending=sum(row[0] is None for row in rows),
+    )
+
+
+def standing(run: Run) -> list[Change]:
+    """Returns the latest change of each figure, as it stood after this run."""
+    return [change for row in _rows(run=run.pk) for change in _changes(*row)]
+
+
+def of_run(run: Run) -> Change | None:
+    """Returns the change that this run brought."""
+    return _main(change for change in standing(run) if change.found_in == run.pk)
+
+
+def _rows(**conditions: object) -> list[tuple[Any, ...]]:
+    rows = Figures.objects.filter(**conditions).values_list(*COLUMNS)
+    if all(row[0] is not None for row in rows):
+        return list(rows)
+    with suppress(DatabaseError):  # the tick tries again
+        compare_pending(MAX_DELAY)
+    return list(rows.all())
+
+
+def _changes(
+    comparison: Comparison | None, experiment: int, name: str, target: int, run: int
+) -> list[Change]:
+    changes = []
+    for figure, found in (comparison["figures"] if comparison else {}).items():
+        shift, at = Shift(*found["shift"]), datetime.fromisoformat(found["at"])
+        text = FIGURES[figure].sentence(shift.before, shift.after)
+        changes.append(
+            Change(
+                experiment,
+                name,
+                target,
+                run,
+                found["found_in"],
+                figure,
+                shift.worse,
+                text,
+                at,
+                found["version"],
+            )
+        )
+    return changes
+
+
+def _main(changes: Iterable[Change]) -> Change | None:
+    return min(changes, key=_rank, default=None)
+
+
+def _rank(change: Change) -> tuple[bool, int, int]:
+    return not change.worse, list(FIGURES).index(change.figure), -change.found_in

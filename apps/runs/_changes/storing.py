@@ -1,0 +1,118 @@
+"""Compares each run once, and keeps the outcome in `Figures.comparison`. Pages then read one row of an experiment."""
+
+import math
+import time
+from collections import defaultdict, deque
+from collections.abc import Iterator, Sequence
+from datetime import datetime
+from typing import NamedTuple, TypedDict
+
+from django.db import transaction
+from django.db.models import Q
+
+from apps.accounts.visibility import everything
+from apps.experiments.models import ExperimentVersion
+from apps.runs._changes.figures import COLUMNS, FIGURES, Measured
+from apps.runs._changes.shifts import WINDOW, Sample, Shift, advance
+from apps.runs.models import Figures, Run
+from engine.json_object import Json
+
+BATCH = 500  # runs of one experiment that are compared at once
+CONCLUSIVE = Q(verdict__in=("held", "violated"))
+COUNTED = CONCLUSIVE & Q(run__archived=False) & ~Q(run__trigger__startswith="search ")
+COSMETIC = ("name", "expect", "abort_when")  # keys of an experiment whose edit leaves its figures comparable
+
+
+class Standing(TypedDict):
+    """The latest shift of one figure."""
+
+    shift: tuple[int, float, float, bool]
+    found_in: int  # the run
+    at: str
+    version: str
+
+
+class Comparison(TypedDict, total=False):
+    """Empty for a run that does not count."""
+
+    earlier: int
+    figures: dict[str, Standing]
+
+
+class Row(NamedTuple):
+    run: int
+    at: datetime
+    version: int
+    target_version: str
+    comparison: Comparison | None
+    measured: Measured
+
+
+def forget(run: Run) -> None:
+    """Has this run and the later ones of its experiment compared again, since its figures have changed."""
+    later = Figures.objects.filter(experiment__versions=run.version_id, run__gte=run.pk)
+    later.filter(comparison__isnull=False).update(comparison=None)
+
+
+def compare_pending(seconds: float = math.inf) -> None:
+    """Works through the runs without a comparison, such as those of an earlier release."""
+    deadline = time.monotonic() + seconds
+    pending = Figures.objects.filter(comparison__isnull=True).order_by("-run_id")
+    while time.monotonic() < deadline and (pk := pending.values_list("experiment", flat=True).first()):
+        compare(pk)
+
+
+def compare(experiment: int) -> None:
+    """Compares the oldest runs of the experiment that have no comparison."""
+    with everything(), transaction.atomic():
+        own = Figures.objects.filter(experiment=experiment).order_by("run_id")
+        pending = list(own.filter(comparison__isnull=True).values_list("run_id", flat=True)[:BATCH])
+        if not pending:
+            return
+        counted = own.filter(COUNTED).values_list("run_id", *Row._fields[1:-1], *COLUMNS)
+        earlier = list(counted.filter(run__lt=pending[0]).reverse()[:WINDOW])[::-1]
+        later = counted.filter(run__gte=pending[0], run__lte=pending[-1])
+        rows = [Row._make((*row[:5], Measured(*row[5:]))) for row in (*earlier, *later)]
+        versions = ExperimentVersion.objects.filter(
+            experiment=experiment, number__in={row.version for row in rows}
+        )
+        found = dict(_comparisons(rows, dict(versions.values_list("number", "document"))))
+        changed = [Figures(run_id=pk, comparison=found.get(pk, {})) for pk in pending]
+        Figures.objects.bulk_update(changed, ["comparison"])
+
+
+def _comparisons(rows: Sequence[Row], documents: dict[int, Json]) -> Iterator[tuple[int, Comparison]]:
+    by_run = {row.run: row for row in rows}
+    series: dict[str, deque[Sample]] = defaultdict(lambda: deque(maxlen=WINDOW + 1))
+    standing: dict[str, Standing] = {}
+    previous: Json = {}
+    for row in rows:
+        document = documents.get(row.version, {})
+        for name in _outdated(previous, document):
+            series.pop(name, None)
+            standing.pop(name, None)
+        previous, values = document, row.measured.values()
+        for name, value in values.items():
+            error = row.measured.uncertainty if FIGURES[name].is_timed_by_checks else None
+            series[name].append(Sample(row.run, value, error or 0.0))
+        if row.comparison:
+            standing = dict(row.comparison["figures"])
+            continue
+        for name in values:
+            old = Shift(*standing[name]["shift"]) if name in standing else None
+            if (new := advance(old, series[name], FIGURES[name].floor)) is None:
+                standing.pop(name, None)
+            elif new != old:
+                first = by_run[new.run]
+                standing[name] = Standing(
+                    shift=new, found_in=row.run, at=first.at.isoformat(), version=first.target_version
+                )
+        yield row.run, Comparison(earlier=max(map(len, series.values())) - 1, figures=dict(standing))
+
+
+def _outdated(before: Json, after: Json) -> Sequence[str]:
+    """Returns the figures that an edit of the experiment makes incomparable."""
+    edited = {key for key in {*before, *after} if before.get(key) != after.get(key)}
+    if edited.difference(COSMETIC):
+        return tuple(FIGURES)
+    return ("verdict",) if edited - {"name"} else ()
