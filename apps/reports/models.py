@@ -1,6 +1,7 @@
 """What people add to a report: links for those without a login, notes and decisions, files."""
 
 from pathlib import Path
+from typing import Self
 
 from django.conf import settings
 from django.core import signing
@@ -13,15 +14,51 @@ from apps.accounts.visibility import VisibleManager
 SIGNER = signing.Signer(salt="reports.share")
 
 
-class Share(models.Model):
-    """A link with which anybody may read one report until it ends or is taken back."""
+class Link(models.Model):
+    """A link that works without a login, until it expires or is revoked."""
 
-    run = models.ForeignKey("runs.Run", models.CASCADE, related_name="shares")
+    signer = SIGNER  # each kind of link needs its own salt
+    related: tuple[str, ...]  # the rows that `find` loads with it
+
     made_by = models.CharField(max_length=150, blank=True)
     made_at = models.DateTimeField(default=timezone.now)
     ends_at = models.DateTimeField()
     revoked_at = models.DateTimeField(null=True)
     revoked_by = models.CharField(max_length=150, blank=True)
+
+    class Meta:
+        abstract = True
+
+    @property
+    def token(self) -> str:
+        """Nobody can make one up, or one for another share, without the board's key."""
+        return self.signer.sign(str(self.pk))
+
+    @property
+    def open(self) -> bool:
+        return self.revoked_at is None and timezone.now() < self.ends_at
+
+    @property
+    def became(self) -> str:
+        return "open" if self.open else "revoked" if self.revoked_at else "expired"
+
+    @classmethod
+    def find(cls, token: str) -> Self | None:
+        """The share that the link is of; None where it is forged, over or taken back."""
+        try:
+            pk = cls.signer.unsign(token)
+        except signing.BadSignature:
+            return None
+        share = cls._default_manager.select_related(*cls.related).filter(pk=int(pk)).first()
+        return share if share and share.open else None
+
+
+class Share(Link):
+    """A link to one report."""
+
+    related = ("run__version__experiment", "run__target")
+
+    run = models.ForeignKey("runs.Run", models.CASCADE, related_name="shares")
 
     objects = VisibleManager()
 
@@ -33,31 +70,6 @@ class Share(models.Model):
 
     def get_absolute_url(self) -> str:
         return reverse("shared:report", args=[self.token])
-
-    @property
-    def token(self) -> str:
-        """Nobody can make one up, or one for another share, without the board's key."""
-        return SIGNER.sign(str(self.pk))
-
-    @property
-    def open(self) -> bool:
-        return self.revoked_at is None and timezone.now() < self.ends_at
-
-    @property
-    def became(self) -> str:
-        return "open" if self.open else "revoked" if self.revoked_at else "expired"
-
-    @classmethod
-    def find(cls, token: str) -> "Share | None":
-        """The share that the link is of; None where it is forged, over or taken back."""
-        try:
-            pk = SIGNER.unsign(token)
-        except signing.BadSignature:
-            return None
-        share = (
-            cls.objects.select_related("run__version__experiment", "run__target").filter(pk=int(pk)).first()
-        )
-        return share if share and share.open else None
 
 
 class Note(models.Model):

@@ -1,7 +1,7 @@
 """What people can do with a report. Pages and the API call these and nothing else."""
 
 from collections.abc import Iterable
-from datetime import timedelta
+from datetime import datetime, timedelta
 from pathlib import Path, PurePath
 
 from django.conf import settings
@@ -9,7 +9,7 @@ from django.db import transaction
 from django.utils import timezone
 
 from apps import uploads
-from apps.reports.models import Attachment, Note, Share
+from apps.reports.models import Attachment, Link, Note, Share
 from apps.runs.models import Run
 from engine.errors import BadInput, Problem, Refused
 from engine.state import save_upload, upload_name
@@ -25,19 +25,25 @@ ENDINGS = {
 
 def share(run: Run, days: object, by: str) -> Share:
     """A new link; raises BadInput."""
+    ends_at = expiry(days)
+    _over(run)
+    return Share.objects.create(run=run, made_by=by, ends_at=ends_at)
+
+
+def expiry(days: object) -> datetime:
+    """Returns the end of a link that lasts so many days. Raises BadInput."""
     try:
         lasting = int(str(days))
     except ValueError:
         lasting = 0
     if not DAYS[0] <= lasting <= DAYS[1]:
         raise BadInput([Problem("days", f"Enter a whole number from {DAYS[0]} to {DAYS[1]}.")])
-    _over(run)
-    return Share.objects.create(run=run, made_by=by, ends_at=timezone.now() + timedelta(days=lasting))
+    return timezone.now() + timedelta(days=lasting)
 
 
-def take_back(link: Share, by: str) -> bool:
+def take_back(link: Link, by: str) -> bool:
     """False where it was taken back already."""
-    open_ = Share.objects.filter(pk=link.pk, revoked_at=None)
+    open_ = type(link)._default_manager.filter(pk=link.pk, revoked_at=None)
     return bool(open_.update(revoked_at=timezone.now(), revoked_by=by))
 
 

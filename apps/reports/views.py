@@ -100,10 +100,14 @@ def _shared(token: str) -> Share:
 
 
 def _kept(request: HttpRequest, link: Share, form: str, make: Callable[[], HttpResponse]) -> HttpResponse:
-    """What `make` gives, made once a minute at most, and one for all links at a time: links may be anywhere."""
     run, last_note = link.run, link.run.report_notes.order_by("pk").last()
     shown = hash((link.made_at, run.verdict, run.headline, last_note and last_note.pk))
-    key = f"shared-report:{link.pk}:{shown}:{form}"
+    with as_team_of(run.target):
+        return throttled(request, f"shared-report:{link.pk}:{shown}:{form}", make)
+
+
+def throttled(request: HttpRequest, key: str, make: Callable[[], HttpResponse]) -> HttpResponse:
+    """What `make` gives, made once a minute at most, and one for all links at a time: links may be anywhere."""
     if kept := cache.get(key):
         return kept
     if not _making.acquire(timeout=SHARED_WAIT):
@@ -112,8 +116,7 @@ def _kept(request: HttpRequest, link: Share, form: str, make: Callable[[], HttpR
         busy["Retry-After"] = "5"
         return busy
     try:
-        with as_team_of(run.target):
-            response = cache.get(key) or make()
+        response = cache.get(key) or make()
         cache.set(key, response, SHARED_KEPT)
     finally:
         _making.release()

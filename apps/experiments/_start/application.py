@@ -2,9 +2,9 @@
 
 from collections.abc import Iterable
 
+from apps.targets._applications import ServiceMap
 from apps.targets.dependencies import complete, dependent_keys, needed_by
 from apps.targets.models import Target
-from engine.target import WORKER
 
 MAX_SERVICES = 24  # on the map
 
@@ -47,6 +47,5 @@ class Application:
         return self._rows(needed.pk for needed in service.depends_on.all())
 
     def entry(self, service: Target) -> Target:
-        """Returns the outermost service in front of this one, a web service if possible, or else the service itself."""
-        outward = [service, *(row for row in self.dependents(service) if row.kind != WORKER)]
-        return max(reversed(outward), key=lambda row: (row.kind == "http", not self.callers(row)))
+        kinds = {key: row.kind for key, row in self.services.items()}
+        return self.services[ServiceMap(kinds, self._callers).entry(service.pk)]
