@@ -6,8 +6,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from zoneinfo import ZoneInfo
 
-from django.conf import settings
-
+from apps import links
 from apps.notifications.markup import Dialect
 from apps.notifications.models import Delivery, Notice
 
@@ -114,7 +113,7 @@ def entries(notices: Sequence[Notice], now: datetime, zone: ZoneInfo) -> list[En
 
 
 def board() -> str:
-    return str(settings.CHAOSBOARD_URL).rstrip("/")  # type: ignore[misc]  # unknown to the stubs
+    return links.absolute()
 
 
 def clean(line: str) -> str:

@@ -8,6 +8,9 @@ from django.db.models import Q
 
 from apps import hours
 from apps.accounts.visibility import VisibleManager, team_of_new_rows
+from apps.notifications.events import Event
+from engine import credentials
+from engine.errors import EngineError
 
 
 class Severity(models.IntegerChoices):
@@ -16,8 +19,15 @@ class Severity(models.IntegerChoices):
     CRITICAL = 3, "Critical"
 
 
+_EVENTS_BY_SEVERITY: dict[int, set[Event]] = {
+    Severity.INFO: {*Event},
+    Severity.WARNING: {*Event} - {Event.RUN_PASSED, Event.RUN_OUTAGE, Event.SEARCH, Event.CHANGE},
+    Severity.CRITICAL: {Event.SERVICE_DOWN, Event.ROLLBACK_FAILED, Event.CERTIFICATE},
+}
+
+
 class Route(models.Model):
-    """An address with what is sent to it."""
+    """An address with what is sent to it. Pages call it a destination."""
 
     name = models.CharField(max_length=100, unique=True)
     url = models.TextField(help_text="of Apprise, sealed")
@@ -25,6 +35,7 @@ class Route(models.Model):
     severity = models.PositiveSmallIntegerField(
         "minimum severity", choices=Severity, default=Severity.WARNING
     )
+    events = models.JSONField(null=True, help_text="values of Event; null where `severity` decides")
     targets = models.ManyToManyField(
         "targets.Target", verbose_name="services", blank=True, help_text="All services if none is selected."
     )
@@ -46,6 +57,19 @@ class Route(models.Model):
 
     def __str__(self) -> str:
         return self.name
+
+    @property
+    def selected_events(self) -> list[Event]:
+        """For a route with a minimum severity, the events that can reach it."""
+        selected = _EVENTS_BY_SEVERITY[self.severity] if self.events is None else self.events
+        return [event for event in Event if event in selected]
+
+    def revealed_url(self) -> str:
+        """With its secrets; "" if it was sealed with another key."""
+        try:
+            return credentials.reveal(self.url)
+        except EngineError:
+            return ""
 
     def is_quiet(self, now: datetime) -> bool:
         window = hours.window(self.quiet_hours)
@@ -104,6 +128,7 @@ class Notice(models.Model):
     resolved = models.BooleanField(
         default=False, db_default=False, help_text="whether it tells the end of that"
     )
+    about = models.JSONField(null=True, help_text="the fields of About, and `service`")
     delivery = models.ForeignKey(Delivery, models.CASCADE, null=True, related_name="notices")
 
     objects = VisibleManager()

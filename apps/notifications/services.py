@@ -1,6 +1,7 @@
 """Telling people what happened: grouped, sent by a worker, and sent again where that fails."""
 
 from collections.abc import Iterable
+from dataclasses import asdict, replace
 from datetime import datetime, timedelta
 from zoneinfo import ZoneInfo
 
@@ -10,12 +11,12 @@ from django.db.models import Exists, OuterRef, Q, QuerySet
 from django.utils import timezone
 
 from apps import sites
-from apps.notifications import alerts, message, sender
+from apps.notifications import _routing, alerts, message, sender
+from apps.notifications.events import About, Event
 from apps.notifications.message import MAX_LISTED as MAX_LISTED
 from apps.notifications.message import MAX_UNTIMED as MAX_UNTIMED
 from apps.notifications.models import Closing, Delivery, Notice, Route, Severity
 from engine import credentials
-from engine.errors import EngineError
 from engine.text import count
 from engine.wire._bodies import without_bodies
 
@@ -35,20 +36,24 @@ def notify(
     key: str = "",
     incident: int | None = None,
     resolved: bool = False,
+    about: About | None = None,
+    trigger: str = "",
+    schedule_only: bool = False,
 ) -> None:
     """Tells the matching routes of the team, once for each `key`. In the transaction of what happened, if there is one.
 
     The end of an incident also goes to the routes that were told of it and no longer match.
+    Where `trigger` names a schedule, its destinations are notified too, or with `schedule_only` just these.
     """
     service = Route.targets.rel.model._base_manager.filter(pk=target)
-    routes = Route._base_manager.filter(
-        Q(targets=None) | Q(targets=target),
-        Q(environments=None) | Q(environments__targets=target, environments__targets__isnull=False),
-        team=service.values_list("team", flat=True).first(),
-        enabled=True,
-        severity__lte=severity,
-    )
-    chosen = {*routes}
+    name, team = service.values_list("name", "team").first() or (None, None)
+    about = about or About()
+    if not about.event:
+        about = replace(about, event=_routing.INCIDENTS[severity] if incident else Event.INTEGRATION)
+    chosen = set() if schedule_only else _routing.subscribed(about, severity, target, team)
+    scheduled = _routing.of_schedule(about, trigger, team, chosen)
+    # A pager resolves an information at once, which would hide the bad news that a schedule asked for.
+    warned = scheduled if about.is_failure or (about.change and about.change["worse"]) else ()
     if incident and resolved:
         told = Route._base_manager.filter(notices__incident=incident)
         chosen |= {route for route in told if route.enabled or alerts.is_pager(route)}
@@ -58,14 +63,15 @@ def notify(
             route=route,
             at=now,
             key=key,
-            severity=severity,
+            severity=max(severity, Severity.WARNING) if route in warned else severity,
             title=title[:200],
             text=text if incident else without_bodies(text),
             path=path,
             incident=incident,
             resolved=resolved,
+            about={"service": name, **asdict(about)},
         )
-        for route in chosen
+        for route in chosen | scheduled
     ]
     if notices:
         Notice.objects.bulk_create(notices, ignore_conflicts=True)
@@ -82,22 +88,20 @@ def has_told(incidents: Iterable[int]) -> bool:
     return Notice._base_manager.filter(incident__in=incidents).exists()
 
 
+def told_of(incident: int) -> QuerySet[Notice]:
+    """The notices of an incident that the reader may see, oldest first. One without a `delivery` still waits."""
+    return Notice.objects.filter(incident=incident).select_related("route", "delivery")
+
+
 @transaction.atomic
 def save_route(route: Route, url: str) -> None:
     """Stores a route. `url`: the new one, or "" to keep it. Raises BadInput."""
     if url:
         route.shown_url = sender.check(url)
-        if route.pk and not _has_url(route.pk, url):
+        if route.pk and Route._base_manager.get(pk=route.pk).revealed_url() != url:
             _move_alerts(route)
         route.url = credentials.seal(url)
     route.save()
-
-
-def _has_url(route: int, url: str) -> bool:
-    try:
-        return credentials.reveal(Route._base_manager.get(pk=route).url) == url
-    except EngineError:  # it was sealed with another key
-        return False
 
 
 def _move_alerts(route: Route) -> None:

@@ -4,6 +4,7 @@ from django.db import models
 from django.utils.timezone import now
 
 from apps.accounts.visibility import VisibleManager
+from apps.notifications.events import When
 from apps.schedules.cron import Delay
 
 
@@ -51,6 +52,8 @@ class Schedule(models.Model):
     duration = models.FloatField(
         null=True, editable=False, help_text="seconds that such an assessment usually takes"
     )
+    notify = models.ManyToManyField("notifications.Route", blank=True, related_name="schedules")
+    notify_when = models.CharField(max_length=10, choices=When, default=When.FAILURE, db_default="failure")
     since = models.DateTimeField(default=now, help_text="Fire times before this are not its own.")
     next_at = models.DateTimeField(null=True, editable=False, help_text="the next fire time")
     planned_at = models.DateTimeField(null=True, editable=False, help_text="when that was worked out")

@@ -1,0 +1,43 @@
+"""Chooses the destinations of an event: those that select it, and those of the schedule behind it."""
+
+from django.db.models import Q
+
+from apps.notifications.events import About, Event, When
+from apps.notifications.models import Route, Severity
+
+INCIDENTS: dict[int, str] = {
+    Severity.INFO: Event.RUN_OUTAGE,
+    Severity.WARNING: Event.SERVICE_DEGRADED,
+    Severity.CRITICAL: Event.SERVICE_DOWN,
+}
+
+
+def subscribed(about: About, severity: int, target: int | None, team: int | None) -> set[Route]:
+    routes = Route._base_manager.filter(
+        Q(targets=None) | Q(targets=target),
+        Q(environments=None) | Q(environments__targets=target, environments__targets__isnull=False),
+        team=team,
+        enabled=True,
+    )
+    events = {about.event, Event.CHANGE} if about.change else {about.event}
+    return {
+        route
+        for route in routes
+        if (route.severity <= severity if route.events is None else events.intersection(route.events))
+    }
+
+
+def of_schedule(about: About, trigger: str, team: int | None, others: set[Route]) -> set[Route]:
+    """Skips a destination whose address already gets the message through one of the `others`."""
+    source, _, number = trigger.partition(" ")
+    if source != "schedule" or not number.isdecimal():
+        return set()
+    applies = {When.ALWAYS: True, When.FAILURE: about.is_failure, When.CHANGE: bool(about.change)}
+    routes = Route._base_manager.filter(
+        schedules=number,
+        schedules__notify_when__in=[when for when in When if applies[when]],
+        team=team,  # the service may have moved since the schedule was saved
+        enabled=True,
+    )
+    taken = {route.revealed_url() or route.pk: route for route in others}
+    return {taken.setdefault(route.revealed_url() or route.pk, route) for route in routes}
