@@ -1,5 +1,6 @@
 """Assessments, their runs, and the findings that outlive both."""
 
+from django.conf import settings
 from django.db import models
 from django.db.models import Q
 from django.urls import reverse
@@ -7,7 +8,7 @@ from django.utils import timezone
 
 from apps.accounts.per_reader import per_reader
 from apps.accounts.visibility import VisibleManager
-from apps.assessments import veiled
+from apps.assessments import _wording, veiled
 from apps.runs.models import ASSESSMENT
 from engine.assessment import result
 
@@ -114,7 +115,10 @@ class Attempt(models.Model):
 
 @per_reader(key=veiled.column, data=veiled.finding)
 class Finding(models.Model):
-    """A weakness of an application. Each assessment of the entry service that finds it updates the same row."""
+    """A weakness. Each assessment or failed run that shows it updates the same row.
+
+    `target` is the service that was tested. Its team sees the finding.
+    """
 
     class State(models.TextChoices):
         OPEN = "open", "Open"
@@ -146,6 +150,24 @@ class Finding(models.Model):
     accepted_at = models.DateTimeField(null=True)
     closed_in = models.ForeignKey(Assessment, models.SET_NULL, null=True, related_name="closed_findings")
     closed_at = models.DateTimeField(null=True)
+    closed_by = models.ForeignKey(
+        "runs.Run", models.SET_NULL, null=True, related_name="+", help_text="the run that verified the fix"
+    )
+    experiment = models.ForeignKey(
+        "experiments.Experiment",
+        models.SET_NULL,
+        null=True,
+        related_name="findings",
+        help_text="of `run`, unless that is a step of an assessment",
+    )
+    affected = models.ForeignKey(
+        "targets.Target", models.SET_NULL, null=True, related_name="+", help_text="whose users noticed"
+    )
+    is_risk = models.BooleanField(default=False, db_default=False)
+    is_withdrawn = models.BooleanField(
+        default=False, db_default=False, help_text="closed without a fix, by a new analysis of its run"
+    )
+    assignee = models.ForeignKey(settings.AUTH_USER_MODEL, models.SET_NULL, null=True, related_name="+")
 
     objects = VisibleManager()
 
@@ -162,3 +184,78 @@ class Finding(models.Model):
     @property
     def shown(self) -> result.Finding:
         return result.Finding.from_dict(self.data)
+
+    @property
+    def where(self) -> str:
+        return _wording.where(self.shown)
+
+    @property
+    def hint(self) -> str:
+        return _wording.hint(self.shown)
+
+
+class Source(models.Model):
+    """What one experiment last showed of a finding. The finding stays open while an experiment still shows it.
+
+    An assessment gets a row when an ordinary run replaces its evidence. `data` is never shown to a reader.
+    """
+
+    finding = models.ForeignKey(Finding, models.CASCADE, related_name="sources")
+    experiment = models.ForeignKey("experiments.Experiment", models.SET_NULL, null=True, related_name="+")
+    is_assessment = models.BooleanField(default=False)
+    run = models.ForeignKey("runs.Run", models.SET_NULL, null=True, related_name="+")
+    seen_at = models.DateTimeField()
+    data = models.JSONField(help_text="engine.assessment.Finding")
+    involved = models.JSONField(help_text="see apps.runs.involved")
+    fault = models.CharField(max_length=50, blank=True)
+    cleared_by = models.ForeignKey("runs.Run", models.SET_NULL, null=True, related_name="+")
+    cleared_at = models.DateTimeField(null=True)
+
+    objects = VisibleManager()
+
+    class Meta:
+        ordering = ["-seen_at", "-pk"]
+
+    def __str__(self) -> str:
+        return f"finding {self.finding_id} in run {self.run_id}"
+
+
+class FindingEvent(models.Model):
+    """One line in the history of a finding."""
+
+    class Kind(models.TextChoices):
+        NEW = "new", "New"
+        FIXED = "fixed", "Fixed"
+        BACK = "back", "Back again"
+        WITHDRAWN = "withdrawn", "Withdrawn"
+        ACCEPTED = "accepted", "Accepted"
+        REOPENED = "reopened", "Reopened"
+        ASSIGNED = "assigned", "Assigned"
+        UNASSIGNED = "unassigned", "Unassigned"
+
+    finding = models.ForeignKey(Finding, models.CASCADE, related_name="history")
+    kind = models.CharField(max_length=12, choices=Kind)
+    at = models.DateTimeField(default=timezone.now, db_index=True)
+    by = models.CharField(max_length=150, blank=True)
+    note = models.TextField(blank=True, help_text="the reason for accepting, or the assignee")
+    run = models.ForeignKey("runs.Run", models.SET_NULL, null=True, related_name="finding_events")
+    assessment = models.ForeignKey(Assessment, models.SET_NULL, null=True, related_name="+")
+
+    objects = VisibleManager()
+
+    class Meta:
+        ordering = ["-at", "-pk"]
+
+    def __str__(self) -> str:
+        return f"finding {self.finding_id}: {self.kind}"
+
+
+class UnreadRun(models.Model):
+    """A failed run from before the upgrade, whose findings are not stored yet."""
+
+    run = models.OneToOneField("runs.Run", models.CASCADE, primary_key=True, related_name="+")
+
+    objects = VisibleManager()
+
+    def __str__(self) -> str:
+        return f"run {self.run_id}"

@@ -2,7 +2,7 @@
 
 Points are earned by what ran, was judged, and is not too long ago; nothing else earns any. There are 100:
 
-- 40 for promises kept: of each fault, its newest judged run, held or violated;
+- 40 for promises kept: of each fault, the run of a finding that is not closed, or else its newest judged run;
 - 20 for recovering in the promised time, of the same runs;
 - 20 for data: no acknowledged write lost and no check of a history violated;
 - 20 for breadth: which of the areas it can be hurt in (processes, network, …) were tried.
@@ -36,6 +36,7 @@ class Trial:
     data: bool | None = None
     recovered_in: float | None = None
     promised: str = ""
+    finding: int | None = None  # while it is not closed, no other run makes up for this one
 
 
 @dataclass(frozen=True)
@@ -68,6 +69,11 @@ class Score:
         return self.total is not None and self.worth < STALE
 
     @property
+    def verdict(self) -> str:
+        """The verdict of the service, from the same runs as its points. Empty where nothing was tested."""
+        return max(("held" if trial.held else "violated" for trial in self.newest.values()), default="")
+
+    @property
     def age(self) -> float | None:
         """Days since the newest result."""
         return min((trial.age for trial in self.newest.values()), default=None)
@@ -82,7 +88,7 @@ def score(trials: Iterable[Trial], area: Callable[[str], str], possible: Collect
     """`area` says where a fault belongs; `possible` are the areas in which the service could be hurt."""
     counting = [trial for trial in trials if trial.faults]
     newest = _newest(counting)
-    told_of_data = min((t for t in counting if t.data is not None), key=lambda t: t.age, default=None)
+    told_of_data = min((t for t in counting if t.data is not None), key=_precedence, default=None)
     parts = (
         _promises(newest),
         _recovery(newest),
@@ -97,10 +103,14 @@ def score(trials: Iterable[Trial], area: Callable[[str], str], possible: Collect
     return Score(min(round(whole), BROKEN_DATA if capped else 100), parts, newest, capped, value)
 
 
+def _precedence(trial: Trial) -> tuple[bool, float]:
+    return trial.finding is None, trial.age
+
+
 def _newest(trials: list[Trial]) -> dict[str, Trial]:
     """By fault; a fault that was tried in several runs counts as the last of them says."""
     newest: dict[str, Trial] = {}
-    for trial in sorted(trials, key=lambda trial: -trial.age):
+    for trial in sorted(trials, key=_precedence, reverse=True):
         newest.update(dict.fromkeys(trial.faults, trial))
     return dict(sorted(newest.items()))
 

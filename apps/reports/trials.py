@@ -1,19 +1,18 @@
 """The judged runs of services as trials for their score, and the areas in which they can be hurt."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from datetime import datetime
 from functools import lru_cache, reduce
 from operator import or_
 from typing import Any
 
-from django.db.models import OuterRef, Q, Subquery
+from django.db.models import Max, OuterRef, Q, QuerySet, Subquery, prefetch_related_objects
 from django.utils import timezone
 
 from apps.reports.resilience import Score, Trial, score
 from apps.runs import metrics
 from apps.runs.models import Figures, Outcome
 from apps.runs.outcomes import MAX_RUNS as MAX_RUNS
-from apps.targets.models import Target
 from engine import drivers
 from engine.faults import REGISTRY as FAULTS
 from engine.target.capabilities import ways_of
@@ -27,15 +26,32 @@ AREAS = {  # by the capability that a fault needs
 }
 JUDGED = Figures.objects.filter(verdict__in=("held", "violated"), shared=False)
 COLUMNS = ("target", "run", "at", "verdict", "recover", "evidence")
+Trials = dict[int, list[Trial]]  # by the key of the service
+CORRECTIONS: list[Callable[[Trials], Trials]] = []  # findings add theirs
 
 
 def scores(targets: Iterable[Any], trials: dict[int, list[Trial]] | None = None) -> dict[int, Score]:
     """By the target's key; `trials` are those of `trials_of`, where the caller has them already."""
     targets = list(targets)
     if trials is None:
-        rows = Target.objects.filter(pk__in=[target.pk for target in targets]).order_by()
-        trials = trials_of(dict(rows.values_list("pk", oldest())))
-    return {t.pk: score(trials.get(t.pk, []), area, possible(t)) for t in targets}
+        trials = _latest([target.pk for target in targets])
+    for correct in CORRECTIONS:
+        trials = correct(trials)
+    tested = [target for target in targets if target.pk in trials]
+    prefetch_related_objects(tested, "nodes")
+    untested = dict.fromkeys((target.pk for target in targets), score([], area, ()))
+    return untested | {t.pk: score(trials[t.pk], area, possible(t)) for t in tested}
+
+
+def _latest(targets: list[int]) -> Trials:
+    """Reads only the newest run of each version of an experiment, since its earlier runs had the same faults."""
+    own = JUDGED.filter(target__in=targets).values("experiment", "version")
+    shared = Outcome.objects.filter(target__in=targets).values("target", "run__version", "assessed")
+    return _trials(
+        JUDGED.filter(run__in=own.annotate(last=Max("run")).values("last")),
+        Outcome.objects.filter(target__in=targets, run__in=shared.annotate(last=Max("run")).values("last")),
+        timezone.now(),
+    )
 
 
 def oldest() -> Subquery:
@@ -50,11 +66,14 @@ def trials_of(first: dict[int, int | None], now: datetime | None = None) -> dict
         return {}
     now = now or timezone.now()
     either = reduce(or_, (Q(target=pk, run__gte=run or 0) for pk, run in first.items()))
-    judged, shared = JUDGED.filter(either), Outcome.objects.filter(target__in=first)
-    rows = judged.values_list(*COLUMNS).union(shared.values_list(*COLUMNS), all=True)
+    return _trials(JUDGED.filter(either), Outcome.objects.filter(target__in=first), now)
+
+
+def _trials(judged: QuerySet[Figures], shared: QuerySet[Outcome], now: datetime) -> Trials:
+    rows: Any = judged.values_list(*COLUMNS).union(shared.values_list(*COLUMNS), all=True)
     if any(evidence is None for *_, evidence in rows):
         metrics.complete([row for row in judged if row.evidence is None])
-        rows = rows.all()
+        rows = [row for row in rows.all() if row[-1] is not None]
     trials: dict[int, list[Trial]] = {}
     for target, run, at, verdict, recover, evidence in sorted(rows, key=lambda row: -row[1]):
         evidence["faults"] = tuple(evidence["faults"])

@@ -1,6 +1,6 @@
 """Whose resilience score a run counts for: the services whose users it measured, each by its own expectations."""
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 
 from django.db.models import Func, OuterRef, Subquery
 from django.db.models.functions import Coalesce, Greatest
@@ -16,6 +16,13 @@ from engine.verdict import Judgement, Verdict, worst
 
 MAX_RUNS = 60  # of a service that count, the newest
 OF_THE_RUN = ("in effect", "measured")  # judgements without which no service has passed
+ON_VERDICT: list[Callable[[int], None]] = []  # other apps add what follows from the result of a run
+
+
+def announce(run_id: int) -> None:
+    """Call this in the transaction that stores or replaces the result."""
+    for follow in ON_VERDICT:
+        follow(run_id)
 
 
 def last_tested(**conditions: object) -> Func:

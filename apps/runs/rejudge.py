@@ -10,7 +10,7 @@ from kombu.exceptions import KombuError, OperationalError
 
 from apps import sites
 from apps.live.publish import reachable
-from apps.runs import metrics
+from apps.runs import metrics, outcomes
 from apps.runs.models import Judgement, Run
 from engine import judge, verdict
 from engine.errors import EngineError, Refused
@@ -63,6 +63,7 @@ def _replace(run: Run, result: Result, by: str) -> Judgement | None:
             verdict=result.verdict.value, impact=result.impact, headline=result.headline, result=data
         )
         metrics.store(run, result)
+        outcomes.announce(run.pk)
     return before
 
 

@@ -21,7 +21,7 @@ from apps import sites
 from apps.live.publish import publish
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
-from apps.runs import annotations, injections, involved, metrics
+from apps.runs import annotations, injections, involved, metrics, outcomes
 from apps.runs.models import ASSESSMENT, Event, Run
 from apps.runs.queue import enqueue_next
 from apps.targets.hidden import as_team_of
@@ -164,6 +164,7 @@ def finish(run: Run, result: Json, events: Iterable[Reported] = ()) -> None:
             annotate_at=timezone.now() if annotations.wanted(result) else None,
         )
         metrics.store(run, Result.from_dict(result))
+        outcomes.announce(run.pk)
         _tell(run, ending, result)
     publish_events(run, events)
     for key in run.service_keys:

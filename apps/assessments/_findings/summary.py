@@ -1,0 +1,61 @@
+"""Findings and scores of many services, each in a fixed number of queries."""
+
+from collections.abc import Iterable, Iterator
+from datetime import datetime, timedelta
+from typing import NamedTuple
+
+from django.db.models import Max, OuterRef, QuerySet, Subquery
+from django.db.models.functions import Coalesce
+from django.utils import timezone
+
+from apps.assessments.models import Assessment, Finding, FindingEvent
+from apps.reports import trials
+from apps.reports.resilience import Score
+from apps.runs.models import Figures
+from apps.targets.models import Target
+
+Kind = FindingEvent.Kind
+
+
+class Standing(NamedTuple):
+    """A service that was only tested as a dependency has a time, but no points."""
+
+    score: Score
+    tested_at: datetime | None
+
+
+def open_defects() -> QuerySet[Finding]:
+    """The most harmful first. `owner` is the service that must change, or the tested one if that is deleted."""
+    rows: QuerySet[Finding] = Finding.objects.filter(state=Finding.State.OPEN, is_risk=False)
+    return rows.annotate(owner=Coalesce("service", "target"))
+
+
+def events(start: datetime, end: datetime) -> QuerySet[FindingEvent]:
+    """When defects were new, fixed or back again, the newest first."""
+    rows: QuerySet[FindingEvent] = FindingEvent.objects.filter(
+        kind__in=(Kind.NEW, Kind.FIXED, Kind.BACK), finding__is_risk=False, finding__is_withdrawn=False
+    )
+    return rows.filter(at__range=(start, end)).select_related("finding")
+
+
+def standings(targets: Iterable[Target]) -> dict[int, Standing]:
+    now, scores = timezone.now(), trials.scores(targets)
+    times = {pk: [] if s.age is None else [now - timedelta(days=s.age)] for pk, s in scores.items()}
+    for pk, at in _tests(list(scores)):
+        if pk in times and at:
+            times[pk].append(at)
+    return {pk: Standing(score, max(times[pk], default=None)) for pk, score in scores.items()}
+
+
+def _tests(keys: list[int]) -> Iterator[tuple[int, datetime | None]]:
+    """When a service was the target of a run, had a finding, or was at either end of an assessed call."""
+    judged = Figures.objects.filter(target=OuterRef("pk"), verdict__in=("held", "violated"))
+    last_run = Subquery(judged.order_by("-run_id").values("at")[:1])
+    yield from Target.objects.filter(pk__in=keys).order_by().values_list("pk", last_run)
+    findings = Finding.objects.filter(service__in=keys).order_by()
+    yield from findings.values_list("service").annotate(at=Max(Coalesce("closed_at", "seen_at")))
+    done = Assessment.objects.filter(state=Assessment.State.DONE, finding=None).order_by()
+    newest = Assessment.objects.filter(pk__in=done.values("target").annotate(last=Max("pk")).values("last"))
+    for involved, arrows, at in newest.values_list("involved", "report__arrows", "finished_at"):
+        names = {a[end] for a in arrows or () if a["measured"] for end in ("service", "dependency")}
+        yield from ((service["key"], at) for service in involved if service["name"] in names)
