@@ -2,6 +2,7 @@
 
 from apps.assessments import veiled
 from apps.assessments.models import Assessment, Finding
+from apps.notifications.events import About, Change, Event
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
 from apps.targets.hidden import as_team_of
@@ -27,7 +28,18 @@ def ended(assessment: Assessment) -> None:
         *([f"+{len(new) - MAX_LISTED} more"] if len(new) > MAX_LISTED else []),
     ]
     is_quiet = is_conclusive and not (new or assessment.reason)
-    _notify(assessment, Severity.INFO if is_quiet else Severity.WARNING, title, lines)
+    _notify(
+        assessment,
+        Severity.INFO if is_quiet else Severity.WARNING,
+        title,
+        lines,
+        change=_change(len(new), closed),
+    )
+
+
+def _change(new: int, fixed: int) -> Change | None:
+    text = ", ".join(count(n, noun) for n, noun in ((new, "new finding"), (fixed, "fixed finding")) if n)
+    return Change(worse=bool(new), text=text, version=None) if text else None
 
 
 def waits(assessment: Assessment) -> None:
@@ -35,7 +47,14 @@ def waits(assessment: Assessment) -> None:
     _notify(assessment, Severity.WARNING, "Restart needed", [], key=f"{assessment.trigger_of_runs} waits")
 
 
-def _notify(assessment: Assessment, severity: int, title: str, lines: list[str], key: str = "") -> None:
+def _notify(
+    assessment: Assessment,
+    severity: int,
+    title: str,
+    lines: list[str],
+    key: str = "",
+    change: Change | None = None,
+) -> None:
     stored = {"reason": assessment.reason, "lines": lines}
     with as_team_of(assessment.target):
         shown = veiled.shown(stored, assessment.involved)
@@ -46,4 +65,6 @@ def _notify(assessment: Assessment, severity: int, title: str, lines: list[str],
         target=assessment.target_id,
         path=assessment.get_absolute_url(),
         key=key,
+        about=About(Event.ASSESSMENT, verdict=assessment.verdict or None, change=change),
+        trigger=assessment.trigger,
     )

@@ -74,13 +74,14 @@ WATCHED = (
              "confirmation")),
     Watched("experiments.Experiment", "experiment", ("archived",)),
     Watched("schedules.Schedule", "schedule",
-            ("experiment", "cron", "timezone", "delay", "enabled", "busy", "catch_up", "window", "assesses", "agreed")),
+            ("experiment", "cron", "timezone", "delay", "enabled", "busy", "catch_up", "window", "assesses", "agreed",
+             "notify_when"), ("notify",)),
     Watched("schedules.Freeze", "freeze period", ("name", "starts_at", "ends_at", "environment")),
     Watched("schedules.FreezeCalendar", "freeze calendar", ("name", "url", "timezone", "environment")),
     Watched("status.StatusPage", "status page", ("title", "public", "key"), ("targets",), ("key",)),
     Watched(
         "notifications.Route", "notification route",
-        ("name", "url", "severity", "quiet_hours", "timezone", "enabled"), ("targets", "environments"),
+        ("name", "url", "severity", "events", "quiet_hours", "timezone", "enabled"), ("targets", "environments"),
     ),
     Watched("runs.Retention", "retention rule", ("keep_last", "keep_days", "keep_tagged", "keep_violated")),
     Watched(

@@ -11,6 +11,7 @@ from django.utils import timezone
 
 from apps.monitors.models import Certificate
 from apps.notifications import alerts
+from apps.notifications.events import About, Event
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
 from apps.targets.models import Node, Target
@@ -113,6 +114,7 @@ def _warn(now: datetime) -> None:
             target=target.pk,
             path=reverse("targets:detail", args=[target.pk]),
             key=keys[-1],
+            about=About(Event.CERTIFICATE),
         )
     alerts.resolve("certificate", but=keys)
 

@@ -9,6 +9,7 @@ from django.utils import timezone
 from apps.audit.log import record
 from apps.audit.models import Entry
 from apps.experiments.models import ExperimentVersion
+from apps.notifications.events import About, Event
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
 from apps.runs.models import Approval
@@ -70,6 +71,8 @@ def ask(
             f"{by} wants to start {what} {target} in {target.environment}.",
             target=target.pk,
             path=approval.get_absolute_url(),
+            about=About(Event.APPROVAL, version.experiment.name),
+            trigger=trigger,
         )
     return approval
 

@@ -10,6 +10,7 @@ from django.urls import reverse
 
 from apps import sites
 from apps.notifications import alerts
+from apps.notifications.events import About, Event
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
 from apps.runs import _fault_places
@@ -77,6 +78,7 @@ def _tell_if_stuck(injection: Injection) -> None:
             target=service.pk,
             path=reverse("runs:hurt"),
             key=f"rollback {injection.pk}",
+            about=About(Event.ROLLBACK_FAILED, run=injection.run_id),
         )
     elif injection.state not in Injection.UNFINISHED:
         alerts.resolve(f"rollback {injection.pk}")

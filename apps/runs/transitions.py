@@ -14,24 +14,19 @@ from django.conf import settings
 from django.db import IntegrityError, transaction
 from django.db.models import QuerySet
 from django.db.models.functions import Now
-from django.urls import reverse
 from django.utils import timezone
 
 from apps import sites
 from apps.live.publish import publish
-from apps.notifications.models import Severity
-from apps.notifications.services import notify
-from apps.runs import annotations, injections, involved, metrics, outcomes
-from apps.runs.models import ASSESSMENT, Event, Run
+from apps.runs import _notices, annotations, injections, involved, metrics, outcomes
+from apps.runs.models import Event, Run
 from apps.runs.queue import enqueue_next
-from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
 from engine.ending import Early, StopReason, last_events
 from engine.events import Event as Reported
 from engine.json_object import Json
 from engine.judge.result import Result
 from engine.state import OWNER
-from engine.text import shown
 
 ENDINGS = ("finished", "aborted", "halted", "failed")
 
@@ -165,33 +160,16 @@ def finish(run: Run, result: Json, events: Iterable[Reported] = ()) -> None:
         )
         metrics.store(run, Result.from_dict(result))
         outcomes.announce(run.pk)
-        _tell(run, ending, result)
+        _notices.ended(run, result)
     publish_events(run, events)
     for key in run.service_keys:
         enqueue_next(key)
 
 
-def _tell(run: Run, ending: str | None, result: Json) -> None:
-    """Notifies people of the end of a run. A search or an assessment sends one notification when it ends."""
-    if run.trigger.startswith(("search ", ASSESSMENT)):
-        return
-    verdict = result.get("verdict", "unknown")
-    word = shown(verdict if ending == "finished" else ending or "unknown")
-    word = word if result.get("started", True) else "Not started"
-    with as_team_of(run.target):
-        headline = run.veil.text(result.get("headline", ""))
-    notify(
-        Severity.INFO if ending == "finished" and verdict == "held" else Severity.WARNING,
-        f"{word}: {run.name}",
-        f"{headline}\nService: {run.target.name}",
-        target=run.target_id,
-        path=reverse("runs:report", args=[run.pk]),
-    )
-
-
 def cancel(run_id: int, ending: str, headline: str) -> bool:
     """Ends a queued run; False where it is no longer queued."""
-    events = last_events(0, 0.0, {"verdict": "unknown", "headline": headline, "ending": ending})
+    result = {"verdict": "unknown", "headline": headline, "ending": ending}
+    events = last_events(0, 0.0, result)
     with transaction.atomic():
         waiting = Run.objects.filter(pk=run_id, state=Run.State.QUEUED)
         if not waiting.update(
@@ -209,5 +187,7 @@ def cancel(run_id: int, ending: str, headline: str) -> bool:
         Event.objects.bulk_create(
             [Event(run_id=run_id, n=e.n, at=e.at, kind=e.kind, data=e.data) for e in events]
         )
+        if scheduled := Run.objects.filter(pk=run_id, trigger__startswith="schedule ").first():
+            _notices.ended(scheduled, {**result, "started": False}, schedule_only=True)
     publish_events(Run(pk=run_id), events)
     return True

@@ -12,6 +12,7 @@ from apps.audit.origin import acting
 from apps.experiments import _fault_services, outgoing
 from apps.experiments.models import Experiment
 from apps.experiments.services import free_name, save_experiment
+from apps.notifications.events import About, Event
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
 from apps.rights import By
@@ -146,6 +147,7 @@ def _conclude(search: Search, smallest: Schedule | None) -> None:
             text,
             target=search.experiment.target_id,
             path=reverse("experiments:detail", args=[search.experiment_id]),
+            about=About(Event.SEARCH, search.experiment.name),
         )
 
 

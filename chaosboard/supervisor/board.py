@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from chaosboard import environment, ports, processes
 from chaosboard.demo import REQUEST_FILE
-from chaosboard.supervisor import fork_server, links, parts, preparation
+from chaosboard.supervisor import _address, fork_server, links, parts, preparation
 from chaosboard.supervisor.forks import ForkServer
 from chaosboard.supervisor.part import GivenUp, Keeper
 from chaosboard.supervisor.preparation import CannotStart
@@ -69,6 +69,7 @@ class Board:
         try:
             self.say(f"Starting chaosboard in {self.state}")
             preparation.fetch_programs(self.say, self.stopping)
+            linked = _address.publish(self.state, self.host, self.port)
             environ = self._environ()
             self._redis(environ)
             password = self._prepare(environ)
@@ -79,7 +80,7 @@ class Board:
                 self._run_until(lambda: proxy.up)  # the shop would start a second one for its links
                 self.demo.start_systems()
             self._run_until(self._all_up)
-            self._report_start(password)
+            self._report_start(password, linked)
             if self.demo:
                 self._run_until(self.demo.systems_started)
                 self.demo.start_experiments()
@@ -159,10 +160,12 @@ class Board:
                 IDLE_POLL_INTERVAL if self._all_up() and not (self.demo or done()) else POLL_INTERVAL
             )
 
-    def _report_start(self, password: str | None) -> None:
+    def _report_start(self, password: str | None, linked: str) -> None:
         if self.stopping.is_set():
             return
         self.say(f"chaosboard is running at {self.url} (started in {time.monotonic() - self.began:.1f} s)")
+        if linked != self.url and not environment.text("CHAOSBOARD_URL"):
+            self.say(f"Links in messages lead to {linked}. Set CHAOSBOARD_URL for another address.")
         if password:
             self.say(f"Sign in: admin / {password} (shown once)")
         self.say("Press Ctrl-C to roll back all faults and stop.")

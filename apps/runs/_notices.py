@@ -1,0 +1,59 @@
+"""The notification at the end of a run."""
+
+from django.urls import reverse
+
+from apps.notifications.events import About, Change, Event
+from apps.notifications.models import Severity
+from apps.notifications.services import notify
+from apps.runs import _changes
+from apps.runs.models import ASSESSMENT, Run
+from apps.targets.hidden import as_team_of
+from engine.json_object import Json
+from engine.text import shown
+from engine.verdict import Verdict
+
+CONCLUSIVE = (Verdict.HELD, Verdict.VIOLATED)
+
+
+def ended(run: Run, result: Json, *, schedule_only: bool = False) -> None:
+    """Skips the runs of a search or an assessment, which sends one notification when it ends."""
+    if run.trigger.startswith(("search ", ASSESSMENT)):
+        return
+    verdict, ending = result.get("verdict", Verdict.UNKNOWN), result.get("ending")
+    passed = ending == "finished" and verdict == Verdict.HELD
+    word = shown(verdict if ending == "finished" else ending or "unknown")
+    title = f"{word if result.get('started', True) else 'Not started'}: {run.name}"
+    with as_team_of(run.target):
+        lines = [run.veil.text(result.get("headline", ""))]
+    if change := _change(run, verdict):
+        direction = "worse" if change["worse"] else "better"
+        since = f" with version {change['version']}" if change["version"] else ""
+        title += f" (got {direction})"
+        lines.append(f"Got {direction}{since}: {change['text']}")
+    event = Event.RUN_PASSED if passed else Event.RUN_FAILED
+    notify(
+        Severity.INFO if passed else Severity.WARNING,
+        title,
+        "\n".join([*lines, f"Service: {run.target.name}"]),
+        target=run.target_id,
+        path=reverse("runs:report", args=[run.pk]),
+        about=About(event, run.name, run.pk, verdict, result.get("impact") or None, change),
+        trigger=run.trigger,
+        schedule_only=schedule_only,
+    )
+
+
+def _change(run: Run, verdict: str) -> Change | None:
+    """A figure beyond its usual spread, or else another verdict than that of the last conclusive run."""
+    if verdict not in CONCLUSIVE:
+        return None
+    if found := _changes.of_run(run):
+        return Change(worse=found.worse, text=found.text, version=found.version or None)
+    earlier = Run.objects.filter(
+        version__experiment=run.version.experiment_id, pk__lt=run.pk, verdict__in=CONCLUSIVE
+    )
+    before = earlier.order_by("-pk").values_list("verdict", flat=True).first()
+    if before in (None, verdict):
+        return None
+    text = f"went from {shown(before)} to {shown(verdict)}"
+    return Change(worse=verdict == Verdict.VIOLATED, text=text, version=run.target_version or None)
