@@ -256,7 +256,7 @@ def _advised(
     if not advice:
         return finding
     missing = "" if advice.is_program else finding.missing
-    return replace(finding, library=advice.library, fix=advice.fix, missing=missing)
+    return replace(finding, library=advice.library, fix=advice.fix, general_fix=finding.fix, missing=missing)
 
 
 def _programs(observations: Sequence[Observation], service: str) -> set[str]:

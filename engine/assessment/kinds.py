@@ -5,6 +5,7 @@ WRONG_ANSWER = "wrong-answer"
 NO_RECONNECT, DUPLICATE_EFFECT, LOST_EFFECT = "no-reconnect", "duplicate-effect", "lost-effect"
 LOST_WRITES, SINGLE_POINT = "lost-writes", "single-point"
 BLIND_HEALTH_CHECK, METASTABLE = "blind-health-check", "metastable"
+MISSED_LIMIT, INCONSISTENT_DATA = "missed-limit", "inconsistent-data"  # of ordinary runs; they have no rule
 
 AVAILABILITY, LATENCY, CALLS, WAIT, MARKS = "availability", "latency", "calls", "wait", "marks"
 CRITICAL, HIGH, MEDIUM, LOW = "critical", "high", "medium", "low"

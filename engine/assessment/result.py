@@ -1,5 +1,6 @@
 """The report of an assessment. Times are in seconds, and a run is named by its id as text."""
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Annotated, Any, Self
@@ -12,6 +13,7 @@ from engine.verdict import Verdict
 HARD, OPTIONAL = "hard", "optional"
 DEFECT, RISK = "defect", "risk"
 FOUND, CLEAR, NOT_TESTED = "found", "clear", "not-tested"
+_FIRST_SENTENCE = re.compile(r"(?:`[^`]*`|(?![.:](?: |$)).)*")  # or up to a colon; code may contain both
 
 
 @dataclass(frozen=True)
@@ -63,6 +65,11 @@ class Finding(JsonObject):
     cause: Annotated[str, "what the evidence shows, in one sentence. It may quote a log"] = ""
     missing: Annotated[str, "why there is no `location`, and how to get one"] = ""
     library: Annotated[str, "that the evidence names; `fix` then gives its own setting"] = ""
+    general_fix: Annotated[str, "with a `library`: the fix that does not name it"] = ""
+    experiment: Annotated[str, "the id of the experiment whose run found it; empty for an assessment"] = ""
+    label: Annotated[str, "its title, if no rule has its kind"] = ""
+    limit: Annotated[str, "without a `step`: the missed limit, which a later run must meet"] = ""
+    fault_kinds: Annotated[tuple[str, ...], "without a `step`: the faults that showed it, such as kill"] = ()
 
     @classmethod
     def from_dict(cls, data: Mapping[str, Any]) -> Self:
@@ -82,7 +89,12 @@ class Finding(JsonObject):
 
     @property
     def title(self) -> str:
-        return getattr(rules.named(self.kind), "title", self.kind)
+        return self.label or str(getattr(rules.named(self.kind), "title", self.kind))
+
+    @property
+    def hint(self) -> str:
+        """The location, or else the start of the fix: one line for lists, with code in backticks."""
+        return f"`{self.location}`" if self.location else str(_FIRST_SENTENCE.findall(self.fix)[0])
 
 
 @dataclass(frozen=True)

@@ -100,7 +100,7 @@ def headline(
 def missed(result: Result) -> list[Judgement]:
     """Returns the expectations and checks that failed the run, the worst first."""
     named = {judgement.name for judgement in result.expectations}
-    ranked = [(_rank(judgement), judgement) for judgement in result.expectations]
+    ranked = [(rank_of(judgement), judgement) for judgement in result.expectations]
     ranked += [
         ("lost writes" if only_lost(check) else "consistency", check)
         for check in result.checks
@@ -177,7 +177,7 @@ def _violations(
     violated = [check for check in counted if check.verdict is Verdict.VIOLATED]
     limits = ("linearizable", "isolation", "staleness")
     reasons = [
-        (_rank(judgement), judgement.headline)
+        (rank_of(judgement), judgement.headline)
         for judgement in expected
         if judgement.verdict is Verdict.VIOLATED and judgement.name not in limits
     ]
@@ -193,7 +193,7 @@ def _violations(
     return sorted(reasons, key=lambda reason: RANKS.index(reason[0]))
 
 
-def _rank(judgement: Judgement) -> str:
+def rank_of(judgement: Judgement) -> str:
     if is_of_effect(judgement):
         return "effects"
     if judgement.name in ("linearizable", "isolation"):

@@ -61,7 +61,7 @@ def complete(runs: Iterable[Run], seconds: float = math.inf) -> None:
 def complete_newest() -> None:
     """Works through the runs whose files are at this site, a few in each tick."""
     pending = Run.objects.filter(impact=None, state=Run.State.DONE, site__in=sites.here())
-    complete(pending.only("state", "impact", "version")[:BATCH], MAX_DELAY)
+    complete(pending.only("state", "impact")[:BATCH], MAX_DELAY)
     _changes.compare_pending(MAX_DELAY)
 
 
@@ -97,5 +97,5 @@ def _store(run: Run, impact: str | None) -> None:
     with suppress(DatabaseError), transaction.atomic():
         if Run.objects.filter(pk=run.pk, impact=None).update(impact=impact, result=run.result):
             Figures.objects.filter(run=run.pk).update(**metrics.of_users(Result.from_dict(run.result or {})))
-            _changes.forget(run)
+            _changes.forget([run.pk])
             run._state.fields_cache.pop("figures", None)  # a list has read the row along with the run

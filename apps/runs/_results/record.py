@@ -1,0 +1,32 @@
+"""A stored run in the form that the rules read."""
+
+from apps.accounts.visibility import everything
+from apps.runs._results.stored import UNREADABLE, log, result_of
+from apps.runs.models import Run
+from apps.targets.services import complete
+from engine.assessment._runs import RunRecord
+from engine.experiment import Experiment
+from engine.state import read
+from engine.target import Target
+
+
+def record_of(run: Run) -> RunRecord | None:
+    """Names the services of all teams. Returns None for a run without a readable result.
+
+    Where the run's files are gone or on another host, the other services are taken as they are now.
+    """
+    with everything():
+        if not (run.done and run.result):
+            return None
+        try:
+            experiment = Experiment.from_dict(read(run.directory / "experiment.json") or run.version.document)
+            recorded = [run.target_document, *(read(run.directory / "watched.json") or ())]
+            services = [Target.from_dict(document) for document in recorded]
+            names = {each["name"] for each in run.involved or ()} - {each.name for each in services}
+            services += [row.to_engine() for row in complete().filter(name__in=names)]
+            return RunRecord(
+                str(run.pk), result_of(run), experiment, services, str(run.version.experiment_id)
+            )
+        except UNREADABLE as error:
+            log.warning("Can't apply the rules to run %s: %r", run.pk, error)
+            return None

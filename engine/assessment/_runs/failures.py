@@ -1,0 +1,210 @@
+"""Findings that follow from a run's verdict: wrong data of its workload, or a missed limit that no rule explains.
+
+They have no step, so only their own experiment can clear them.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from engine import text
+from engine.assessment import _evidence, kinds, rules, sign
+from engine.assessment._runs import remedies
+from engine.assessment._runs.record import RunRecord
+from engine.assessment.observations import Observation, Seen
+from engine.assessment.questions import Trait
+from engine.assessment.result import Finding
+from engine.judge import _bans, _users
+from engine.judge.anomalies import short_name
+from engine.judge.expectations import lost_writes
+from engine.judge.headline import missed, only_lost, rank_of
+from engine.judge.result import Fault, Result
+from engine.verdict import Judgement, Verdict
+
+OF_ROLLBACK = ("clean", "test data", "other nodes", "leaders", _bans.NAME)
+OF_WORKLOAD = ("lost writes", "consistency", "staleness")
+# Limits that a person sets, and that a passed run lists too.
+STATED = (
+    *_users.LIMITS,
+    "recovers",
+    "availability",
+    "availability during faults",
+    "p99",
+    "p99 during faults",
+)
+INCONSISTENT = 75  # harm
+SLOW = "Slow requests", 25
+BY_RANK = {  # the title and the harm of a missed limit
+    "one leader": ("Split brain", 80),
+    "effects": ("Wrong data", 80),
+    "not recovered": ("No recovery", 65),
+    "nodes recovered": ("Node stays down", 45),
+    "crashes": ("Crash", 60),
+    "new leader": ("Late failover", 40),
+    **dict.fromkeys(("users p99", "p99 during faults", "p99"), SLOW),
+}
+BY_IMPACT = {"down": ("Outage", 45), "errors": ("Failed requests", 35), "slower": SLOW}
+OTHER = "Missed limit", 20
+LOOK_CLOSER = "Find the cause in the run's errors and logs, or accept the finding."
+STILL_THERE = "The run still shows this finding."
+OTHER_FAULT = "The run did not test the same fault."
+SHORTER_FAULT = "The run's fault was shorter than the one that showed this finding."
+
+
+def missed_by_service(result: Result) -> list[Judgement]:
+    """Returns what failed the run, the worst first. After an error of chaosboard, only wrong data still counts."""
+    if result.verdict is not Verdict.VIOLATED:
+        return []
+    is_sound = result.ending != "failed" and all(fault.state == "clean" for fault in result.faults)
+    own = [each for each in missed(result) if each.name.rpartition(": ")[2] not in OF_ROLLBACK]
+    return [each for each in own if is_sound or _is_of_workload(each, result)]
+
+
+def of_data(record: RunRecord) -> Finding | None:
+    result, store = record.result, record.service()
+    if not (wrong := [each for each in missed_by_service(result) if _is_of_workload(each, result)]):
+        return None
+    if (
+        result.operations
+        and result.operations.lost
+        and (wrong[0].name == "lost writes" or only_lost(wrong[0]))
+    ):
+        harm = rules.named(kinds.LOST_WRITES).harm
+        alone = remedies.is_alone(result, [node.name for node in store.nodes])
+        return replace(
+            _finding(record, kinds.LOST_WRITES, "", harm, lost_writes(result.operations), result.faults),
+            key=sign.key(kinds.LOST_WRITES, store.name, store.name),
+            limit=_limit(wrong[0]),
+            fix=next(remedies.for_writes(result, store.kind, alone=alone)).as_fix,
+        )
+    checks = (check for check in result.checks if check.counted and check.verdict is Verdict.VIOLATED)
+    title = next((short_name(each) for check in checks for each in check.findings), "inconsistent data")
+    sentence = text.capitalize(wrong[0].headline)
+    found = _finding(record, kinds.INCONSISTENT_DATA, title, INCONSISTENT, sentence, result.faults)
+    return replace(found, fix=remedies.of_kind(result, store.kind, "anomaly").as_fix, limit=_limit(wrong[0]))
+
+
+def of_limit(record: RunRecord, known: Sequence[Finding]) -> Finding | None:
+    """Returns the worst missed limit that the `known` findings about data leave open."""
+    result, target = record.result, record.service()
+    limits = [each for each in missed_by_service(result) if not _is_of_workload(each, result)]
+    if any(each.effect for each in known):
+        limits = [each for each in limits if rank_of(each) != "effects"]
+    if not limits:
+        return None
+    title, harm = BY_RANK.get(rank_of(limits[0])) or BY_IMPACT.get(result.impact, OTHER)
+    faults = [f for f in result.faults if result.users and f.id in result.users.faults] or result.faults
+    tips = remedies.for_limits(result, target.kind, [node.name for node in target.nodes])
+    found = _finding(record, kinds.MISSED_LIMIT, title, harm, limits[0].headline, faults)
+    found = replace(found, fix=tips[0].as_fix if tips else LOOK_CLOSER)
+    if rank_of(limits[0]) in STATED:
+        found = replace(found, limit=_limit(limits[0]))
+    observation = next((each for each in record.observations if [each.fault] == list(faults)), None)
+    is_about_users = result.impact in BY_IMPACT and (title, harm) in BY_IMPACT.values()
+    if observation and (is_about_users or not observation.has_recovered):
+        return _traced(found, observation)
+    return found
+
+
+def why_not_gone(record: RunRecord, finding: Finding) -> str:
+    """Of a finding of the same experiment. Data counts as sound even if the run missed another limit."""
+    result = record.result
+    tested = {fault.name for fault in result.faults if not fault.untested}
+    if result.ending != "finished":
+        return "The run ended early."
+    if not tested.issuperset(finding.fault_kinds):
+        return OTHER_FAULT
+    if _longest_fault(record) < finding.fault_duration:
+        return SHORTER_FAULT
+    if finding.kind == kinds.LOST_WRITES:
+        lost = result.operations.lost if result.operations and result.operations.acknowledged else None
+        if lost is None:
+            return "The run did not count lost writes."
+        return STILL_THERE if lost and not _meets(result, finding.limit) else ""
+    if finding.kind == kinds.MISSED_LIMIT:
+        if result.verdict is not Verdict.HELD:
+            return "The run did not pass."
+    elif {check.verdict for check in result.checks if check.counted} != {Verdict.HELD}:
+        return "The run's data check did not pass."
+    is_unnoticed = finding.kind == kinds.MISSED_LIMIT and finding.journey and result.impact == "unaffected"
+    if finding.limit and not (_meets(result, finding.limit) or is_unnoticed):
+        return "The run passed, but the limit has changed. Restore the limit, or accept the finding."
+    return ""
+
+
+def _limit(judgement: Judgement) -> str:
+    """Without the name of its service, which may change."""
+    return f"{judgement.name.rpartition(': ')[2]} {judgement.expected}"
+
+
+def _meets(result: Result, limit: str) -> bool:
+    judged = (*result.expectations, *result.checks)
+    return {each.verdict for each in judged if _limit(each) == limit} == {Verdict.HELD}
+
+
+def _longest_fault(record: RunRecord) -> float:
+    return max((step.duration for step in record.experiment.faults), default=0.0)
+
+
+def _is_of_workload(judgement: Judgement, result: Result) -> bool:
+    return judgement in result.checks or rank_of(judgement) in OF_WORKLOAD
+
+
+def _finding(
+    record: RunRecord, kind: str, title: str, harm: int, sentence: str, faults: Sequence[Fault]
+) -> Finding:
+    target, calls = record.service().name, {each.fault: each.to for each in record.result.calls}
+    clauses = {
+        _users.fault_words(f.name, hit.name, f.nodes, len(hit.nodes), calls.get(f.id, "")).clause
+        for f in faults
+        for hit in [record.service(f.service)]
+    }
+    when = [f"during {len(faults)} faults"] if len(clauses) > 1 else clauses
+    services = {fault.service or target for fault in faults}
+    service = services.pop() if len(services) == 1 and kind == kinds.MISSED_LIMIT else target
+    return Finding(
+        kind=kind,
+        service=service,
+        dependency=service,
+        journey="",
+        text=" ".join([sentence.removesuffix("."), *when]) + ".",
+        run=record.run,
+        key=f"{kind}:{target}:#{record.experiment_id}",
+        fault=faults[0].id if faults else "",
+        affected=record.service(record.result.user_recovery.service).name,
+        harm=harm,
+        severity=kinds.severity(harm),
+        chart=kinds.LATENCY if (title, harm) == SLOW else kinds.AVAILABILITY,
+        runs=(record.run,),
+        fault_duration=_longest_fault(record),
+        label=text.capitalize(title),
+        fault_kinds=tuple(dict.fromkeys(fault.name for fault in faults)),
+    )
+
+
+def _traced(finding: Finding, observation: Observation) -> Finding:
+    """Adds the service whose calls met the fault, with its evidence. A dead node is its own service's concern."""
+    journey, name = sign.worst_first(observation.journeys)[0], observation.dependency
+    is_failover = observation.has(Trait.ENDS_NODE) and observation.has_recovered
+    caller = name if is_failover else observation.caller(journey)
+    finding = replace(
+        finding, service=caller, dependency=name, journey=journey.name, journeys=(journey.name,)
+    )
+    like = finding.kind  # the kind whose fixes for libraries apply
+    if caller != name and observation.has_recovered:
+        if kept_waiting(observation, journey):
+            like = kinds.NO_TIMEOUT
+            fix = rules.named(like).fix.format(service=caller, dependency=name)
+            finding = replace(finding, label="Hanging calls", fix=fix)
+        elif not observation.has(Trait.WAITS):
+            like = kinds.HARD_DEPENDENCY
+    found = _evidence.explained(replace(finding, kind=like), [observation])
+    return replace(found, kind=finding.kind, missing=found.missing if like != finding.kind else "")
+
+
+def kept_waiting(observation: Observation, journey: Seen) -> bool:
+    """Whether calls got no answer, and the caller was more patient than its users or than half the fault."""
+    if not observation.traits & (Trait.SILENT | Trait.FREEZES_NODE):
+        return False
+    if calls := observation.calls:
+        return not calls.gave_up and 2 * (calls.waiting_for or 0.0) > observation.duration
+    return bool(journey.under.timed_out) or 2 * (journey.under.longest or 0.0) > observation.duration

@@ -1,0 +1,84 @@
+"""The findings of an ordinary run, and whether a later run clears one."""
+
+from dataclasses import replace
+
+from engine import text
+from engine.assessment import _checking, _evidence, kinds, reading, rules
+from engine.assessment._runs import failures
+from engine.assessment._runs.record import RunRecord
+from engine.assessment.observations import Observation
+from engine.assessment.plan_parts import PART, SLOW
+from engine.assessment.plan_scope import RECOVERY_TIMEOUT
+from engine.assessment.result import Finding
+
+SIDE_EFFECTS = (kinds.RETRY_STORM, kinds.WRONG_ANSWER)  # they don't explain an outage
+
+
+def findings_of(record: RunRecord) -> list[Finding]:
+    """Returns the most harmful first. A failed run has at least one, unless chaosboard or a rollback failed.
+
+    Any other run has only the defects that a busy host can't cause.
+    """
+    certain, likely = reading.read(record.observations)
+    has_failed = bool(failures.missed_by_service(record.result))
+    shown = [*certain, *likely] if has_failed else [each for each in certain if not each.is_risk]
+    found = [_evidence.explained(f, record.observations) for f in shown if not _is_premature(f, record)]
+    if has_failed:
+        has_cause = any(
+            rules.named(each.kind).category != rules.DATA and each.kind not in SIDE_EFFECTS for each in found
+        )
+        if (data := failures.of_data(record)) and all(each.key != data.key for each in found):
+            found.append(data)
+        if not has_cause and (limit := failures.of_limit(record, found)):
+            found.append(limit)
+    found.sort(key=lambda each: (each.is_risk, -each.harm))
+    return [replace(each, experiment=record.experiment_id) for each in found]
+
+
+def why_not_cleared(record: RunRecord, finding: Finding) -> str:
+    """Returns "" if this later run would have shown the finding, and did not. The finding may be an assessment's."""
+    is_repeat = finding.experiment == record.experiment_id
+    if not finding.step:
+        return failures.why_not_gone(record, finding) if is_repeat else "The run is of another experiment."
+    checks = _checking.check_all(record.observations)
+    if any(sign.finding.key == finding.key for checked in checks for sign in checked.signs):
+        return failures.STILL_THERE
+    steps = finding.step, finding.step + PART + finding.question
+    checks = [checked for checked in checks if checked.observation.again in steps]
+    if not checks or (finding.question == SLOW and not is_repeat):  # another experiment may add less delay
+        return failures.OTHER_FAULT
+    if all(checked.observation.is_cut_before(finding.fault_duration) for checked in checks):
+        return failures.SHORTER_FAULT
+    for observation, _, cleared, _ in checks:
+        if any(each.closes(replace(finding, step=each.step)) for each in cleared):
+            return ""
+        if is_repeat and _no_longer_waits(observation, finding):
+            return ""
+    return "The run did not measure what this finding is about."
+
+
+def _no_longer_waits(observation: Observation, finding: Finding) -> bool:
+    """A fault on the dependency's own nodes shows no calls, so only the journey's answers can prove a timeout."""
+    return finding.kind == kinds.NO_TIMEOUT and any(
+        journey.name == finding.journey and not failures.kept_waiting(observation, journey)
+        for journey in observation.journeys
+        if observation.on_nodes
+    )
+
+
+def not_measured(record: RunRecord) -> list[rules.NotMeasured]:
+    """Returns why the rules could not tell more about the faults of this run."""
+    checks = _checking.check_all(record.observations)
+    gaps = [gap for checked in checks for gap in checked.gaps if not gap.place]
+    if any(_is_premature(sign.finding, record) for checked in checks for sign in checked.signs):
+        waited = text.limit(record.experiment.recovery.timeout, "duration")
+        reason = f"Reconnect: the run waited only {waited} for the recovery"
+        gaps.append(rules.NotMeasured(reason, f"Set its recovery timeout to {RECOVERY_TIMEOUT:g} s."))
+    if not checks and len(record.experiment.faults) > 1:
+        gaps.append(rules.NotMeasured("Cause: the run had several faults", "Run one fault at a time."))
+    return list(dict.fromkeys(gaps))
+
+
+def _is_premature(finding: Finding, record: RunRecord) -> bool:
+    """A service that still fails after a short wait may only be slow to recover."""
+    return finding.kind == kinds.NO_RECONNECT and record.experiment.recovery.timeout < RECOVERY_TIMEOUT

@@ -1,0 +1,65 @@
+"""Finds the question of an assessment that a fault of an experiment amounts to."""
+
+from engine.assessment.plan_parts import (
+    DOWN,
+    ERRORS,
+    HANGING,
+    LEADER_KILLED,
+    LOST_RESPONSE,
+    NODE_KILLED,
+    RESTART,
+    SLOW,
+)
+from engine.experiment import Step
+from engine.judge.result import Fault, Result
+from engine.target import Target
+
+BY_KIND = {
+    "grpc-abort": ERRORS,
+    "half-open": "half-open",
+    "hang": HANGING,
+    "http-abort": ERRORS,
+    "http-delay": SLOW,
+    "isolate": HANGING,
+    "kill": RESTART,
+    "latency": SLOW,
+    "lose-response": LOST_RESPONSE,
+    "partition": HANGING,
+    "pause": HANGING,
+    "reset": DOWN,
+    "restart": RESTART,
+    "rolling-restart": RESTART,
+    "stop": RESTART,
+}
+NARROWING = ("topology", "links", "ports", "path", "method", "after")  # parameters that spare some calls
+
+
+def question_of(planned: Step, fault: Fault, service: Target, result: Result, *, has_callers: bool) -> str:
+    """Returns "" if the fault asks none. `service` is the one whose nodes it hit."""
+    question, is_one = _by_parameters(planned), len(fault.nodes) == 1
+    hits_leader = len(service.nodes) > 1 and _hits_leader(planned, fault, result)
+    if planned.kind == "kill" and is_one and vars(planned.fault)["signal"].removeprefix("SIG") == "KILL":
+        return LEADER_KILLED if hits_leader else NODE_KILLED
+    hits_all_calls = planned.fault.destination or hits_leader or len(fault.nodes) >= len(service.nodes)
+    if hits_all_calls or question in (RESTART, SLOW, LOST_RESPONSE):
+        return question
+    return "frozen-node" if question == HANGING and is_one and has_callers else ""
+
+
+def _by_parameters(planned: Step) -> str:
+    given, question = vars(planned.fault), BY_KIND.get(planned.kind, "")
+    is_partial = any(map(given.get, NARROWING)) or given.get("share", 1) < 1
+    if given.get("between") == "peers" or (is_partial and question not in (SLOW, LOST_RESPONSE)):
+        return ""
+    if given.get("status", 500) < 429:  # the caller may take such a status for an answer
+        return ""
+    if given.get("answer", "silence") != "silence":
+        return DOWN
+    return "unreachable" if given.get("at") == "connect" else question
+
+
+def _hits_leader(planned: Step, fault: Fault, result: Result) -> bool:
+    """A result has the views of the target's nodes only."""
+    views = {view.node: view.sees for view in result.leadership if view.at < fault.injected_at}
+    was_seen = not fault.service and any(views.get(node) == node for node in fault.nodes)
+    return was_seen or "leader" in planned.fault.nodes
