@@ -192,6 +192,9 @@ class Cell(JsonObject):
     partial: Annotated[int, "failed passes with a partial effect, under all faults"] = 0
     wrong: Annotated[int, "successful answers that had lost their content, under all faults"] = 0
     restarted: Annotated[bool, "whether a restart of the caller ended the wait in `waited`"] = False
+    recovery_time: Annotated[
+        float | None, "the longest from an injection to steady state; null without outage"
+    ] = None
 
 
 @dataclass(frozen=True)
