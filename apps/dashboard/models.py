@@ -1,9 +1,14 @@
 from datetime import timedelta
 
+from django.conf import settings
+from django.core import signing
 from django.db import models
+from django.urls import reverse
 from django.utils import timezone
 
-from apps.accounts.visibility import VisibleManager
+from apps.accounts.roles import Role, sight
+from apps.accounts.visibility import Sight, VisibleManager
+from apps.reports.models import Link
 
 LOST_AFTER = timedelta(seconds=60)  # without a sign of a worker
 KEPT = timedelta(days=1)
@@ -38,3 +43,40 @@ class Setup(models.Model):
     @property
     def is_busy(self) -> bool:
         return self.state in (self.State.WAITING, self.State.PLAYING)
+
+
+class Period(models.IntegerChoices):
+    """The days that the Overview sums up."""
+
+    DAY = 1, "Last 24 hours"
+    WEEK = 7, "Last 7 days"
+    MONTH = 30, "Last 30 days"
+
+
+class OverviewShare(Link):
+    """A link to the Overview. It shows the services that its maker may share at the time of reading."""
+
+    signer = signing.Signer(salt="dashboard.overview")
+    related = ("user",)
+
+    user = models.ForeignKey(settings.AUTH_USER_MODEL, models.CASCADE, related_name="+")
+    period = models.PositiveSmallIntegerField(choices=Period)
+
+    class Meta:
+        ordering = ["-id"]
+
+    def __str__(self) -> str:
+        return f"share {self.pk} of the Overview"
+
+    def get_absolute_url(self) -> str:
+        return reverse("shared_overview", args=[self.token])
+
+    @property
+    def sight(self) -> Sight:
+        """Sharing needs the role Owner, as for a report."""
+        owned = sight(self.user, Role.OWNER).reached
+        return Sight(owned, owned, frozenset())
+
+    @property
+    def open(self) -> bool:
+        return super().open and self.user.is_active and self.sight.seen != frozenset()
