@@ -14,6 +14,7 @@ from apps.reports._calls import of_calling_journeys
 from apps.reports.charts import Moment, charts
 from apps.reports.recommendations import TRY_MORE, Advice, advice
 from apps.reports.spread import spread
+from apps.runs import _changes
 from apps.runs._results import complete
 from apps.runs.models import Run
 from apps.targets import _colors
@@ -320,6 +321,7 @@ def context(run: Run) -> dict[str, object]:
         },
         "earlier": before,
         "comparable": comparable and comparable["id"],
+        "change": _changes.standing(run) if before else None,
         "deltas": deltas(result, before),
         "told": consistency(result),
     }

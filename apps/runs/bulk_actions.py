@@ -12,7 +12,7 @@ from django.db import transaction
 from django.db.models import QuerySet
 
 from apps import sites
-from apps.runs import rejudge
+from apps.runs import _changes, rejudge
 from apps.runs.models import Injection, Label, Run
 from engine.errors import BadInput, Problem, Refused
 
@@ -61,10 +61,11 @@ def untag(runs: QuerySet[Run], names: Iterable[str]) -> int:
 
 
 def archive(runs: QuerySet[Run], archived: bool = True) -> int:
-    return sum(
-        Run.objects.filter(pk__in=pks).update(archived=archived)
-        for pks in _batches(runs.filter(state=Run.State.DONE))
-    )
+    count = 0
+    for pks in _batches(runs.filter(state=Run.State.DONE)):
+        count += Run.objects.filter(pk__in=pks).update(archived=archived)
+        _changes.forget(pks)
+    return count
 
 
 def judge_again(runs: QuerySet[Run], by: str) -> int:

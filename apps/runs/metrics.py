@@ -76,7 +76,7 @@ def store(run: Run, result: Result) -> None:
     """Writes or replaces the row of a run. The runs of an assessment have none: it sums them up itself."""
     if run.assessment_id is None:
         Figures.objects.update_or_create(run_id=run.pk, defaults=measured(run, result))
-        _changes.forget(run)
+        _changes.forget([run.pk])
         _changes.compare(run.version.experiment_id)
         if outcomes.is_shared(result):
             outcomes.store(run, result)

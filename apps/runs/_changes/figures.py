@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from typing import NamedTuple
 
+from engine.judge._shifts import MIN_SECONDS
 from engine.text import seconds, share
 
 COLUMNS = (
@@ -75,7 +76,7 @@ def _either(worse: str, better: str) -> Figure:
 FIGURES = {
     "lost": Figure(0.2, lambda before, after: _moved("lost writes", before, after, "{:,.0f}".format)),
     "unrecovered": _either("the service no longer recovers", "the service now recovers"),
-    "recovery": Figure(0.25, _recovery, is_timed_by_checks=True),
+    "recovery": Figure(MIN_SECONDS, _recovery, is_timed_by_checks=True),
     "availability": Figure(0.02, lambda before, after: _moved("availability", 1 - before, 1 - after, share)),
     "latency": Figure(0.1, lambda before, after: _moved("response time during the fault", before, after)),
     "service": Figure(

@@ -7,14 +7,15 @@ from datetime import datetime
 from typing import Any
 
 from django.db import DatabaseError
-from django.db.models import Max
+from django.db.models import Max, Q
 
 from apps.runs._changes.figures import FIGURES
-from apps.runs._changes.shifts import Shift
 from apps.runs._changes.storing import CONCLUSIVE, Comparison, compare_pending
 from apps.runs.models import Figures, Run
+from engine.judge._shifts import Shift
 
 COLUMNS = ("comparison", "experiment", "experiment__name", "target", "run")
+NOT_COUNTED = Q(comparison={}, comparison__isnull=False)
 MAX_DELAY = 1.0  # seconds that a page waits for runs to be compared
 
 
@@ -44,9 +45,9 @@ class Changes:
 
 def between(start: datetime, end: datetime) -> Changes:
     """Returns the changes of the period that still stood at its end: one of each experiment, the worst first."""
-    period = Figures.objects.filter(CONCLUSIVE, at__gte=start, at__lt=end)
+    period = Figures.objects.filter(CONCLUSIVE, at__gte=start, at__lt=end).exclude(NOT_COUNTED)
     latest = period.values("experiment").annotate(last=Max("run")).values("last")
-    rows = _rows(run__in=latest, run__archived=False)
+    rows = _rows(run__in=latest)
     recent = (_main(change for change in _changes(*row) if change.at >= start) for row in rows)
     earlier = [row[0]["earlier"] for row in rows if row[0]]
     return Changes(
@@ -57,14 +58,18 @@ def between(start: datetime, end: datetime) -> Changes:
     )
 
 
-def standing(run: Run) -> list[Change]:
-    """Returns the latest change of each figure, as it stood after this run."""
+def standing(run: Run) -> Change | None:
+    """Returns the main change that this run shows, also one that an earlier run brought."""
+    return _main(_shown_by(run))
+
+
+def _shown_by(run: Run) -> list[Change]:
     return [change for row in _rows(run=run.pk) for change in _changes(*row)]
 
 
 def of_run(run: Run) -> Change | None:
     """Returns the change that this run brought."""
-    return _main(change for change in standing(run) if change.found_in == run.pk)
+    return _main(change for change in _shown_by(run) if change.found_in == run.pk)
 
 
 def _rows(**conditions: object) -> list[tuple[Any, ...]]:

@@ -13,9 +13,9 @@ from django.db.models import Q
 from apps.accounts.visibility import everything
 from apps.experiments.models import ExperimentVersion
 from apps.runs._changes.figures import COLUMNS, FIGURES, Measured
-from apps.runs._changes.shifts import WINDOW, Sample, Shift, advance
-from apps.runs.models import Figures, Run
+from apps.runs.models import Figures
 from engine.json_object import Json
+from engine.judge._shifts import WINDOW, Sample, Shift, advance
 
 BATCH = 500  # runs of one experiment that are compared at once
 CONCLUSIVE = Q(verdict__in=("held", "violated"))
@@ -48,9 +48,10 @@ class Row(NamedTuple):
     measured: Measured
 
 
-def forget(run: Run) -> None:
-    """Has this run and the later ones of its experiment compared again, since its figures have changed."""
-    later = Figures.objects.filter(experiment__versions=run.version_id, run__gte=run.pk)
+def forget(runs: Sequence[int]) -> None:
+    """Has these runs and the later ones of their experiments compared again."""
+    experiments = Figures.objects.filter(run__in=runs).values("experiment")
+    later = Figures.objects.filter(experiment__in=experiments, run__gte=min(runs, default=0))
     later.filter(comparison__isnull=False).update(comparison=None)
 
 

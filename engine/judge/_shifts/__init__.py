@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 WINDOW = 60  # earlier runs that give the usual spread
 MIN_SHARE = 0.25  # of the lower value; a smaller difference is no change
-DEVIATIONS = 6  # median absolute deviations, about four standard ones, by which a single run must differ
+MIN_SECONDS = 0.25  # the floor for recovery times
 MAX_STREAK = 8  # runs that show a change together, where none shows it alone
 MAX_CHANCE = 0.0005  # that runs in random order would end in such a streak
 LASTING = 3  # runs after which a level is no outlier
@@ -73,6 +73,7 @@ def _detect(series: Sequence[Sample], floor: float) -> Shift | None:
 def _is_unusual(deviations: Sequence[float], distance: float, length: int) -> bool:
     """Whether `length` runs in a row, each at least `distance` from the median, are beyond the earlier spread."""
     if length == 1:
-        return max(deviations) < distance / 2 and distance > DEVIATIONS * median(map(abs, deviations))
+        spread = max(*deviations, 2 * median(map(abs, deviations)))
+        return distance > spread * (1.4 + 16 / len(deviations))  # set with bench/changes.py
     as_far = sum(deviation >= distance for deviation in deviations)
     return comb(as_far + length, length) / comb(len(deviations) + length, length) < MAX_CHANCE
