@@ -98,6 +98,8 @@ class Summary:
     recovered: int
     never: int
     availability: float | None
+    detected: int = 0  # runs behind `mttd`
+    measured: int = 0  # runs behind `availability`
 
 
 def summary(points: Iterable[Point]) -> Summary:
@@ -117,6 +119,8 @@ def summary(points: Iterable[Point]) -> Summary:
         recovered=len(recover),
         never=len(broken) - len(recover),
         availability=mean(shares) if shares else None,
+        detected=len(detect),
+        measured=len(shares),
     )
 
 
@@ -151,4 +155,6 @@ def drawn(points: Sequence[Point]) -> dict[str, object]:
         "mttr": moving(columns["recover"]),
         "marks": [{**asdict(mark), "at": mark.at.isoformat()} for mark in marks(points)],
         "span": SPAN,
+        "experiment": [point.experiment for point in points],
+        "has_line": len({point.experiment for point in points}) == 1 and summary(points).recovered > 1,
     }

@@ -6,6 +6,7 @@ import { shown } from './words.js'
 
 const CONFIG = { displayModeBar: false, responsive: true, showSendToCloud: false, plotlyServerURL: '', doubleClick: false }
 const SIGNS = { held: ['teal', 'circle'], violated: ['red', 'square'], unknown: ['muted', 'circle-open'] }
+const day = (at) => new Date(at).toLocaleDateString('en-GB', { day: 'numeric', month: 'short' })
 
 for (const root of document.querySelectorAll('[data-trend]')) {
   const data = JSON.parse(document.getElementById(root.dataset.trend).textContent)
@@ -31,17 +32,18 @@ function draw(root, data) {
   const c = colors(['ink', 'teal', 'red', 'muted', 'blue', 'line', 'panel'])
   const compact = root.clientWidth < 560
   const x = data.run.map((_, i) => i)
-  const label = data.run.map((run, i) => `run ${run}, ${data.at[i].slice(0, 10)}: ${shown(data.verdict[i])}`)
+  const label = data.run.map((run, i) => `${plain(data.experiment[i])}<br>run ${run}, ${day(data.at[i])}: ${shown(data.verdict[i])}`)
   const sign = data.verdict.map((verdict) => SIGNS[verdict] ?? SIGNS.unknown)
   const marker = { color: sign.map(([color]) => c[color]), symbol: sign.map(([, symbol]) => symbol), size: x.length > 200 ? 5 : 8, line: { width: 1.5 } }
   const dots = (y, unit, error) => ({
     type: 'scatter', mode: 'markers', x, y, marker, customdata: label, hovertemplate: `%{customdata}<br>%{y:.2f} ${unit}<extra></extra>`,
     ...(error ? { error_y: { type: 'data', array: error, thickness: 1, width: 2, color: c.muted } } : {}),
   })
-  const mean = (y) => ({ type: 'scatter', mode: 'lines', x, y, hoverinfo: 'skip', line: { color: c.blue, width: 1.8 } })
+  // A line through runs of different experiments would look like a trend.
+  const mean = (y) => ({ type: 'scatter', mode: 'lines', visible: data.has_line, x, y, hoverinfo: 'skip', line: { color: c.blue, width: 1.8 } })
   const charts = [
-    ['recover', 'Recovery time', 'line: MTTR', [mean(data.mttr), dots(data.recover, 's', data.uncertainty)], { ticksuffix: ' s', rangemode: 'tozero' }],
-    ['detect', 'Time to detect', 'line: MTTD', [mean(data.mttd), dots(data.detect, 's')], { ticksuffix: ' s', rangemode: 'tozero' }],
+    ['recover', 'Recovery time', data.has_line ? 'line: MTTR' : 'from the injection', [mean(data.mttr), dots(data.recover, 's', data.uncertainty)], { ticksuffix: ' s', rangemode: 'tozero' }],
+    ['detect', 'Time to detect', data.has_line ? 'line: MTTD' : 'from the injection', [mean(data.mttd), dots(data.detect, 's')], { ticksuffix: ' s', rangemode: 'tozero' }],
     ['availability', 'Availability', 'whole run', [dots(data.availability.map((share) => (share === null ? null : share * 100)), '%')], { ticksuffix: '%', range: shares(data.availability) }],
   ]
   const known = charts.filter(([, , , traces]) => traces.at(-1).y.some((value) => value !== null))

@@ -76,6 +76,18 @@ def test_the_trend_of_an_experiment_and_of_a_service(browser) -> None:
     assert browser.get("/experiments/99/trend/").status_code == 404
 
 
+def test_a_trend_counts_the_runs_behind_each_mean_and_draws_no_line_across_experiments(browser) -> None:
+    experiment = factories.experiment()
+    finished(experiment, measured(0.99, 2.0))
+    finished(factories.experiment(experiment.target, name="other"), measured(0.99, 4.0))
+    factories.run(experiment, state="done")  # not started
+    text = browser.get(f"/services/{experiment.target_id}/trend/").content.decode()
+    assert "99.0%<small>mean of 2 runs" in text
+    assert "mean of 3" not in text
+    assert '"has_line": false' in text
+    assert "Lines:" not in browser.get(f"/experiments/{experiment.pk}/trend/").content.decode()
+
+
 def test_figures_are_those_of_the_result() -> None:
     row = Figures.objects.get(run=finished(stored=measured(0.9, 2.5)))
     assert (row.recover, row.availability, row.readings, row.broken) == (2.5, 0.9, 1000, True)
