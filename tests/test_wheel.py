@@ -109,7 +109,8 @@ def test_the_demo_reaches_its_verdicts_and_the_command_shares_its_state(
         verdicts = re.findall(
             r"^(\w+) demo: [A-Z]+ \(\w+\): (?!Run error).*/report/$", output.read_text(), re.M
         )
-        assert verdicts == ["etcd", "valkey"], output.read_text()
+        assert verdicts == ["etcd", "valkey", "valkey"], output.read_text()
+        assert "valkey demo: FAILED" in output.read_text().partition("down-after-milliseconds")[2]
         assert "Resume with: chaosboard resume" in installed.run("halt", "--reason", "a test")
         wait_for("Demo finished")  # the halt has stopped the assessment
         asked = "from apps.runs.services import halted; print(halted())"

@@ -2,16 +2,22 @@
 
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
+from typing import TypeVar
+
+import redis
 
 from apps.assessments import services as assessments
 from apps.assessments.models import Assessment
 from apps.experiments.models import Experiment
 from apps.experiments.services import save_experiment
+from apps.runs.bulk_actions import archive
 from apps.runs.models import Run
 from apps.runs.services import request_run
 from apps.targets.models import Target
 from apps.targets.services import register
+from chaosboard.demo import _sentinels
 from engine.assessment.plan_parts import DEFECTS, Options
 from engine.errors import EngineError
 from engine.target import TargetDocument
@@ -23,12 +29,14 @@ RUN_TIMEOUT = 150.0  # seconds
 ASSESSMENT_TIMEOUT = 300.0  # seconds
 BY = "the demo"
 SHOP = "shop demo"
+VALKEY = "valkey demo"
 STEPS = tuple(
     f"{SHOP} api -> {SHOP} {step}"
     for step in ("payments#hanging,lost-response", "recommendations#errors", "db#hanging")
 )
 
 Say = Callable[[str], None]
+T = TypeVar("T")
 
 
 def experiment_for(system: str) -> Experiment:
@@ -38,27 +46,48 @@ def experiment_for(system: str) -> Experiment:
 
 
 def run_all(systems: dict[str, list[TargetDocument]], url: str, began: float, say: Say) -> bool:
-    """Runs one experiment after the other, so that they do not disturb each other. Whether all ended in time.
+    """Runs the experiments, and then the assessment. Returns whether all ended in time.
 
     `systems` maps the name of each system to its services, `began` is the Unix time of the start.
     """
-    verdicts = [_run(system, documents, url, say) for system, documents in systems.items()]
+    # Compared with those of an earlier demo, the runs of this one would show no change.
+    archive(Run.objects.filter(trigger="demo", target__name=VALKEY))
+    runs = {
+        system: _attempt(system, say, partial(_start, system, documents, url, say))
+        for system, documents in systems.items()
+        if system != SHOP
+    }
+    ended = [run is not None and _wait(run, system, url, say) for system, run in runs.items()]
+    for system, last_part in ((VALKEY, _run_with_worse_setting), (SHOP, _assess)):
+        if system in systems:
+            ended.append(bool(_attempt(system, say, partial(last_part, systems[system], url, say))))
+    say(f"See what got worse and what to fix first on the Overview  {url}/")
     say(f"Demo finished in {time.time() - began:.0f} s. Press Ctrl-C to stop.")
-    return all(verdicts)
+    return all(ended)
 
 
-def _run(system: str, documents: list[TargetDocument], url: str, say: Say) -> bool:
+def _attempt(system: str, say: Say, action: Callable[[], T]) -> T | None:
     try:
-        register(documents)
-        experiment = experiment_for(system)
-        if system == SHOP:
-            return _assess(url, say)
-        run = request_run(experiment, by=BY, trigger="demo")
-    except EngineError as error:
+        return action()
+    except (EngineError, redis.RedisError) as error:
         say(f"{system}: {error}")
-        return False
+        return None
+
+
+def _start(system: str, documents: list[TargetDocument], url: str, say: Say, version: str = "") -> Run:
+    register(documents)
+    experiment = experiment_for(system)
+    run = request_run(experiment, by=BY, trigger="demo", target_version=version)
     say(f"{system}: running “{experiment.name}”  {url}/runs/{run.pk}/")
-    return _wait(run, system, url, say)
+    return run
+
+
+def _run_with_worse_setting(documents: list[TargetDocument], url: str, say: Say) -> bool:
+    with _sentinels.slow_to_fail_over(documents):
+        say(f"{VALKEY}: the Sentinels now have the default {_sentinels.SETTING} of {_sentinels.DEFAULT}")
+        has_ended = _wait(_start(VALKEY, documents, url, say, "default-config"), VALKEY, url, say)
+    say(f"{VALKEY}: the setting is restored, so you can try Verify fix  {url}/findings/")
+    return has_ended
 
 
 def _wait(run: Run, system: str, url: str, say: Say) -> bool:
@@ -73,8 +102,10 @@ def _wait(run: Run, system: str, url: str, say: Say) -> bool:
     return True
 
 
-def _assess(url: str, say: Say) -> bool:
+def _assess(documents: list[TargetDocument], url: str, say: Say) -> bool:
     """A few steps of the shop's assessment. Its experiment is left for the user to run."""
+    register(documents)
+    experiment_for(SHOP)
     shop = Target.objects.get(name=SHOP)
     for earlier in shop.assessments.filter(state__in=Assessment.ACTIVE):  # of a demo that was interrupted
         assessments.stop(earlier, BY)

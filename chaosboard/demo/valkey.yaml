@@ -7,8 +7,8 @@ steady_state:
     every: 100ms
     tolerance: {availability: ">= 95%"}
 workload: {set: {clients: 4, rate: 100/s}}
-baseline: 5s
+baseline: 3s
 faults:
-  - {at: 0s, for: 8s, kill: {nodes: leader, signal: KILL}}
-recovery: {timeout: 40s, stable: 5s}
-expect: {recover_within: 10s, lost_writes: 0, availability: ">= 60%"}
+  - {at: 0s, for: 12s, kill: {nodes: leader, signal: KILL}}
+recovery: {timeout: 40s, stable: 3s}
+expect: {recover_within: 10s, lost_writes: 0}

@@ -1,0 +1,26 @@
+"""The setting that the demo makes worse between two runs."""
+
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+
+import redis
+
+from engine.lab.systems.valkey import MASTER, SENTINELS
+from engine.target import TargetDocument
+
+SETTING = "down-after-milliseconds"
+DEFAULT = 30_000
+
+
+@contextmanager
+def slow_to_fail_over(documents: list[TargetDocument]) -> Iterator[None]:
+    """Gives the Sentinels among these services Valkey's default timeout, and restores theirs afterwards."""
+    service = next(document for document in documents if document["name"].endswith(SENTINELS))
+    with ExitStack() as stack:
+        for node in service["nodes"]:
+            sentinel = stack.enter_context(
+                redis.Redis.from_url(f"redis://{node['address']}", socket_timeout=5)
+            )
+            stack.callback(sentinel.sentinel_set, MASTER, SETTING, sentinel.sentinel_master(MASTER)[SETTING])
+            sentinel.sentinel_set(MASTER, SETTING, DEFAULT)
+        yield
