@@ -10,4 +10,4 @@ while True:
     try:
         queue.blpop(["jobs"], timeout=2)
     except redis.RedisError:
-        time.sleep(1)
+        time.sleep(1)  # before it reconnects
