@@ -1,4 +1,4 @@
-"""The setting that the demo makes worse between two runs."""
+"""The demo's Sentinels: their place on the map, and the setting that gets worse between two runs."""
 
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -10,6 +10,17 @@ from engine.target import TargetDocument
 
 SETTING = "down-after-milliseconds"
 DEFAULT = 30_000
+OF_STORE = {"valkey demo": "valkey demo sentinels", "shop demo queue": "shop demo sentinel"}
+
+
+def on_map(documents: list[TargetDocument]) -> list[TargetDocument]:
+    """Makes Sentinels a dependency of the store that they watch, so that both are in one application."""
+    return [
+        {**document, "depends_on": [sentinels], "optional": [sentinels]}
+        if (sentinels := OF_STORE.get(document["name"]))
+        else document
+        for document in documents
+    ]
 
 
 @contextmanager

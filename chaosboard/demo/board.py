@@ -75,7 +75,7 @@ def _attempt(system: str, say: Say, action: Callable[[], T]) -> T | None:
 
 
 def _start(system: str, documents: list[TargetDocument], url: str, say: Say, version: str = "") -> Run:
-    register(documents)
+    register(_sentinels.on_map(documents))
     experiment = experiment_for(system)
     run = request_run(experiment, by=BY, trigger="demo", target_version=version)
     say(f"{system}: running “{experiment.name}”  {url}/runs/{run.pk}/")
@@ -104,7 +104,7 @@ def _wait(run: Run, system: str, url: str, say: Say) -> bool:
 
 def _assess(documents: list[TargetDocument], url: str, say: Say) -> bool:
     """A few steps of the shop's assessment. Its experiment is left for the user to run."""
-    register(documents)
+    register(_sentinels.on_map(documents))
     experiment_for(SHOP)
     shop = Target.objects.get(name=SHOP)
     for earlier in shop.assessments.filter(state__in=Assessment.ACTIVE):  # of a demo that was interrupted
