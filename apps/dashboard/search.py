@@ -42,6 +42,12 @@ PAGES = {  # title: the name of its address
     "Change password": "change_password",
     "Weekly summary": "weekly:settings",
     "Data retention": "runs:keeping",
+    "Add destination": "notifications:add",
+    "Environments": "targets:environments",
+    "Two-factor authentication": "mfa_index",
+    "People": "people",
+    "Teams": "teams",
+    "Audit log": "audit:list",
     "Board status": "board",
     "Documentation": "docs",
 }
@@ -52,6 +58,23 @@ FOR_OWNERS = {
     "experiments:import",
     "schedules:add",
     "histories:add",
+    "notifications:add",
+}
+_FOR_ADMINISTRATORS = {"people", "teams", "audit:list"}
+_PROVIDERS = "Slack Microsoft Teams Discord e-mail email SMTP PagerDuty Opsgenie webhooks"
+_KEYWORDS = {  # other words by which people look for a page
+    "notifications:list": f"settings notify alerts routes destinations integrations quiet hours {_PROVIDERS}",
+    "notifications:add": f"new notification route {_PROVIDERS}",
+    "schedules:list": "cron nightly freeze periods calendars time zone notify",
+    "targets:environments": "settings blast radius approvals allowed hours production",
+    "account": "settings account keys",
+    "mfa_index": "settings 2FA MFA passkeys",
+    "weekly:settings": "settings e-mail email digest",
+    "runs:keeping": "settings delete cleanup storage",
+    "board": "settings health workers",
+    "people": "settings users invite invitations roles permissions",
+    "teams": "settings members",
+    "audit:list": "settings history",
 }
 
 
@@ -63,15 +86,15 @@ class Hit:
     about: str = ""
 
 
-def search(asked: str, edits: bool) -> list[Hit]:
+def search(asked: str, edits: bool, administers: bool = False) -> list[Hit]:
     """What has every word of `asked` in its texts; without any word, all pages.
 
-    `edits`: whether the pages for owners are offered.
+    `edits`, `administers`: whether the pages for owners and for administrators are offered.
     """
     q = paging.search_text(asked)
     if not q:
-        return list(_pages("", edits))
-    return [*_services(q), *_experiments(q), *_runs(q), *_faults(q), *_pages(q, edits)]
+        return list(_pages("", edits, administers))
+    return [*_services(q), *_experiments(q), *_runs(q), *_faults(q), *_pages(q, edits, administers)]
 
 
 def _services(q: str) -> Iterator[Hit]:
@@ -113,9 +136,10 @@ def _faults(q: str) -> Iterator[Hit]:
         yield Hit("Fault", entry.title, reverse("experiments:fault", args=[entry.name]), entry.about)
 
 
-def _pages(q: str, edits: bool) -> Iterator[Hit]:
+def _pages(q: str, edits: bool, administers: bool) -> Iterator[Hit]:
     for title, name in PAGES.items():
-        if _has(q, (title,)) and (edits or name not in FOR_OWNERS):
+        is_offered = (edits or name not in FOR_OWNERS) and (administers or name not in _FOR_ADMINISTRATORS)
+        if is_offered and _has(q, (title, _KEYWORDS.get(name, ""))):
             yield Hit("Page", title, reverse(name))
     for name, title in documentation.titles()[1:]:
         if q and _has(q, (title,)):

@@ -39,10 +39,10 @@ def board(request: HttpRequest) -> HttpResponse:
 @require_safe
 def search(request: HttpRequest) -> HttpResponse:
     """The results alone with `part` in the query, for the search of every page."""
-    q = request.GET.get("q", "")
+    q, role = request.GET.get("q", ""), role_of(request.user)
     context = {
         "q": q,
-        "hits": find(q, role_of(request.user).includes(Role.OWNER)),
+        "hits": find(q, role.includes(Role.OWNER), role.includes(Role.ADMINISTRATOR)),
         "part": "part" in request.GET,
     }
     return render(request, "parts/hits.html" if context["part"] else "dashboard/search.html", context)

@@ -34,6 +34,13 @@ class Webhook:
 
 
 @dataclass(frozen=True)
+class Mail:
+    """`mailto:anna@example.com,ben@example.com`, which goes through chaosboard's own mail server."""
+
+    recipients: list[str]
+
+
+@dataclass(frozen=True)
 class _Sending:
     url: str
     service: Any
@@ -44,12 +51,14 @@ _sending: ContextVar[_Sending | None] = ContextVar("sending", default=None)
 
 
 def services(url: str) -> list[Any]:
-    """A `Webhook`, or services of Apprise. Raises BadInput."""
+    """A `Webhook`, a `Mail`, or services of Apprise. Raises BadInput."""
     import apprise  # takes a while, and few processes need it
 
     _filter_logs()
     if url.startswith(credentials.REFERENCES):
         raise _refused(OWN_HOST)
+    if re.fullmatch(r"mailto:[^/\s@]+@[^?\s]+", url):
+        return [Mail(url.removeprefix("mailto:").split(","))]
     try:
         parts = urlsplit(url)
         parse: Callable[[str], object] = apprise.plugins.url_to_dict
@@ -84,6 +93,8 @@ def host_of(service: Any) -> str:
 
 def shown(service: Any) -> str:
     """The scheme and the host. Any other part may be the secret, as the path of a webhook is."""
+    if isinstance(service, Mail):
+        return f"mailto:{', '.join(service.recipients)}"
     if isinstance(service, Webhook):
         parts = urlsplit(service.url)
         return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}/…"

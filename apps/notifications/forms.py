@@ -1,23 +1,23 @@
 from typing import Any
 
 from django import forms
+from django.db import transaction
 
 from apps import hours
 from apps.accounts import teams
 from apps.accounts.visibility import everything
-from apps.notifications import sender
+from apps.notifications import services
+from apps.notifications._providers import AddressForm
+from apps.notifications.events import Event
 from apps.notifications.models import Route
-from engine.errors import BadInput
 
 
-class RouteForm(forms.ModelForm):
-    url = forms.CharField(
-        label="URL",
+class RouteForm(AddressForm, forms.ModelForm):
+    events = forms.MultipleChoiceField(
+        choices=Event,
         required=False,
-        max_length=2000,
-        widget=forms.TextInput(
-            attrs={"class": "mono", "autocomplete": "off", "placeholder": "slack://TokenA/TokenB/TokenC"}
-        ),
+        help_text="Select none to get only the results of schedules that notify this destination.",
+        widget=forms.CheckboxSelectMultiple,
     )
 
     class Meta:
@@ -41,30 +41,35 @@ class RouteForm(forms.ModelForm):
         }
         help_texts = {
             "team": "Sends what happens to the services of this team.",
-            "quiet_hours": f"Messages wait until the end. Also with days: {hours.EXAMPLE}.",
+            "quiet_hours": f"Only critical messages are sent then. Also with days: {hours.EXAMPLE}.",
         }
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
-        super().__init__(*args, label_suffix="", **kwargs)
+        super().__init__(*args, route=kwargs.get("instance"), **kwargs)
         teams.offer(self.fields)
-        self.initial["url"] = ""  # it holds secrets
-        self.fields["url"].help_text = (
-            "Leave empty to keep the current URL."
-            if self.instance.pk
-            else f"An https:// webhook, or {sender.EXAMPLE}."
-        )
+        self.fields["severity"].required = False
+        self.initial["events"] = self.instance.selected_events + ([] if self.instance.pk else [Event.CHANGE])
+        is_unused = not self.instance.quiet_hours and self.instance.timezone == "UTC"
+        self.fields["timezone"].widget.attrs["data-own-zone"] = is_unused and not self.is_bound
+
+    @transaction.atomic
+    def store(self) -> Route:
+        """A route keeps its minimum severity until its events are changed. Scripts may still post a severity."""
+        route: Route = self.save(commit=False)
+        if self.data.get("severity") and "events" not in self.data:
+            route.events = None
+        elif not route.pk or "events" in self.changed_data:
+            route.events = self.cleaned_data["events"]
+        url = self.cleaned_data["url"]
+        services.save_route(route, "" if url == route.revealed_url() else url)
+        self.save_m2m()
+        return route
 
     def clean_url(self) -> str:
-        url = str(self.cleaned_data["url"]).strip()
-        if not url:
-            if not self.instance.pk:
-                raise forms.ValidationError("Enter a URL.")
-            return ""
-        try:
-            sender.check(url)
-        except BadInput as error:
-            raise forms.ValidationError(error.problems[0].message) from None
-        return url
+        return str(self.cleaned_data["url"]).strip()
+
+    def clean_severity(self) -> int:
+        return int(self.cleaned_data["severity"] or self.instance.severity)
 
     def clean_quiet_hours(self) -> str:
         return hours.clean_window(self.cleaned_data["quiet_hours"])

@@ -65,6 +65,7 @@ def _subject(line: str) -> str:
 
 
 TEXT = Dialect("text", _unmentioned, _unmentioned)
+MAIL = Dialect("text", _same, _subject)
 HTML = Dialect(
     "html", lambda line: html.escape(_unmentioned(line), False), _unmentioned, "<br/>", "<br/><br/>"
 )
@@ -100,7 +101,7 @@ def dialect_of(service: Any) -> Dialect:
     if names & VERBATIM:
         if service.resolve_format(None) == NotifyFormat.HTML:
             return replace(HTML, escape=lambda line: html.escape(line, False), title=_subject)
-        return Dialect("text", _same, _subject)
+        return MAIL
     format = service.resolve_format(NotifyFormat.TEXT)
     if format != NotifyFormat.MARKDOWN:
         return HTML if format == NotifyFormat.HTML else TEXT

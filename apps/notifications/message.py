@@ -2,13 +2,15 @@
 
 import re
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from datetime import datetime, timedelta
 from zoneinfo import ZoneInfo
 
 from apps import links
+from apps.notifications.events import About
 from apps.notifications.markup import Dialect
 from apps.notifications.models import Delivery, Notice
+from engine.json_object import Json
 
 MAX_UNTIMED = timedelta(minutes=1)  # after which a message says when something happened
 MAX_LISTED = 20  # notices in one message
@@ -35,6 +37,7 @@ class Entry:
     link: str = ""
     time: str = ""
     severity: int = 0
+    about: Json | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)
@@ -45,6 +48,11 @@ class Message:
     def text(self) -> str:
         """The body for a service without a limit."""
         return _written(next(self._versions()), PLAIN)
+
+    def facts(self) -> Json:
+        """For programs. Of several entries, those of the most severe one; a result wins a tie."""
+        main = max(self.entries, key=lambda entry: (entry.severity, bool((entry.about or {}).get("verdict"))))
+        return {"service": None, **asdict(About()), **(main.about or {}), "link": main.link or board()}
 
     def fitted(self, dialect: Dialect, fits: Callable[[str, str], bool], title_room: int) -> tuple[str, str]:
         """The title and the longest body that `fits` with it. A title above `title_room` is in the body too."""
@@ -93,7 +101,9 @@ class Message:
 def of(delivery: Delivery) -> Message:
     notices = list(delivery.notices.all()) if delivery.pk else []
     if not notices:
-        return Message(delivery.title, [Entry(delivery.title, delivery.text)])
+        return Message(
+            delivery.title, [Entry(delivery.title, delivery.text, board(), about={"event": "test"})]
+        )
     return Message(delivery.title, entries(notices, delivery.created_at, ZoneInfo(delivery.route.timezone)))
 
 
@@ -107,6 +117,7 @@ def entries(notices: Sequence[Notice], now: datetime, zone: ZoneInfo) -> list[En
             f"{board()}{notice.path}" if notice.path else "",
             f"{notice.at.astimezone(zone):%a %H:%M %Z}" if waited else "",
             notice.severity,
+            notice.about,
         )
         for notice in notices
     ]

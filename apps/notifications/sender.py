@@ -7,6 +7,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from django.conf import settings
+from django.core.mail import send_mail
 
 from apps.notifications import addresses, markup, message
 from apps.notifications.addresses import EXAMPLE as EXAMPLE
@@ -66,11 +67,11 @@ def check(url: str) -> str:
     return addresses.shown(addresses.services(url)[0])[:300]
 
 
-def send(delivery: Delivery) -> tuple[bool, str]:
-    """Whether the service took the message, and its answer."""
+def send(delivery: Delivery, alert: str = "") -> tuple[bool, str]:
+    """Whether the service took the message, and its answer. `alert` replaces its key at a pager."""
     letter = _Letter(
         message.of(delivery),
-        alert_key(delivery),
+        alert or alert_key(delivery),
         Severity(delivery.severity),
         delivery.resolved,
         delivery.refusals,
@@ -101,6 +102,8 @@ def _send(sealed: str, letter: _Letter) -> tuple[bool, str]:
         services = addresses.services(url)
     except EngineError as error:
         return False, str(error)[:300]
+    if isinstance(services[0], addresses.Mail):
+        return _mail(services[0].recipients, letter.message)
     results = []
     for service in services:
         with addresses.guarded(url, service) as forbidden:
@@ -122,7 +125,21 @@ def _send_to(service: Any, letter: _Letter) -> tuple[bool, str]:
         if attribute == "alias" and letter.resolved:
             return _close_by_alias(service, letter.message.title)
         service.action = "new" if attribute == "alias" else "map"  # Opsgenie's "map" drops an information
+    if "json" in service.schemas():
+        own = service.payload_extras  # from the URL, which may also rename a key
+        facts = {key: value for key, value in letter.message.facts().items() if key not in own.values()}
+        service.payload_extras = facts | own
     return _notify(service, letter)
+
+
+def _mail(recipients: list[str], content: Message) -> tuple[bool, str]:
+    if not settings.CHAOSBOARD_SENDS_MAIL:
+        return False, "chaosboard has no mail server. Set EMAIL_URL, or enter a server for this destination."
+    try:
+        send_mail(markup.MAIL.title(message.clean(content.title)), content.text(), None, recipients)
+    except (OSError, ValueError) as error:
+        return False, message.clean(f"The mail server did not accept the message: {error}")[:300]
+    return True, "Accepted by the mail server."
 
 
 def _notify(service: Any, letter: _Letter) -> tuple[bool, str]:
@@ -159,6 +176,7 @@ def _post(url: str, letter: _Letter) -> tuple[bool, str]:
         "resolved": letter.resolved,
         "count": len(entries),
         "url": entries[0].link if len(entries) == 1 and entries[0].link else message.board(),
+        **letter.message.facts(),
     }
     web.ask("POST", url, json=body)
     return True, "Accepted by the webhook."

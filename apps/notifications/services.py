@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from dataclasses import asdict, replace
 from datetime import datetime, timedelta
+from uuid import uuid4
 from zoneinfo import ZoneInfo
 
 from celery import current_app
@@ -17,6 +18,7 @@ from apps.notifications.message import MAX_LISTED as MAX_LISTED
 from apps.notifications.message import MAX_UNTIMED as MAX_UNTIMED
 from apps.notifications.models import Closing, Delivery, Notice, Route, Severity
 from engine import credentials
+from engine.errors import BadInput
 from engine.text import count
 from engine.wire._bodies import without_bodies
 
@@ -24,6 +26,7 @@ GROUP_WAIT = timedelta(seconds=5)  # in which more may happen that is sent along
 RETRY_AFTER = tuple(timedelta(seconds=s) for s in (10, 60, 300, 900, 3600))
 KEPT = timedelta(days=30)
 MAX_SENDING = timedelta(minutes=2)  # that one attempt can take
+_TEST_TITLE = "Test message from chaosboard"
 
 
 def notify(
@@ -127,8 +130,11 @@ def forget_target(target: int) -> None:
     """Before a service is deleted: disables the routes for that one alone, which would be for all services afterwards."""
     for route in Route._base_manager.filter(targets=target, enabled=True):
         if Route.targets.through.objects.filter(route=route).count() == 1:
-            route.enabled = False
-            route.save(update_fields=["enabled"])
+            if route.schedules(manager="_base_manager").exclude(experiment__target=target).exists():
+                route.events = []  # it still gets the results of these
+            else:
+                route.enabled = False
+            route.save(update_fields=["enabled", "events"])
 
 
 def tick(now: datetime | None = None) -> bool:
@@ -168,12 +174,33 @@ def send_test(route: Route) -> Delivery:
         created_at=now,
         due_at=now + KEPT,
         severity=Severity.INFO,
-        title="Test message from chaosboard",
-        text=f"Route “{route.name}” works.",
+        title=_TEST_TITLE,
+        text=f"Destination “{route.name}” works.",
         attempts=len(RETRY_AFTER) + 1,
     )
     _send(delivery, now)
     return delivery
+
+
+def try_url(url: str) -> tuple[bool, str]:
+    """As `send_test`, for an address that is not saved yet. Returns whether it was sent, and the answer."""
+    try:
+        route = Route(url=credentials.seal(url), shown_url=sender.check(url))
+    except BadInput as error:
+        return False, error.problems[0].message
+    alert, now = f"chaosboard-test-{uuid4().hex}", timezone.now()
+    delivery = Delivery(
+        route=route, severity=Severity.INFO, title=_TEST_TITLE, text="This destination works."
+    )
+    if not alerts.is_pager(route):
+        return sender.send(delivery)
+    closing = Closing.objects.create(url=route.url, key=alert, due_at=now + MAX_SENDING)
+    sent, answer = sender.send(delivery, alert)
+    if sent:
+        alerts.send(closing, now)
+    elif 400 <= sender.status_in(answer) < 500:  # no alert was opened
+        closing.delete()
+    return sent, answer
 
 
 def _quiet(now: datetime) -> list[int]:
@@ -209,18 +236,25 @@ def _group(route: Route, now: datetime, quiet: list[int]) -> None:
     """Puts the notices of a route into one message. A pager gets those one by one whose alert can be resolved."""
     loose = list(route.notices.select_for_update().filter(delivery=None))
     unmuted = set(_unmuted(quiet).filter(route=route).values_list("pk", flat=True))
-    pager = alerts.is_pager(route)
+    singly = _takes_single_events(route)
+    pager = singly or alerts.is_pager(route)
     # What quiet hours held back goes first. Sent later, it would open the alert again.
     paged = {notice.incident for notice in loose if pager and notice.incident and notice.pk in unmuted}
     rest = []
     for notice in loose:
-        if notice.incident in paged or (pager and notice.key and notice.pk in unmuted):
+        if notice.incident in paged or (pager and (singly or notice.key) and notice.pk in unmuted):
             _deliver(route, [notice], now, notice.incident)
         elif notice.pk in unmuted:
             rest.append(notice)
     if rest:
         _deliver(route, rest, now)
     _delete_old(route, now)
+
+
+def _takes_single_events(route: Route) -> bool:
+    """A webhook's JSON describes one event. Those set up with a minimum severity keep their grouped messages."""
+    is_webhook = route.shown_url.startswith(("http://", "https://", "json://", "jsons://"))
+    return is_webhook and (route.events is not None or route.schedules.exists())
 
 
 def _delete_old(route: Route, now: datetime) -> None:

@@ -6,6 +6,7 @@ from django.views.decorators.http import require_http_methods, require_POST, req
 
 from apps import deletions, hours, paging
 from apps.notifications import services
+from apps.notifications._providers import provider_of
 from apps.notifications.forms import RouteForm
 from apps.notifications.models import Delivery, Route
 
@@ -17,21 +18,24 @@ def index(request: HttpRequest) -> HttpResponse:
     deliveries = Delivery.objects.select_related("route")[:MAX_DELIVERIES]
     waiting = Count("notices", filter=Q(notices__delivery=None))
     routes = (
-        Route.objects.prefetch_related("targets", "environments")
+        Route.objects.prefetch_related("targets", "environments", "schedules__experiment")
         .annotate(waiting=waiting)
         .order_by("name", "pk")
     )
     listing = paging.listing(routes, request.GET, "name")
-    return render(request, "notifications/list.html", {"listing": listing, "deliveries": deliveries})
+    rows = [(route, provider_of(route.shown_url)) for route in listing.rows]
+    context = {"listing": listing, "rows": rows, "deliveries": deliveries}
+    return render(request, "notifications/list.html", context)
 
 
 @require_http_methods(["GET", "HEAD", "POST"])
 def edit(request: HttpRequest, pk: int | None = None) -> HttpResponse:
     route = get_object_or_404(Route, pk=pk) if pk else Route(created_by=request.user.get_username())
     form = RouteForm(request.POST or None, instance=route)
-    if request.method == "POST" and form.is_valid():
-        services.save_route(form.save(commit=False), form.cleaned_data["url"])
-        form.save_m2m()
+    if form.is_bound and request.GET.get("do") == "test":
+        return render(request, "notifications/_test_result.html", form.send_test())
+    if form.is_valid():
+        form.store()
         messages.success(request, f"{route.name} saved.")
         return redirect("notifications:list")
     context = {"form": form, "route": route, "zones": hours.common_zones()}

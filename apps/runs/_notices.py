@@ -6,7 +6,7 @@ from apps.notifications.events import About, Change, Event
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
 from apps.runs import _changes
-from apps.runs.models import ASSESSMENT, Run
+from apps.runs.models import ASSESSMENT, Figures, Run
 from apps.targets.hidden import as_team_of
 from engine.json_object import Json
 from engine.text import shown
@@ -55,5 +55,6 @@ def _change(run: Run, verdict: str) -> Change | None:
     before = earlier.order_by("-pk").values_list("verdict", flat=True).first()
     if before in (None, verdict):
         return None
-    text = f"went from {shown(before)} to {shown(verdict)}"
-    return Change(worse=verdict == Verdict.VIOLATED, text=text, version=run.target_version or None)
+    text = f"the verdict went from {shown(before)} to {shown(verdict)}"
+    version = Figures.objects.filter(run=run).values_list("target_version", flat=True).first()
+    return Change(worse=verdict == Verdict.VIOLATED, text=text, version=version or None)

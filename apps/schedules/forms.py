@@ -1,13 +1,22 @@
 from typing import Any
 
 from django import forms
+from django.utils.timezone import override
 
 from apps import hours
 from apps.experiments.models import Experiment
+from apps.notifications.events import When
+from apps.notifications.models import Route
 from apps.schedules.models import Freeze, FreezeCalendar, Schedule
 from apps.targets.models import Target
 from engine.assessment.plan_parts import DEFECTS, FINDINGS
 from engine.errors import BadInput
+
+_OWN_ZONE = {"list": "zones", "autocomplete": "off", "data-own-zone": True}
+
+
+def _destination_label(route: Route) -> str:
+    return f"{route}{f' · {route.team}' if route.team else ''}{'' if route.enabled else ' (disabled)'}"
 
 
 class ScheduleForm(forms.Form):
@@ -71,12 +80,27 @@ class ScheduleForm(forms.Form):
         initial="skip",
         required=False,
     )
+    notify = forms.ModelMultipleChoiceField(
+        Route.objects.none(), required=False, widget=forms.CheckboxSelectMultiple
+    )
+    notify_when = forms.ChoiceField(
+        label="Send a message", choices=When, initial=When.FAILURE, required=False, widget=forms.RadioSelect
+    )
     enabled = forms.BooleanField(required=False, initial=True)
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, label_suffix="", **kwargs)
         self.fields["experiment"].queryset = Experiment.objects.filter(archived=False)
         self.fields["service"].queryset = Target.objects.all()
+        self.fields["notify"].queryset = Route.objects.select_related("team")
+        self.fields["notify"].label_from_instance = _destination_label
+
+    @property
+    def target(self) -> Target | None:
+        """The selected service, or that of the selected experiment, also while other fields are invalid."""
+        self.is_valid()
+        experiment = self.cleaned_data.get("experiment")
+        return experiment.target if experiment else self.cleaned_data.get("service")
 
     def clean(self) -> dict[str, Any]:
         cleaned = super().clean() or {}
@@ -92,6 +116,9 @@ class ScheduleForm(forms.Form):
         data["busy"] = data["busy"] or Schedule.Busy.SKIP.value
         if not (data["service"] and data["fail_on"]):  # only an assessment takes it
             del data["fail_on"]
+        data["notify"] = list(data["notify"])
+        if not data["notify_when"]:
+            del data["notify_when"]
         return data
 
     def add_problems(self, error: BadInput) -> None:
@@ -100,6 +127,9 @@ class ScheduleForm(forms.Form):
 
 
 class FreezeForm(forms.ModelForm):
+    timezone = forms.CharField(label="Time zone", required=False, widget=forms.TextInput(_OWN_ZONE))
+    field_order = ("name", "starts_at", "ends_at", "timezone")
+
     class Meta:
         model = Freeze
         fields = ("name", "starts_at", "ends_at", "environment")
@@ -111,6 +141,15 @@ class FreezeForm(forms.ModelForm):
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, label_suffix="", **kwargs)
         self.fields["environment"].empty_label = "All environments"
+
+    def full_clean(self) -> None:
+        """Reads the times in the chosen zone."""
+        zone = self.data.get("timezone", "").strip()
+        with override(zone if zone in hours.zones() else None):
+            super().full_clean()
+
+    def clean_timezone(self) -> str:
+        return self.cleaned_data["timezone"] and hours.clean_zone(self.cleaned_data["timezone"])
 
     def clean(self) -> dict[str, Any]:
         cleaned = super().clean() or {}
@@ -133,7 +172,7 @@ class CalendarForm(forms.ModelForm):
     class Meta:
         model = FreezeCalendar
         fields = ("name", "url", "timezone", "environment")
-        widgets = {"timezone": forms.TextInput(attrs={"list": "zones", "autocomplete": "off"})}
+        widgets = {"timezone": forms.TextInput(_OWN_ZONE)}
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, label_suffix="", auto_id="calendar_%s", **kwargs)

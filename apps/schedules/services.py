@@ -17,12 +17,13 @@ from apps.audit.origin import acting
 from apps.experiments import _fault_services
 from apps.experiments.models import Experiment
 from apps.monitors.models import Incident
+from apps.notifications.events import About, Event, When
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
 from apps.runs.approvals import ApprovalNeeded
 from apps.runs.models import Run
 from apps.runs.services import abort, request_run
-from apps.schedules import assessing, cron, permitted
+from apps.schedules import _destinations, assessing, cron, permitted
 from apps.schedules.models import Schedule, Slot
 from apps.targets.hidden import neutral
 from engine import units
@@ -42,6 +43,7 @@ log = logging.getLogger(__name__)
 def save_schedule(data: Mapping[str, object], *, by: str, instance: Schedule | None = None) -> Schedule:
     """`data`: values by the names in KEYS; `experiment` is a row or a name. Raises BadInput.
 
+    `notify` lists destinations, as rows or names, and `notify_when` is a value of `When`.
     With `service` in place of `experiment`, the schedule starts an assessment: see `assessing.KEYS`.
     """
     schedule = instance or Schedule(created_by=by)
@@ -61,9 +63,12 @@ def save_schedule(data: Mapping[str, object], *, by: str, instance: Schedule | N
         problems += error.problems
     if problems:
         raise BadInput(problems)
+    routes = _destinations.chosen(data["notify"], schedule.experiment.target) if "notify" in data else None
     if before != _times_of(schedule):
         schedule.since = timezone.now()  # slots of an earlier plan or of a pause do not count as missed
     schedule.save()
+    if routes is not None:
+        schedule.notify.set(routes)  # keeps those that the user's role does not reach
     transaction.on_commit(sites.tick_now)
     return schedule
 
@@ -109,7 +114,7 @@ def _service_keys(schedule: Schedule) -> list[int]:
 
 
 def _take(schedule: Schedule, data: Mapping[str, object]) -> list[Problem]:
-    keys = (*KEYS, *assessing.KEYS)
+    keys = (*KEYS, *assessing.KEYS, "notify", "notify_when")
     problems = [
         Problem(str(key), f"unknown key; there are: {', '.join(keys)}") for key in data if key not in keys
     ]
@@ -130,7 +135,11 @@ def _take(schedule: Schedule, data: Mapping[str, object]) -> list[Problem]:
             schedule.delay = units.parse(data["delay"] or 0, "duration")
         except ValueError as error:
             problems.append(Problem("delay", str(error)))
-    for name, choices in (("catch_up", Schedule.CatchUp.values), ("busy", Schedule.Busy.values)):
+    for name, choices in (
+        ("catch_up", Schedule.CatchUp.values),
+        ("busy", Schedule.Busy.values),
+        ("notify_when", When.values),
+    ):
         value = str(data.get(name, getattr(schedule, name)))
         setattr(schedule, name, value)
         if value not in choices:
@@ -218,9 +227,12 @@ def _start(schedule: Schedule, time: datetime, prepared: Planned | EngineError |
             slot = Slot.objects.create(schedule=schedule, fire_time=time)
     except IntegrityError:
         return None
-    if why := permitted.why_not(schedule, time, permitted.freezes()) or _incident(schedule):
+    planned_pause = permitted.why_not(schedule, time, permitted.freezes())
+    if why := planned_pause or _incident(schedule):
         slot.state, slot.reason = Slot.State.SKIPPED, why
         slot.save()
+        if not planned_pause:
+            _tell(slot)
         return slot
     try:
         _make_way(schedule)
@@ -251,6 +263,9 @@ def _tell(slot: Slot) -> None:
         target=experiment.target_id,
         path=reverse("schedules:list"),
         key=f"slot {slot.schedule_id} {slot.fire_time.isoformat()}",
+        about=About(Event.RUN_FAILED, experiment.name),
+        trigger=f"schedule {slot.schedule_id}",
+        schedule_only=slot.state == Slot.State.SKIPPED,
     )
 
 

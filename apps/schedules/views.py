@@ -5,6 +5,7 @@ from zoneinfo import ZoneInfo
 from cronsim import CronSimError
 from django.conf import settings
 from django.contrib import messages
+from django.db import transaction
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.utils import timezone
@@ -12,7 +13,8 @@ from django.views.decorators.http import require_http_methods, require_POST, req
 
 from apps import deletions, hours, paging
 from apps.experiments.models import Experiment
-from apps.schedules import _consent, calendars, cron, permitted, services
+from apps.notifications._providers import AddressForm
+from apps.schedules import _consent, _destinations, calendars, cron, permitted, services
 from apps.schedules.forms import CalendarForm, FreezeForm, ScheduleForm
 from apps.schedules.models import Freeze, FreezeCalendar, Schedule, Slot
 from apps.targets.models import Target
@@ -28,9 +30,12 @@ page = require_http_methods(["GET", "HEAD", "POST"])
 @require_safe
 def index(request: HttpRequest) -> HttpResponse:
     rows, freezes = Schedule.objects.select_related("experiment__target__environment"), permitted.freezes()
-    listing = paging.listing(rows, request.GET, "experiment__name", "experiment__target__name")
+    listing = paging.listing(
+        rows.prefetch_related("notify"), request.GET, "experiment__name", "experiment__target__name"
+    )
     schedules = list(listing.rows)
     for schedule in schedules:
+        schedule.notified = _destinations.active(schedule)
         schedule.words = cron.words(schedule.cron)
         schedule.next = next(iter(_following(schedule, 1, freezes)), None)
     ahead = [freeze for freeze in freezes if freeze.ends_at > timezone.now()]
@@ -43,11 +48,10 @@ def index(request: HttpRequest) -> HttpResponse:
         "any_service": Target.objects.exists(),
         "freezes": shown,
         "later_freezes": len(ahead) - len(shown),
-        "freeze_form": FreezeForm(),
+        "freeze_form": FreezeForm(initial={"timezone": settings.TIME_ZONE}),
         "calendars": FreezeCalendar.objects.select_related("environment"),
         "calendar_form": CalendarForm(initial={"timezone": settings.TIME_ZONE}),
         "zones": hours.common_zones(),
-        "zone": settings.TIME_ZONE,
     }
     return render(request, "schedules/list.html", context)
 
@@ -154,6 +158,7 @@ def edit(request: HttpRequest, pk: int) -> HttpResponse:
     schedule = get_object_or_404(Schedule, pk=pk)
     values = {name: getattr(schedule, name) for name in services.KEYS}
     values["delay"] = units.show(schedule.delay, "duration") if schedule.delay else ""
+    values |= {"notify": schedule.notify.all(), "notify_when": schedule.notify_when}
     if schedule.assesses:
         values |= {
             **Options.from_dict(schedule.assesses).to_dict(),
@@ -165,12 +170,20 @@ def edit(request: HttpRequest, pk: int) -> HttpResponse:
 
 def _edit(request: HttpRequest, schedule: Schedule | None, initial: dict[str, object]) -> HttpResponse:
     form = ScheduleForm(request.POST if request.method == "POST" else None, initial=initial)
+    form.fields["timezone"].widget.attrs["data-own-zone"] = not (schedule or form.is_bound)
+    destination = AddressForm(request.POST, prefix="new")
+    if form.is_bound and request.GET.get("do") == "test":
+        return render(request, "notifications/_test_result.html", destination.send_test())
+    if form.is_bound and request.GET.get("do") == "add":
+        return _add_destination(request, form, destination)
+    if not destination.is_filled_in:
+        destination = AddressForm(prefix="new")
     if schedule and schedule.assesses and "offered" in request.POST:
         _consent.choose(schedule, request.POST.getlist("offered"), request.POST.getlist("agreed"))
     stored = copy(schedule)  # saving changes the instance, also where it fails
-    if form.is_bound and form.is_valid():
+    if form.is_valid() and not destination.errors:
         try:
-            saved = services.save_schedule(form.values(), by=request.user.get_username(), instance=schedule)
+            saved = _save(form, destination, schedule, request.user.get_username())
         except BadInput as error:
             form.add_problems(error)
         else:
@@ -179,10 +192,34 @@ def _edit(request: HttpRequest, schedule: Schedule | None, initial: dict[str, ob
             messages.success(request, f"{saved.experiment} {text}")
             return redirect("schedules:list")
     context = {"form": form, "schedule": schedule, **_preview(form.data if form.is_bound else initial)}
+    context["destination"] = destination
     context["kills"] = _consent.choices(stored) if stored and stored.assesses else []
     context["zones"] = hours.common_zones()
     context["slots"] = schedule.slots.select_related("run")[:20] if schedule else []
     return render(request, "schedules/edit.html", context, status=400 if form.is_bound else 200)
+
+
+@transaction.atomic
+def _save(form: ScheduleForm, destination: AddressForm, schedule: Schedule | None, by: str) -> Schedule:
+    """Also stores a destination that was typed but not added yet. Raises BadInput."""
+    values = form.values()
+    if destination.is_bound:
+        values["notify"].append(_destinations.add(destination, form.target, by))
+    return services.save_schedule(values, by=by, instance=schedule)
+
+
+def _add_destination(request: HttpRequest, form: ScheduleForm, destination: AddressForm) -> HttpResponse:
+    """Answers with the section Notify alone, in which the new destination is selected."""
+    if destination.is_valid():
+        try:
+            route = _destinations.add(destination, form.target, request.user.get_username())
+        except BadInput as error:
+            form.add_problems(error)
+        else:
+            data = request.POST.copy()
+            data.appendlist("notify", str(route.pk))
+            form, destination = ScheduleForm(data), AddressForm(prefix="new")
+    return render(request, "schedules/_notify.html", {"form": form, "destination": destination})
 
 
 @require_POST

@@ -45,6 +45,8 @@ class EnvironmentForm(forms.ModelForm):
         self.fields["confirmation"].label = "Before a run starts"
         self.fields["confirmation"].help_text = "Also for runs by API and schedule."
         self.fields["timezone"].required = False
+        is_unused = not self.instance.hours and self.instance.timezone == "UTC"
+        self.fields["timezone"].widget.attrs["data-own-zone"] = is_unused and not self.is_bound
         self.fields["hours"].help_text = "Runs start only then. Leave empty for any time."
         self.initial["max_down"] = units.show(self.instance.max_down, "share")
         cap = self.instance.max_duration

@@ -8,6 +8,7 @@ from ninja import NinjaAPI
 from ninja.openapi.schema import OpenAPISchema
 
 from chaosboard.api import (
+    _notifications,
     active_faults,
     alerts,
     approvals,
@@ -58,6 +59,7 @@ api.add_router("", assessments.router, tags=["assessments"])
 api.add_router("/findings", findings.router, tags=["assessments"])
 api.add_router("/histories", histories.router, tags=["histories"])
 api.add_router("/schedules", schedules.router, tags=["schedules"])
+api.add_router("/notifications", _notifications.router, tags=["notifications"])
 api.add_router("/searches", searches.router, tags=["searches"])
 api.add_router("", reports.router, tags=["reports"])
 api.add_router("", tags.router, tags=["review"])

@@ -4,6 +4,7 @@ from django.http import HttpRequest
 from django.shortcuts import get_object_or_404
 from ninja import Field, Query, Router, Schema, Status
 
+from apps.notifications.events import When
 from apps.schedules import cron, services
 from apps.schedules.models import Schedule
 from chaosboard.api.answers import Listed, Page, body, request_schema
@@ -12,32 +13,32 @@ from chaosboard.api.lists import page_or_all
 from engine import units
 
 router = Router()
-SCHEDULE = request_schema(
-    {
-        "experiment": {"type": "string", "description": "its name"},
-        "service": {
-            "type": "string",
-            "description": "in place of `experiment`: the name of a service to assess",
-        },
-        **OPTIONS,
-        "cron": {
-            "type": "string",
-            "description": "cron expression, for example 30 2 * * 1-5, or once: 2026-12-24 03:00",
-        },
-        "timezone": {"type": "string", "default": "UTC"},
-        "delay": {"type": "string", "description": "starts at a random moment within this time: 2h"},
-        "enabled": {"type": "boolean", "default": True},
-        "busy": {
-            "type": "string",
-            "enum": list(Schedule.Busy.values),
-            "default": "skip",
-            "description": "while another run is active on the service",
-        },
-        "window": {"type": "string", "description": "allowed days and hours: Mon-Fri 09:00-17:00"},
-        "catch_up": {"type": "string", "enum": list(Schedule.CatchUp.values), "default": "skip"},
+_PROPERTIES = {
+    "experiment": {"type": "string", "description": "its name"},
+    "service": {
+        "type": "string",
+        "description": "in place of `experiment`: the name of a service to assess",
     },
-    ["cron"],
-)
+    **OPTIONS,
+    "cron": {
+        "type": "string",
+        "description": "cron expression, for example 30 2 * * 1-5, or once: 2026-12-24 03:00",
+    },
+    "timezone": {"type": "string", "default": "UTC"},
+    "delay": {"type": "string", "description": "starts at a random moment within this time: 2h"},
+    "enabled": {"type": "boolean", "default": True},
+    "busy": {
+        "type": "string",
+        "enum": list(Schedule.Busy.values),
+        "default": "skip",
+        "description": "while another run is active on the service",
+    },
+    "window": {"type": "string", "description": "allowed days and hours: Mon-Fri 09:00-17:00"},
+    "catch_up": {"type": "string", "enum": list(Schedule.CatchUp.values), "default": "skip"},
+    "notify": {"type": "array", "items": {"type": "string"}, "description": "names of destinations"},
+    "notify_when": {"type": "string", "enum": When.values, "default": "failure"},
+}
+SCHEDULE = request_schema(_PROPERTIES, ["cron"])
 
 
 class ScheduleInfo(Schema):
@@ -55,6 +56,12 @@ class ScheduleInfo(Schema):
     assesses: Chosen | None = Field(
         description="the options of its assessments; null where it runs an experiment"
     )
+    notify: list[str] = Field([], description="names of destinations")
+    notify_when: str = When.FAILURE.value
+
+    @staticmethod
+    def resolve_notify(schedule: Schedule) -> list[str]:
+        return [route.name for route in schedule.notify.all()]
 
     @staticmethod
     def resolve_delay(schedule: Schedule) -> str:
@@ -71,13 +78,24 @@ class Schedules(Listed):
 
 @router.get("", response=Schedules, summary="Schedules, by experiment")
 def index(request: HttpRequest, asked: Query[Page]) -> Any:
-    rows = Schedule.objects.select_related("experiment__target")
+    rows = Schedule.objects.select_related("experiment__target").prefetch_related("notify")
     return page_or_all(request, Schedules, rows, asked, "experiment__name")
 
 
 @router.post("", response={201: ScheduleInfo}, summary="Create a schedule", openapi_extra=SCHEDULE)
 def create(request: HttpRequest) -> Any:
     return Status(201, services.save_schedule(body(request), by=request.user.get_username()))
+
+
+@router.patch(
+    "/{int:pk}",
+    response=ScheduleInfo,
+    summary="Change a schedule",
+    openapi_extra=request_schema(_PROPERTIES, []),
+)
+def change(request: HttpRequest, pk: int) -> Any:
+    schedule = get_object_or_404(Schedule, pk=pk)
+    return services.save_schedule(body(request), by=request.user.get_username(), instance=schedule)
 
 
 @router.delete("/{int:pk}", response={204: None}, summary="Delete a schedule")

@@ -2,7 +2,7 @@
 import { keepFresh } from './refresh.js'
 import { listen } from './keys.js'
 import { countdown } from './format.js'
-import { tellTimes } from './times.js'
+import { offerOwnZone, tellTimes } from './times.js'
 
 const root = document.documentElement
 
@@ -58,6 +58,7 @@ document.addEventListener('submit', (event) => {
   const button = event.submitter
   setTimeout(() => { if (button && !event.defaultPrevented) button.disabled = true }, 0)
 })
+window.addEventListener('load', offerOwnZone)
 window.addEventListener('pageshow', () => {
   for (const button of document.querySelectorAll('button[type=submit]:disabled')) button.disabled = false
 })

@@ -1,0 +1,44 @@
+"""The destinations that a schedule notifies. They belong to the team of its service."""
+
+from apps.accounts import visibility
+from apps.notifications._providers import AddressForm
+from apps.notifications.models import Route
+from apps.notifications.services import save_route
+from apps.schedules.models import Schedule
+from apps.targets.models import Target
+from engine.errors import BadInput, Problem
+
+
+def chosen(wanted: object, service: Target) -> list[Route]:
+    """`wanted` lists rows or names. Raises BadInput."""
+    if not isinstance(wanted, list) or not all(isinstance(each, str | Route) for each in wanted):
+        raise _refused("Send a list with the names of destinations.")
+    names = [str(each) for each in wanted]
+    routes = {route.name: route for route in Route.objects.filter(name__in=names)}
+    for name in names:
+        if name not in routes:
+            raise _refused(f"Unknown destination “{name}”. Add it under Notifications.")
+        if routes[name].team_id != service.team_id:
+            raise _refused(f"{name} and {service} belong to different teams. Select another destination.")
+    return list(routes.values())
+
+
+def active(schedule: Schedule) -> list[Route]:
+    """Those that get its messages now."""
+    team = schedule.experiment.target.team_id
+    return [route for route in schedule.notify.all() if route.enabled and route.team_id == team]
+
+
+def add(form: AddressForm, service: Target | None, by: str) -> Route:
+    """Stores a destination that gets only what schedules send to it. Raises BadInput."""
+    team = service.team_id if service else visibility.team_of_new_rows()
+    places = visibility.current().reached
+    if places is not None and not any(place.team == team and not place.only for place in places):
+        raise _refused("Adding a destination needs the role Owner in the whole team. Ask an administrator.")
+    route = Route(name=form.cleaned_data["name"], team_id=team, events=[], created_by=by)
+    save_route(route, form.cleaned_data["url"])
+    return route
+
+
+def _refused(why: str) -> BadInput:
+    return BadInput([Problem("notify", why)])
