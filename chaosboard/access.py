@@ -14,7 +14,7 @@ READING = ("GET", "HEAD", "OPTIONS")
 SECTIONS = {
     "", "alerts", "approvals", "assessments", "attachments", "board", "changes", "consistency", "demo", "discovery",
     "experiments", "faults", "findings", "halt", "histories", "hurt", "notifications", "resume", "retention", "runs",
-    "schedules", "search", "searches", "services", "shares", "tags", "undo",
+    "overview", "schedules", "search", "searches", "services", "shares", "tags", "undo", "incidents",
 }  # fmt: skip
 PERSONAL = {"account", "logout", "weekly"}  # sections in which users change only what is theirs
 CHANGES_NOTHING = {  # although sent by POST
@@ -30,7 +30,7 @@ RUNS = {  # what operators do: start, approve and stop runs, roll back, halt, ac
     "faults/*/heal", "halt", "halt/resume", "hurt/*/acknowledge", "hurt/*/heal", "resume", "runs/*/abort",
     "runs/*/extend", "runs/*/note", "runs/approvals/*", "runs/approvals/*/refuse", "services/incidents/*/answer",
     "services/*/assess", "assessments/*/stop", "assessments/*/resume", "assessments/*/restart", "findings/*/again",
-    "services/*/assess/watch",
+    "services/*/assess/watch", "incidents/*/acknowledge", "incidents/*/note", "assessments/*/continue",
 }  # fmt: skip
 # ends of pages that only owners have a use for
 FORMS = ("/add", "/delete", "/discovery", "/edit", "/import", "experiments/start")

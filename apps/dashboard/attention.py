@@ -23,7 +23,9 @@ RECENT = timedelta(days=1)
 MAX_PER_KIND = 10
 MAX_SLOTS = 200  # that are looked at for the schedules that did not start
 
-Item = dict[str, str]  # text, note, url, and tone: bad, warn or quiet
+# text, note, url, and tone: bad, warn or quiet. `at` is a time that ends the note.
+# `shown_as` marks what the Overview has elsewhere, as an incident or a finding.
+Item = dict[str, str]
 
 
 def items() -> list[Item]:
@@ -74,7 +76,8 @@ def _approvals() -> list[Item]:
     return [
         {
             "text": f"Approval needed: {approval.version.experiment}",
-            "note": f"{approval.environment} · Requested by {approval.requested_by} · until {approval.ends_at:%H:%M} UTC",
+            "note": f"{approval.environment} · Requested by {approval.requested_by} · expires",
+            "at": approval.ends_at.isoformat(),
             "url": approval.get_absolute_url(),
             "tone": "warn",
         }
@@ -98,11 +101,12 @@ def _unreachable() -> list[Item]:
         items.append(
             {
                 "text": f"{target.name}: {named} {word}: {down[0].answer}",
-                "note": f"Acknowledged by {by}" if by else "Not caused by an experiment",
+                "note": f"Acknowledged by {by}" if by else "Its last check failed",
                 "url": incident.get_absolute_url()
                 if incident
                 else reverse("targets:detail", args=[target.pk]),
                 "tone": "quiet" if by else "bad",
+                "shown_as": "incident" if incident and not incident.hurt else "",
             }
         )
     return items
@@ -135,6 +139,7 @@ def _violated() -> list[Item]:
             "note": f"{run.target.name} · {run.name} · run {run.pk}",
             "url": reverse("runs:report", args=[run.pk]),
             "tone": "bad",
+            "shown_as": "finding",
         }
         for run in runs.order_by("-pk")[:MAX_PER_KIND]
     ]
@@ -166,8 +171,9 @@ def _not_started() -> list[Item]:
         newest.setdefault(slot.schedule_id, slot)
     return [
         {
-            "text": f"{slot.schedule.experiment.name}: scheduled run at {slot.fire_time:%H:%M} UTC did not start. {slot.reason}",
-            "note": f"Schedule · {slot.state}",
+            "text": f"{slot.schedule.experiment.name}: scheduled run did not start. {slot.reason}",
+            "note": f"{slot.state.capitalize()} · was due",
+            "at": slot.fire_time.isoformat(),
             "url": reverse("schedules:list"),
             "tone": "quiet",
         }

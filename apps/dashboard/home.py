@@ -1,7 +1,8 @@
-"""The overview: services with their state, current runs, upcoming runs and what needs attention."""
+"""Current and upcoming runs for the Overview. `services` and `activity` serve programs, and no page."""
 
 from datetime import timedelta
 from functools import lru_cache
+from typing import Any
 from zoneinfo import ZoneInfo
 
 from django.db.models import F, OuterRef, QuerySet, Subquery
@@ -48,6 +49,10 @@ def services(asked: QueryDict) -> dict[str, object]:
 
 def activity() -> dict[str, object]:
     """What runs, what comes next, and what needs attention."""
+    return {**running(), "upcoming": upcoming(each=2), "needs": attention.latest.get()}
+
+
+def running() -> dict[str, object]:
     active = Run.objects.filter(state__in=Run.ACTIVE).select_related("version__experiment", "target")
     active = active.defer("result").order_by("-state", "created_at")  # running before queued
     shown = list(active[: MAX_ACTIVE + 1])
@@ -55,8 +60,6 @@ def activity() -> dict[str, object]:
     return {
         "running": [_running(run) for run in shown[:MAX_ACTIVE]],
         "more_running": more,
-        "upcoming": _upcoming(),
-        "needs": attention.latest.get(),
     }
 
 
@@ -147,8 +150,8 @@ def _share(part: float, whole: float) -> float:
     return round(100 * part / whole, 2)
 
 
-def _upcoming() -> list[dict[str, object]]:
-    """The next starts: of the schedules that start first, two each."""
+def upcoming(each: int) -> list[dict[str, Any]]:
+    """The next starts: of the schedules that start first, so many of `each`."""
     now, freezes = timezone.now(), permitted.freezes()
     schedules = Schedule.objects.filter(enabled=True).select_related("experiment__target__environment")
     starts = [
@@ -159,7 +162,7 @@ def _upcoming() -> list[dict[str, object]]:
             "target": schedule.experiment.target,
         }
         for schedule in schedules.order_by(F("next_at").asc(nulls_first=True))[:MAX_UPCOMING]
-        for time in permitted.upcoming(schedule, now, 2, freezes)
+        for time in permitted.upcoming(schedule, now, each, freezes)
     ]
     return sorted(starts, key=lambda item: item["when"])[:MAX_UPCOMING]
 

@@ -1,14 +1,16 @@
 from django.contrib import messages
+from django.db.models.functions import Now
 from django.http import HttpRequest, HttpResponse, JsonResponse
 from django.shortcuts import redirect, render
+from django.urls import reverse
 from django.utils.http import url_has_allowed_host_and_scheme
 from django.views.decorators.http import require_POST, require_safe
 
 from apps import deletions
-from apps.accounts.roles import Role, role_of
-from apps.dashboard import parts
+from apps.accounts.roles import Role, load_roles, role_of
+from apps.dashboard import _overview, parts
 from apps.dashboard._setup_views import AddressForm
-from apps.dashboard.home import TREND_DAYS
+from apps.dashboard.models import Period
 from apps.dashboard.search import search as find
 from apps.targets.models import Target
 from engine.errors import Refused
@@ -16,10 +18,16 @@ from engine.errors import Refused
 
 @require_safe
 def home(request: HttpRequest) -> HttpResponse:
+    period = _overview.period_of(request.GET)
+    links = _overview.sharing.links_of(request.user).filter(revoked_at=None, ends_at__gt=Now())
+    load_roles([link.user for link in links])
     context = {
         "any_service": Target.objects.exists(),
         "asked": request.GET.urlencode(),
-        "trend_days": TREND_DAYS,
+        "period": period,
+        "periods": Period.choices,
+        "shares": [(link, request.build_absolute_uri(link.get_absolute_url())) for link in links],
+        "create": f"{reverse('share_overview')}?period={period}",
         "form": AddressForm(),
     }
     return render(request, "dashboard/home.html", context)

@@ -64,11 +64,15 @@ class UptimeSummary:
 
     @property
     def text(self) -> str:
-        counts = Counter(WORDS[bar] for bar in self.bars)
-        words = dict.fromkeys(WORDS.values())  # in this order
-        return "Last hour: " + ", ".join(
-            f"{word} {counts[word] * 60 // BARS} min" for word in words if counts[word]
-        )
+        return bars_in_words(self.bars)
+
+
+def bars_in_words(bars: Iterable[str]) -> str:
+    counts = Counter(WORDS[bar] for bar in bars)
+    words = dict.fromkeys(WORDS.values())  # in this order
+    return "Last hour: " + ", ".join(
+        f"{word} {counts[word] * 60 // BARS} min" for word in words if counts[word]
+    )
 
 
 class DailyUptime(NamedTuple):

@@ -13,10 +13,12 @@ from django.template.loader import render_to_string
 from django.utils import timezone
 from django.utils.safestring import mark_safe
 
+from apps import links
 from apps.accounts.roles import sight
 from apps.accounts.visibility import seeing
+from apps.dashboard._overview import Overview
 from apps.weekly.models import Delivery, Subscription
-from apps.weekly.summary import Week, week
+from apps.weekly.summary import Week
 
 MAX_DELAY = timedelta(days=2)  # after the due time; a summary that is later than this is skipped
 
@@ -58,8 +60,8 @@ def _send_if_due(subscription: Subscription, now: datetime) -> bool:
         return False
     try:
         with seeing(sight(subscription.user)):
-            summary = week(moment)
-        _mail(subscription, summary).send()
+            mail = _mail(subscription, content(moment))
+        mail.send()
     except (OSError, smtplib.SMTPException) as error:
         log.warning("the weekly summary for %s was not sent: %s", subscription.user, error)
         Delivery.objects.filter(pk=claimed.pk).update(error=str(error)[:300])
@@ -77,20 +79,30 @@ def _claim(subscription: Subscription, moment: datetime) -> Delivery | None:
         return None
 
 
-def _mail(subscription: Subscription, summary: Week) -> EmailMultiAlternatives:
+def content(end: datetime) -> Overview:
+    return Overview(end=end, is_public=True)
+
+
+def _mail(subscription: Subscription, summary: Overview) -> EmailMultiAlternatives:
     text, html = render(subscription, summary, style=style())
-    mail = EmailMultiAlternatives(f"[chaosboard] {summary.subject}", text, None, [subscription.address])
+    subject = " ".join(summary.headline.split())  # a name may contain a line break
+    mail = EmailMultiAlternatives(f"[chaosboard] {subject}", text, None, [subscription.address])
     mail.attach_alternative(html, "text/html")
     return mail
 
 
-def render(subscription: Subscription, summary: Week, style: str = "") -> tuple[str, str]:
+def render(subscription: Subscription, summary: Week | Overview, style: str = "") -> tuple[str, str]:
     """The summary as plain text and as HTML, with times in the subscription's time zone.
 
     A mail contains its style sheet, `style`. A page must not, so without `style` the HTML links the board's.
     """
-    board = settings.CHAOSBOARD_URL.rstrip("/")
-    context = {"week": summary, "board": board, "subscription": subscription, "style": mark_safe(style)}
+    overview = content(summary.end) if isinstance(summary, Week) else summary
+    context = {
+        "overview": overview,
+        "board": links.absolute(),
+        "subscription": subscription,
+        "style": mark_safe(style),
+    }
     with timezone.override(ZoneInfo(subscription.timezone)):
         return render_to_string("weekly/mail.txt", context), render_to_string("weekly/mail.html", context)
 

@@ -1,4 +1,4 @@
-"""The weekly summary: what was tested, what got worse and what is untested."""
+"""A week of runs by experiment, for programs. The mail shows the Overview."""
 
 from dataclasses import dataclass
 from datetime import datetime, timedelta
@@ -7,18 +7,17 @@ from typing import NamedTuple
 
 from django.db.models import QuerySet
 
+from apps.runs import _changes
 from apps.runs.models import Figures
 from apps.runs.outcomes import last_tested
 from apps.targets.models import Target
-from engine.text import count, seconds, shown
-from engine.text import share as percent
+from engine.text import capitalize, count, shown
 
 WEEK = timedelta(days=7)
-COMPARED = timedelta(days=28)  # the period before the week, for comparison
-SLOWER = 1.25  # times the earlier median: a longer recovery got worse
-AVAILABILITY_DROP = 0.01  # a larger drop of the median got worse
 VERDICTS = ("held", "violated", "unknown")
 UNTESTED_AFTER = timedelta(days=30)  # since its last test, a service counts as untested
+# Released names without an effect: apps.runs._changes decides what is worse.
+COMPARED, SLOWER, AVAILABILITY_DROP = timedelta(days=28), 1.25, 0.01
 
 
 class Row(NamedTuple):
@@ -102,13 +101,16 @@ class Week:
 
 
 def week(end: datetime) -> Week:
-    """The summary of the seven days until `end`, compared with the four weeks before."""
+    """The summary of the seven days until `end`."""
     start = end - WEEK
     rows = Figures.objects.order_by("at", "run_id")
     now = _by_experiment(rows.filter(at__gte=start, at__lt=end))
-    before = _by_experiment(rows.filter(at__gte=start - COMPARED, at__lt=start))
     tested = [_tested(rows) for rows in now.values()]
-    worse = [w for pk, rows in now.items() if (w := _worse(rows, before.get(pk, [])))]
+    worse = [
+        Worse(c.name, c.experiment, c.run, capitalize(c.text))
+        for c in _changes.between(start, end).changes
+        if c.worse
+    ]
     return Week(
         start,
         end,
@@ -139,27 +141,6 @@ def _tested(rows: list[Row]) -> Tested:
 def _median(rows: list[Row], name: str) -> float | None:
     known = [value for row in rows if (value := getattr(row, name)) is not None]
     return median(known) if known else None
-
-
-def _worse(now: list[Row], before: list[Row]) -> Worse | None:
-    """What got worse, with the newest run that shows it; None if nothing did or there are no earlier runs."""
-    if not before:
-        return None
-    parts = []
-    broke = [row for row in now if row.verdict == "violated"]
-    if broke and not any(row.verdict == "violated" for row in before):
-        parts.append("Failed for the first time in 4 weeks")
-    took, usual = _median(now, "recover"), _median(before, "recover")
-    error = max(row.uncertainty or 0.0 for row in now)
-    if took is not None and usual is not None and took > usual * SLOWER + error:
-        parts.append(f"Recovery time {seconds(took)}, previously {seconds(usual)} (medians)")
-    share, was = _median(now, "availability"), _median(before, "availability")
-    if share is not None and was is not None and was - share > AVAILABILITY_DROP:
-        parts.append(f"Availability {percent(share)}, previously {percent(was)} (medians)")
-    if not parts:
-        return None
-    first = now[0]
-    return Worse(first.experiment_name, first.experiment, (broke or now)[-1].run, "; ".join(parts))
 
 
 def _untested(end: datetime) -> list[Untested]:

@@ -7,7 +7,6 @@ from django.views.decorators.http import require_GET, require_http_methods
 
 from apps.weekly import services
 from apps.weekly.models import Subscription
-from apps.weekly.summary import week
 
 
 class SubscriptionForm(forms.ModelForm):
@@ -30,9 +29,10 @@ def _subscription(request: HttpRequest) -> Subscription:
 
 @require_http_methods(["GET", "POST"])
 def settings(request: HttpRequest) -> HttpResponse:
-    """The user's subscription, and a preview of the summary."""
+    """The user's subscription, and its last deliveries."""
     subscription = _subscription(request)
     form = SubscriptionForm(request.POST or None, instance=subscription)
+    form.fields["timezone"].widget.attrs["data-own-zone"] = not (form.is_bound or subscription.pk)
     if request.method == "POST" and form.is_valid():
         saved = form.save(commit=False)
         saved.since = timezone.now()  # summaries due before are not sent
@@ -42,7 +42,6 @@ def settings(request: HttpRequest) -> HttpResponse:
     context = {
         "form": form,
         "deliveries": subscription.deliveries.all()[:5] if subscription.pk else [],
-        "week": week(timezone.now()),
         "carried": conf.settings.CHAOSBOARD_SENDS_MAIL,
     }
     return render(request, "weekly/settings.html", context, status=400 if form.errors else 200)
@@ -51,7 +50,7 @@ def settings(request: HttpRequest) -> HttpResponse:
 @require_GET
 def preview(request: HttpRequest) -> HttpResponse:
     """The current summary as the mail shows it, as text or HTML."""
-    text, html = services.render(_subscription(request), week(timezone.now()))
+    text, html = services.render(_subscription(request), services.content(timezone.now()))
     if request.GET.get("as") == "text":
         return HttpResponse(text, content_type="text/plain; charset=utf-8")
     return HttpResponse(html)

@@ -17,7 +17,9 @@ from chaosboard.api import (
     experiments,
     findings,
     histories,
+    incidents,
     journeys,
+    overview,
     reports,
     retention,
     runs,
@@ -49,9 +51,11 @@ api = Api(
     auth=CALLERS,
     urls_namespace="api",
 )
+api.add_router("/overview", overview.router, tags=["overview"])
 api.add_router("/services", services.router, tags=["services"])
 api.add_router("/services", journeys.router, tags=["journeys"])
 api.add_router("/discovery", discovery.router, tags=["services"])
+api.add_router("/incidents", incidents.router, tags=["incidents"])
 api.add_router("/experiments", experiments.router, tags=["experiments"])
 api.add_router("/runs", runs.router, tags=["runs"])
 api.add_router("/approvals", approvals.router, tags=["runs"])

@@ -23,9 +23,8 @@ TEXT = request_schema(
 )
 
 
-class ShareLink(Schema):
+class Link(Schema):
     id: int
-    run: int = Field(alias="run_id")
     made_by: str
     made_at: datetime
     ends_at: datetime
@@ -35,6 +34,10 @@ class ShareLink(Schema):
     @staticmethod
     def resolve_url(share: Share, context: dict[str, object]) -> str | None:
         return context["request"].build_absolute_uri(share.get_absolute_url()) if share.open else None
+
+
+class ShareLink(Link):
+    run: int = Field(alias="run_id")
 
 
 class ShareLinks(Schema):

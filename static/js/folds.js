@@ -19,4 +19,4 @@ addEventListener('afterprint', () => { for (const fold of openedForPrint) fold.o
 document.addEventListener('click', ({ target }) => reveal(target.closest('a[href^="#"]')?.hash ?? ''))
 addEventListener('hashchange', () => reveal(location.hash))
 reveal(location.hash)
-document.getElementById('share')?.addEventListener('close', () => history.replaceState(null, '', location.pathname))
+document.getElementById('share')?.addEventListener('close', () => history.replaceState(null, '', location.pathname + location.search))

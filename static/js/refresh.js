@@ -18,15 +18,17 @@ async function refresh() {
   if (changed.length) document.dispatchEvent(new Event('refreshed'))
 }
 
-/** Replaces a part, unless somebody is using it. */
+/** Replaces a part, unless somebody is using it. A button that only expands rows gets its focus back. */
 function show(part, { tag, html }) {
-  if (part.contains(document.activeElement) || edited(part)) return
+  const focused = part.contains(document.activeElement) && document.activeElement
+  if ((focused && !focused.matches('button[id][aria-expanded]')) || edited(part)) return
   if (part.closest('[data-reload]')) {
     reloading = true
     return location.reload()
   }
   part.innerHTML = html
   part.dataset.tag = tag
+  if (focused) document.getElementById(focused.id)?.focus({ preventScroll: true })
 }
 
 let soon = null

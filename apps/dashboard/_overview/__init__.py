@@ -1,0 +1,22 @@
+"""The Overview: one content for the page, the weekly mail, shared links, the PDF and the API."""
+
+from apps.dashboard._overview import sharing, views
+from apps.dashboard._overview.applications import ApplicationRow
+from apps.dashboard._overview.changes import ChangeRow
+from apps.dashboard._overview.content import IncidentRow, Overview, UpcomingRun, of_page, period_of
+from apps.dashboard._overview.defects import DefectRow
+from apps.dashboard._overview.figures import KeyFigures
+
+__all__ = [
+    "ApplicationRow",
+    "ChangeRow",
+    "DefectRow",
+    "IncidentRow",
+    "KeyFigures",
+    "Overview",
+    "UpcomingRun",
+    "of_page",
+    "period_of",
+    "sharing",
+    "views",
+]

@@ -1,0 +1,175 @@
+"""The table of applications. Each has the worst health and the lowest score of its services, and all their defects."""
+
+import math
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+from typing import NamedTuple
+
+from django.db.models import prefetch_related_objects
+from django.urls import reverse
+
+from apps.assessments._findings import Standing
+from apps.dashboard._overview import health
+from apps.monitors.rollup import disturbed
+from apps.monitors.uptime import bars_in_words
+from apps.reports import resilience, trials
+from apps.targets._applications import ServiceMap
+from apps.targets.dependencies import needed_by
+from apps.targets.models import Target
+from engine.text import count, join
+
+MAX_NOTABLE = 8  # services of one application that get a row
+MAX_NAMED = 5  # services in the line below these
+MAX_POINTS = 12  # of a sparkline
+
+
+@dataclass(frozen=True)
+class ServiceRow:
+    """`status` is empty while all nodes are up. `health` has a state for each two minutes of the last hour."""
+
+    id: int
+    name: str
+    kind: str
+    status: str
+    is_down: bool
+    health: list[str]
+    defects: int
+    tested_at: datetime | None
+    score: int | None
+
+    @property
+    def url(self) -> str:
+        return reverse("targets:detail", args=[self.id])
+
+    @property
+    def health_text(self) -> str:
+        return bars_in_words(self.health)
+
+
+@dataclass(frozen=True)
+class ApplicationRow(ServiceRow):
+    """Named after its entry service. `scores` are those of its weakest service after each of its last runs."""
+
+    scores: list[int]
+    services: list[ServiceRow]
+
+    @property
+    def notable(self) -> list[ServiceRow]:
+        """The services that explain the application's row."""
+        weakest = next((s for s in self.services if s.score is not None and s.score == self.score), None)
+        rows = [s for s in self.services if s.status or s.defects or s is weakest]
+        return rows[:MAX_NOTABLE] if len(self.services) > 1 else []
+
+    @property
+    def others(self) -> str:
+        """Sums up the services without a row."""
+        shown = {service.id for service in self.notable}
+        rest = [s for s in self.services if s.id not in shown and len(self.services) > 1]
+        if any(service.status or service.defects for service in rest):
+            return count(len(rest), "more service")
+        groups = {
+            "up, with no open defects.": [s.name for s in rest if s.tested_at],
+            "up, but not tested.": [s.name for s in rest if not s.tested_at],
+        }
+        return " ".join(f"{_subject(names)} {state}" for state, names in groups.items() if names)
+
+
+def _subject(names: Sequence[str]) -> str:
+    if len(names) > MAX_NAMED:
+        return f"{count(len(names), 'service')} are"
+    return f"{join(names)} {'is' if len(names) == 1 else 'are'}"
+
+
+class Application(NamedTuple):
+    entry: Target
+    services: list[Target]
+
+
+@dataclass(frozen=True)
+class Table:
+    """Each mapping is by the key of a service."""
+
+    services: Mapping[int, Target]
+    standings: Mapping[int, Standing]
+    defects: Mapping[int, int]
+
+    def ranked(self) -> list[Application]:
+        kinds = {key: service.kind for key, service in self.services.items()}
+        found = [
+            Application(self.services[entry], [self.services[key] for key in sorted(members)])
+            for entry, members in ServiceMap(kinds, needed_by()).applications().items()
+        ]
+        return sorted(found, key=lambda one: (self._rank(one.services), one.entry.name))
+
+    def _rank(self, services: Sequence[Target]) -> tuple[bool, float, int]:
+        """Those with defects come first, and then the lower scores."""
+        defects = sum(self.defects[service.pk] for service in services)
+        return not defects, min(map(self._score, services)), -defects
+
+    def _score(self, service: Target) -> float:
+        total = self.standings[service.pk].score.total
+        return math.inf if total is None else total
+
+    def rows(self, applications: Sequence[Application], now: datetime) -> list[ApplicationRow]:
+        services = {service.pk: service for one in applications for service in one.services}
+        prefetch_related_objects(list(services.values()), "nodes")
+        strips, under_test = health.strips(services, now), disturbed()
+        own = {key: self._row(service, strips[key], under_test) for key, service in services.items()}
+        weakest = [min(one.services, key=self._score) for one in applications]
+        earlier = _earlier_scores(weakest)
+        rows = []
+        for (entry, members), service in zip(applications, weakest, strict=True):
+            ordered = sorted(members, key=lambda s: (not own[s.pk].is_down, self._rank([s]), s.name))
+            score = own[service.pk].score
+            scores = [] if score is None else [*earlier[service.pk], score]
+            rows.append(_summed(own[entry.pk], [own[s.pk] for s in ordered], scores))
+        return rows
+
+    def _row(self, service: Target, strip: list[str], under_test: Collection[int]) -> ServiceRow:
+        key, standing = service.pk, self.standings[service.pk]
+        results = self.defects[key], standing.tested_at, standing.score.total
+        return ServiceRow(key, service.name, service.kind, *_status(service, under_test), strip, *results)
+
+
+def _status(service: Target, under_test: Collection[int]) -> tuple[str, bool]:
+    """Returns a few words, and whether they mean a real outage."""
+    if service.paused or service.in_maintenance:
+        return "not monitored" if service.paused else "in maintenance", False
+    state = service.state
+    if state in ("ok", "unknown"):
+        return "" if state == "ok" else "not checked yet", False
+    up, nodes = service.up, len(service.nodes.all())
+    words = "down" if state == "bad" else f"{up} of {nodes} up" if 0 < up < nodes else "degraded"
+    return (f"{words} during a run", False) if service.pk in under_test else (words, True)
+
+
+def _summed(entry: ServiceRow, services: list[ServiceRow], scores: list[int]) -> ApplicationRow:
+    down = sum(service.is_down for service in services)
+    return ApplicationRow(
+        entry.id,
+        entry.name,
+        entry.kind,
+        status=entry.status if len(services) == 1 else f"{down} unhealthy" if down else "",
+        is_down=down > 0,
+        health=health.merged(service.health for service in services),
+        defects=sum(service.defects for service in services),
+        tested_at=max(filter(None, (service.tested_at for service in services)), default=None),
+        score=scores[-1] if scores else None,
+        scores=scores,
+        services=services,
+    )
+
+
+def _earlier_scores(services: Sequence[Target]) -> dict[int, list[int]]:
+    """Returns the score of each service after each of its recent runs but the last, the oldest first."""
+    rows = Target.objects.filter(pk__in=[service.pk for service in services]).order_by()
+    found = trials.trials_of(dict(rows.values_list("pk", trials.oldest())))
+    earlier = {}
+    for service in services:
+        own = found.get(service.pk, [])
+        ages = sorted({trial.age for trial in own})[1:MAX_POINTS]
+        then = ([replace(t, age=t.age - age) for t in own if t.age >= age] for age in reversed(ages))
+        totals = (resilience.score(known, trials.area, trials.possible(service)).total for known in then)
+        earlier[service.pk] = [total for total in totals if total is not None]
+    return earlier

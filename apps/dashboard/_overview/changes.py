@@ -1,0 +1,100 @@
+"""One list of what changed: experiments that got worse or better, and defects that are new, fixed or back again."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import NamedTuple
+
+from django.urls import reverse
+
+from apps.assessments import _findings
+from apps.assessments.models import Finding
+from apps.dashboard._overview import defects
+from apps.runs._changes import Change, Changes
+from engine.text import count
+
+LABELS = {"worse": "Worse", "back": "Back again", "new": "New", "fixed": "Fixed", "better": "Better"}
+
+
+@dataclass(frozen=True)
+class ChangeRow:
+    """`kind` is worse or better for an experiment, and new, back or fixed for a defect."""
+
+    kind: str
+    subject: str
+    text: str
+    at: datetime
+    version: str
+    url: str
+
+    @property
+    def label(self) -> str:
+        return LABELS[self.kind]
+
+    @property
+    def is_good(self) -> bool:
+        return self.kind in ("fixed", "better")
+
+    @property
+    def is_of_experiment(self) -> bool:
+        return self.kind in ("worse", "better")
+
+
+class DefectEvent(NamedTuple):
+    finding: int
+    kind: str
+    at: datetime
+    run: int | None
+    experiment: int | None
+    harm: int
+
+
+def defect_events(start: datetime, end: datetime) -> list[DefectEvent]:
+    """Returns the last event of each defect, the most harmful first."""
+    columns = ("finding", "kind", "at", "run", "finding__experiment", "finding__harm")
+    latest = {
+        row[0]: DefectEvent(*row) for row in _findings.events(start, end).reverse().values_list(*columns)
+    }
+    return sorted(latest.values(), key=lambda event: (event.harm, event.at), reverse=True)
+
+
+def merged(changes: Sequence[Change], events: Sequence[DefectEvent]) -> list[Change | DefectEvent]:
+    """The worst first. A worse experiment stands for the defects that it opened, and a fix for its better experiment."""
+    worse = {change.experiment: change for change in changes if change.worse}
+    fixed = [event for event in events if event.kind == "fixed"]
+    explained = {event.experiment for event in fixed}
+    opened = [
+        event
+        for event in events
+        if event.kind != "fixed"
+        and not (event.experiment in worse and event.at >= worse[event.experiment].at)
+    ]
+    better = [change for change in changes if not change.worse and change.experiment not in explained]
+    return [*worse.values(), *opened, *fixed, *better]
+
+
+def rows_of(items: Sequence[Change | DefectEvent], *, is_public: bool) -> list[ChangeRow]:
+    findings = Finding.objects.in_bulk([item.finding for item in items if isinstance(item, DefectEvent)])
+    rows = []
+    for item in items:
+        if isinstance(item, Change):
+            kind, url = "worse" if item.worse else "better", reverse("runs:report", args=[item.run])
+            rows.append(ChangeRow(kind, item.name, item.text, item.at, item.version, url))
+        elif finding := findings.get(item.finding):
+            defect = defects.describe(finding, is_public=is_public)
+            text = "a later run verified the fix" if item.kind == "fixed" else defect.text.removesuffix(".")
+            rows.append(ChangeRow(item.kind, f"{defect.title} {defect.where}", text, item.at, "", defect.url))
+    return rows
+
+
+def comparison(found: Changes) -> str:
+    """Says what the list stands on, so that an empty one is not taken for good news."""
+    sentences = []
+    if found.compared:
+        result = "" if any(change.worse for change in found.changes) else ", and found none worse"
+        sentences.append(f"Compared {count(found.compared, 'experiment')} with earlier runs{result}.")
+    if found.without_history:
+        sentences.append(f"No earlier runs to compare with for {count(found.without_history, 'experiment')}.")
+    if found.pending:
+        sentences.append(f"Still comparing {count(found.pending, 'experiment')}.")
+    return " ".join(sentences) or "No experiment has a result in this period, so none was compared."

@@ -1,0 +1,202 @@
+"""What the Overview says. Each section is read when it is first needed, with the teams of the present reader."""
+
+from collections import Counter
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from functools import cached_property
+from typing import Generic, TypeVar
+
+from django.core.paginator import Paginator
+from django.http import QueryDict
+from django.urls import reverse
+from django.utils import timezone
+
+from apps import paging
+from apps.accounts.visibility import once
+from apps.assessments import _findings
+from apps.dashboard import home
+from apps.dashboard._overview.applications import ApplicationRow, Table
+from apps.dashboard._overview.changes import (
+    ChangeRow,
+    DefectEvent,
+    comparison,
+    defect_events,
+    merged,
+    rows_of,
+)
+from apps.dashboard._overview.defects import DefectRow, describe
+from apps.dashboard._overview.figures import KeyFigures, Tile, of_runs, tiles
+from apps.dashboard.models import Period
+from apps.runs import _changes
+from apps.targets.models import Target
+from engine.assessment import kinds
+from engine.text import count
+
+MAX_INCIDENTS = 3
+MAX_DEFECTS = 3
+FIRST_CHANGES, MAX_CHANGES = 6, 100  # the page begins with a few
+PAGE_SIZE = 10  # applications
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Excerpt(Generic[T]):
+    rows: list[T]
+    more: int
+
+
+@dataclass(frozen=True)
+class IncidentRow:
+    headline: str
+    detail: str
+    url: str
+
+
+@dataclass(frozen=True)
+class UpcomingRun:
+    at: datetime
+    name: str
+    url: str
+
+
+@dataclass(frozen=True)
+class Overview:
+    period: Period = Period.WEEK
+    end: datetime = field(default_factory=timezone.now)
+    is_public: bool = False  # mails and shared links quote no logs, code or responses
+    has_all_changes: bool = True
+    q: str = ""  # with `page`, selects the applications
+    page: str = ""
+
+    @property
+    def start(self) -> datetime:
+        return self.end - timedelta(days=self.period)
+
+    @cached_property
+    def services(self) -> dict[int, Target]:
+        return {service.pk: service for service in Target.objects.all()}
+
+    @cached_property
+    def _standings(self) -> dict[int, _findings.Standing]:
+        return _findings.standings(self.services.values())
+
+    @cached_property
+    def _open_defects(self) -> list[tuple[int, int]]:
+        """The service and the harm of each. The tested service stands in for one of another team."""
+        rows = _findings.open_defects().values_list("service", "target", "harm")
+        return [(service if service in self.services else tested, harm) for service, tested, harm in rows]
+
+    @cached_property
+    def _compared(self) -> _changes.Changes:
+        return _changes.between(self.start, self.end)
+
+    @cached_property
+    def _events(self) -> list[DefectEvent]:
+        return defect_events(self.start, self.end)
+
+    @cached_property
+    def incidents(self) -> Excerpt[IncidentRow]:
+        return Excerpt([], 0)
+
+    @cached_property
+    def figures(self) -> KeyFigures:
+        fixed = sum(event.kind == "fixed" for event in self._events)
+        uptime, incidents = None, 0
+        return KeyFigures(
+            open_defects=len(self._open_defects),
+            critical_defects=sum(kinds.severity(harm) == kinds.CRITICAL for _, harm in self._open_defects),
+            new_defects=len(self._events) - fixed,
+            fixed_defects=fixed,
+            tested_services=self._tested,
+            uptime=uptime,
+            incidents=incidents,
+            **of_runs(self.start, self.end),
+        )
+
+    @property
+    def _tested(self) -> int:
+        return sum(standing.tested_at is not None for standing in self._standings.values())
+
+    @property
+    def tiles(self) -> list[Tile]:
+        return tiles(self.figures, self.period)
+
+    @cached_property
+    def changes(self) -> Excerpt[ChangeRow]:
+        items = merged(self._compared.changes, self._events)
+        limit = MAX_CHANGES if self.has_all_changes else FIRST_CHANGES
+        return Excerpt(rows_of(items[:limit], is_public=self.is_public), len(items[limit:]))
+
+    @property
+    def all_changes_url(self) -> str:
+        return "" if self.has_all_changes else f"{reverse('home')}?period={self.period}&changes=all"
+
+    @property
+    def changed_urls(self) -> set[str]:
+        return {change.url for change in self.changes.rows}
+
+    @property
+    def comparison(self) -> str:
+        return comparison(self._compared)
+
+    @cached_property
+    def _table(self) -> Table:
+        return Table(self.services, self._standings, Counter(service for service, _ in self._open_defects))
+
+    @cached_property
+    def listing(self) -> paging.Listing:
+        q, found = paging.search_text(self.q), self._table.ranked()
+        if q:
+            matching = paging.matching(Target.objects.all(), q, "name", "kind", "environment__name")
+            keys = set(matching.values_list("pk", flat=True))
+            found = [one for one in found if any(service.pk in keys for service in one.services)]
+        return paging.Listing(
+            Paginator(found, PAGE_SIZE).get_page(self.page), q, {"period": str(self.period)}
+        )
+
+    @cached_property
+    def applications(self) -> Excerpt[ApplicationRow]:
+        rows = self._table.rows(self.listing.rows, timezone.now())
+        return Excerpt(rows, self.listing.total - self.listing.page.end_index())
+
+    @cached_property
+    def fix_first(self) -> list[DefectRow]:
+        return [describe(row, is_public=self.is_public) for row in _findings.open_defects()[:MAX_DEFECTS]]
+
+    @property
+    def nothing_to_fix(self) -> str:
+        if not self._tested:
+            return "Nothing was tested yet. Assess an application to find its defects."
+        return f"No open defects. Tested so far: {self._tested:,} of {count(len(self.services), 'service')}."
+
+    @cached_property
+    def upcoming(self) -> list[UpcomingRun]:
+        starts = ((start["when"], start["experiment"]) for start in home.upcoming(each=1))
+        return [UpcomingRun(at, experiment.name, reverse("schedules:list")) for at, experiment in starts]
+
+    @property
+    def headline(self) -> str:
+        """The worst news in one line."""
+        if bad := [change for change in self.changes.rows if not change.is_good]:
+            return f"{bad[0].label}: {bad[0].subject}{', and more' if bad[1:] else ''}"
+        if self.incidents.rows:
+            return self.incidents.rows[0].headline.removesuffix(".")
+        figures = self.figures
+        runs = f"{figures.passed:,} of {count(figures.runs, 'run')} passed" if figures.runs else "No runs"
+        return f"{runs}, {count(figures.open_defects, 'open defect')}" if figures.open_defects else runs
+
+
+def period_of(asked: QueryDict) -> Period:
+    return next((period for period in Period if str(period) == asked.get("period")), Period.WEEK)
+
+
+def of_page(asked: QueryDict) -> dict[str, Overview]:
+    """Returns the context of the page's live parts. Those of one request share what they read."""
+    overview = Overview(
+        period_of(asked),
+        has_all_changes=asked.get("changes") == "all",
+        q=asked.get("q", ""),
+        page=asked.get("page", ""),
+    )
+    return {"overview": once((Overview, asked.urlencode()), lambda: overview)}

@@ -1,0 +1,31 @@
+"""A defect in the few lines that the Overview has for it."""
+
+from dataclasses import dataclass, replace
+
+from apps.assessments import _findings, veiled
+from apps.assessments.models import Finding
+from engine.wire._bodies import without_bodies
+
+
+@dataclass(frozen=True)
+class DefectRow:
+    severity: str
+    title: str
+    where: str
+    text: str
+    location: str | None
+    fix: str
+    url: str
+
+
+def describe(row: Finding, *, is_public: bool) -> DefectRow:
+    found = veiled.public(row.shown) if is_public else row.shown
+    return DefectRow(
+        found.severity,
+        found.title,
+        row.where,
+        without_bodies(found.text) if is_public else found.text,
+        found.location,
+        _findings.hint(replace(found, location=None)),
+        row.get_absolute_url(),
+    )

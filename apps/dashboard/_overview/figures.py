@@ -1,0 +1,109 @@
+"""The four figures at the top of the Overview."""
+
+from dataclasses import dataclass
+from datetime import datetime
+from statistics import median
+from typing import Any, NamedTuple
+
+from django.db.models import Count, Q
+
+from apps.dashboard.models import Period
+from apps.monitors.uptime import FAIR_DAY, GOOD_DAY
+from apps.runs.models import Figures
+from engine.text import capitalize, count, recovery_time, seconds, share
+
+CONCLUSIVE = Q(verdict__in=("held", "violated"))
+BEFORE = {Period.DAY: "the day before", Period.WEEK: "the week before", Period.MONTH: "the month before"}
+
+
+@dataclass(frozen=True)
+class KeyFigures:
+    """The runs of assessments are not counted. Recovery times are medians of the runs in which users had an outage."""
+
+    open_defects: int
+    critical_defects: int
+    new_defects: int
+    fixed_defects: int
+    tested_services: int
+    recovery_time: float | None
+    recovery_time_before: float | None
+    runs: int
+    passed: int
+    failed: int
+    scheduled: int
+    measured: int
+    not_recovered: int
+    uptime: float | None
+    incidents: int
+
+
+class Tile(NamedTuple):
+    key: str
+    name: str
+    value: str
+    tone: str
+    note: str
+
+
+def of_runs(start: datetime, end: datetime) -> dict[str, Any]:
+    counts: dict[str, Any] = Figures.objects.filter(at__gte=start, at__lt=end).aggregate(
+        runs=Count("pk"),
+        passed=Count("pk", filter=Q(verdict="held")),
+        failed=Count("pk", filter=Q(verdict="violated")),
+        scheduled=Count("pk", filter=Q(run__trigger__startswith="schedule ")),
+        measured=Count("availability", filter=CONCLUSIVE),
+        not_recovered=Count("pk", filter=CONCLUSIVE & Q(broken=True, recover=None)),
+    )
+    before = _median_recovery(start - (end - start), start)
+    return counts | {"recovery_time": _median_recovery(start, end), "recovery_time_before": before}
+
+
+def _median_recovery(start: datetime, end: datetime) -> float | None:
+    runs = Figures.objects.filter(CONCLUSIVE, at__gte=start, at__lt=end, recover__isnull=False)
+    times: list[float] = list(runs.values_list("recover", flat=True))
+    return median(times) if times else None
+
+
+def tiles(figures: KeyFigures, period: Period) -> list[Tile]:
+    return [
+        Tile("defects", "Open defects", *_defects(figures)),
+        Tile("recovery", "Median recovery time", *_recovery(figures, period)),
+        Tile("runs", "Runs passed", *_runs(figures)),
+        Tile("uptime", "Uptime", *_uptime(figures)),
+    ]
+
+
+def _listed(**numbers: int) -> str:
+    return " · ".join(f"{number:,} {word}" for word, number in numbers.items() if number)
+
+
+def _defects(f: KeyFigures) -> tuple[str, str, str]:
+    if not f.open_defects and not f.tested_services:
+        return "Unknown", "unknown", "no service was tested yet"
+    note = _listed(critical=f.critical_defects, new=f.new_defects, fixed=f.fixed_defects)
+    tone = "bad" if f.open_defects else "ok"
+    return f"{f.open_defects:,}", tone, note or f"in {count(f.tested_services, 'tested service')}"
+
+
+def _recovery(f: KeyFigures, period: Period) -> tuple[str, str, str]:
+    """A longer median gets no color, since other experiments may have run. Changes says what got worse."""
+    value = capitalize(recovery_time(f.recovery_time, broken=f.not_recovered > 0, measured=f.measured > 0))
+    before = f.recovery_time_before
+    note = f"{'none measured' if before is None else seconds(before)} {BEFORE[period]}"
+    if f.not_recovered:
+        return value, "warn", f"{count(f.not_recovered, 'run')} did not recover · {note}"
+    return value, "unknown" if f.recovery_time is None else "", note
+
+
+def _runs(f: KeyFigures) -> tuple[str, str, str]:
+    if not f.runs:
+        return "No runs", "unknown", "assessments are not counted"
+    note = _listed(failed=f.failed, inconclusive=f.runs - f.passed - f.failed, scheduled=f.scheduled)
+    return f"{f.passed:,} of {f.runs:,}", "", note or "none was scheduled"
+
+
+def _uptime(f: KeyFigures) -> tuple[str, str, str]:
+    note = f"{count(f.incidents, 'incident')}, experiments excluded"
+    if f.uptime is None:
+        return "No data", "unknown", note
+    return share(f.uptime), "ok" if f.uptime >= GOOD_DAY else "warn" if f.uptime >= FAIR_DAY else "bad", note

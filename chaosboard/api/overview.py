@@ -1,0 +1,72 @@
+"""The Overview as JSON and as PDF, and the links that show it to people without a login."""
+
+from datetime import datetime
+from typing import Any
+
+from django.http import HttpRequest
+from django.shortcuts import get_object_or_404
+from ninja import Field, Router, Schema, Status
+
+from apps.dashboard import _overview
+from apps.dashboard._overview import sharing
+from apps.dashboard.models import Period
+from apps.reports.services import take_back
+from chaosboard.api.answers import body
+from chaosboard.api.reports import DAYS, Link
+
+router = Router()
+
+
+class Overview(Schema):
+    """Durations are in seconds, and each `url` is a path of the dashboard. Each `more_` counts rows that are left out."""
+
+    start: datetime
+    end: datetime
+    headline: str
+    incidents: list[_overview.IncidentRow] = Field(alias="incidents.rows")
+    more_incidents: int = Field(alias="incidents.more")
+    figures: _overview.KeyFigures
+    changes: list[_overview.ChangeRow] = Field(alias="changes.rows")
+    more_changes: int = Field(alias="changes.more")
+    comparison: str
+    applications: list[_overview.ApplicationRow] = Field(alias="applications.rows")
+    more_applications: int = Field(alias="applications.more")
+    fix_first: list[_overview.DefectRow]
+    upcoming: list[_overview.UpcomingRun]
+
+
+class OverviewLink(Link):
+    period: int
+
+
+class OverviewLinks(Schema):
+    shares: list[OverviewLink]
+
+
+@router.get("", response=Overview, summary="Show what is down, what changed and what to fix first")
+def show(request: HttpRequest, period: Period = Period.WEEK, q: str = "", page: int = 1) -> Any:
+    """`q` and `page` select applications."""
+    return _overview.Overview(period, q=q, page=str(page))
+
+
+@router.get("/report/{form}", summary="Export the Overview: pdf")
+def export(request: HttpRequest, form: str, period: Period = Period.WEEK, zone: str = "UTC") -> Any:
+    return sharing.download(_overview.Overview(period), form, sharing.time_zone(zone))
+
+
+@router.get("/shares", response=OverviewLinks, summary="List your shared links of the Overview")
+def shares(request: HttpRequest) -> Any:
+    return {"shares": sharing.links_of(request.user)}
+
+
+@router.post("/shares", response={201: OverviewLink}, summary="Share the Overview", openapi_extra=DAYS)
+def share(request: HttpRequest, period: Period = Period.WEEK) -> Any:
+    return Status(201, sharing.share(request.user, period, body(request).get("days", "")))
+
+
+@router.delete("/shares/{int:pk}", response=OverviewLink, summary="Revoke a shared link of the Overview")
+def revoke(request: HttpRequest, pk: int) -> Any:
+    link = get_object_or_404(sharing.links_of(request.user), pk=pk)
+    take_back(link, request.user.get_username())
+    link.refresh_from_db()
+    return link
