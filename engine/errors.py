@@ -21,9 +21,10 @@ class Fix:
     root     restart chaosboard with `command`
     install  run `command`
     driver   choose a driver for the nodes of `service`
+    journey  add a journey
     """
 
-    kind: Literal["calls", "exec", "root", "install", "driver"]
+    kind: Literal["calls", "exec", "root", "install", "driver", "journey"]
     command: str = ""
     service: str = ""
     to: str = ""

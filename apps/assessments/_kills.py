@@ -55,13 +55,5 @@ def limited(planned: Planned, agreed: Collection[str], remedy: str) -> Planned:
             not_tested.append(NotTested(step.service, step.dependency, question, reason, remedy))
         if kept := set(step.asked) - new.keys():
             steps.append(step.only(kept))
-    shortest, longest = _duration.bounds(steps)
-    plan = replace(
-        planned.plan,
-        steps=tuple(steps),
-        not_tested=tuple(not_tested),
-        duration=round(sum(step.duration for step in steps), 1),
-        shortest=shortest,
-        longest=longest,
-    )
+    plan = replace(_duration.with_steps(planned.plan, steps), not_tested=tuple(not_tested))
     return planned._replace(plan=plan)

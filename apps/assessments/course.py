@@ -15,7 +15,7 @@ from apps.audit.origin import acting
 from apps.runs.models import Halt, Run
 from apps.runs.services import request_run
 from apps.targets.models import Target
-from engine.assessment import Plan, Step, Try, course, reporting
+from engine.assessment import Plan, Step, Try, _continuation, course, reporting
 from engine.assessment.plan_parts import CHECK
 from engine.errors import BadInput, EngineError, Refused
 from engine.judge.result import Result
@@ -216,12 +216,28 @@ def _read(assessment: Assessment) -> tuple[Plan, list[Try]]:
             planned = known.setdefault(service["name"], service)  # only a run knows what its probes request
             planned["requests"] = list(dict.fromkeys([*planned["requests"], *service["requests"]]))
         assessment.involved = list(known.values())
-        assessment.report = reporting.report(plan, tries).to_dict()
-        assessment.states = list(course.progress(plan, tries).values())
-        assessment.steps_done = sum(state != course.OPEN for state in assessment.states)
+        _summarize(assessment, plan, tries)
         assessment.save()
         unread.update(read=True)
     return plan, tries
+
+
+def _summarize(assessment: Assessment, plan: Plan, tries: list[Try]) -> None:
+    assessment.report = reporting.report(plan, tries).to_dict()
+    assessment.states = list(course.progress(plan, tries).values())
+    assessment.steps_done = sum(state != course.OPEN for state in assessment.states)
+
+
+def extend(assessment: Assessment) -> None:
+    """Gives it its full plan, which no earlier approval covers. Does not save it. Raises Refused."""
+    plan, tries = _continuation.extended(Plan.from_dict(assessment.plan)), tries_of(assessment)
+    if (action := course.next_action(plan, tries)).kind == course.DONE:
+        why = action.text or "Its remaining steps would leave the application broken again. Fix that first."
+        raise Refused(f"Can't continue assessment {assessment.pk}.", why)
+    assessment.options |= {"quick": False} if assessment.options.get("quick") else {"only": []}
+    assessment.plan, assessment.steps = plan.to_dict(), len(plan.steps)
+    assessment.state, assessment.verdict, assessment.approved_until = State.STOPPED, "", None
+    _summarize(assessment, plan, tries)
 
 
 def _settle(assessment: Assessment) -> None:

@@ -1,15 +1,17 @@
 """What the page of an assessment shows."""
 
+from collections.abc import Sequence
+from dataclasses import replace
 from hashlib import blake2b
 from typing import NamedTuple
 
 import orjson
 
-from apps.assessments import pages_charts, pages_matrix, pages_plan, services
+from apps.assessments import _page, pages_charts, pages_matrix, pages_plan, services
 from apps.assessments.models import Assessment, Finding
 from apps.assessments.pages_charts import Drawing
 from apps.runs.models import Run
-from engine.assessment import result
+from engine.assessment import _wording, result
 
 
 class Card(NamedTuple):
@@ -31,6 +33,15 @@ def is_open(row: Finding | None) -> bool:
     return row is None or row.state == Finding.State.OPEN
 
 
+def fixed_since(every: Sequence[Card]) -> dict[str, result.Report | None]:
+    """By the key of each closed finding, the report of the assessment that closed it, if one did."""
+    closed = {
+        c.finding.key: c.row.closed_in_id for c in every if c.row and c.row.state == Finding.State.CLOSED
+    }
+    later = Assessment.objects.defer("plan").in_bulk(set(closed.values()))
+    return {key: services.report_of(later[pk]) if pk in later else None for key, pk in closed.items()}
+
+
 def progress(assessment: Assessment) -> dict[str, object]:
     """What changes every few seconds. `seen` changes with all else on the page."""
     steps, run = services.progress_of(assessment), services.current_run(assessment)
@@ -39,7 +50,7 @@ def progress(assessment: Assessment) -> dict[str, object]:
         "assessment": assessment,
         "steps": [row for row in steps if row.runs or not pages_plan.is_tipping(row.step)],
         "run": run,
-        "left": sum(row.step.duration for row in steps if row.state in ("open", "running")),
+        "left": _page.time_left(assessment),
         "seen": blake2b(orjson.dumps(state), digest_size=8).hexdigest(),
     }
 
@@ -52,16 +63,21 @@ def _linked(assessment: Assessment) -> set[str]:
 def context(assessment: Assessment) -> dict[str, object]:
     report, waits = services.report_of(assessment), assessment.state == Assessment.State.WAITING
     plan, every = services.plan_of(assessment), cards(assessment)
+    fixed, remaining = fixed_since(every), _page.remaining_steps(assessment)
     return {
         **progress(assessment),
-        **pages_plan.context(plan),
+        **pages_plan.context(replace(plan, steps=tuple(remaining or _page.open_steps(assessment)))),
+        "remaining": len(remaining),
+        "summary": _wording.summary(report),
+        "fixed": len(fixed),
+        "calls": _page.calls(report),
         "target": assessment.target,
         "report": report,
         "untested": plan.not_tested if assessment.active else report.not_tested,
         "cards": every,
         "defects": [card for card in every if not card.finding.is_risk],
         "risks": [card for card in every if card.finding.is_risk],
-        "matrix": pages_matrix.rows(report),
+        "matrix": pages_matrix.rows(report, fixed),
         "restarted": [step.service for step in plan.repairs if step.warning and not step.only_after],
         "linked": _linked(assessment),
         "closed": assessment.closed_findings.all(),

@@ -1,6 +1,6 @@
 """The chart that shows a finding: one chart of its run, around its fault."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
@@ -10,6 +10,7 @@ from apps.reports import contents, journeys
 from apps.reports._calls import of_calling_journeys
 from apps.reports.charts import Chart, charts
 from apps.runs.models import Run
+from apps.targets import _colors
 from engine.assessment import kinds, rules
 from engine.assessment.result import Finding
 from engine.events import Interval
@@ -29,27 +30,34 @@ def drawings(findings: Iterable[Finding], most: int = MAX_CHARTS) -> dict[str, D
     """By the key of each finding whose run still has its events."""
     first = [finding for finding in findings if finding.run.isdecimal()][:most]
     runs = Run.objects.select_related("version__experiment", "target").in_bulk({f.run for f in first})
-    drawn = {}
+    drawn, colors = {}, _colors.tones()
     for pk, run in runs.items():
         result = contents.report(run)
         intervals = list(of_calling_journeys(contents.intervals(run), result))
+        tones = colors | {result.target: _colors.tone(run.target_id)}
         for finding in first:
-            if finding.run == str(pk) and (drawing := _drawing(finding, result, intervals)):
+            if finding.run == str(pk) and (drawing := _drawing(finding, result, intervals, tones)):
                 drawn[finding.key] = drawing
     return drawn
 
 
-def _drawing(finding: Finding, result: Result, intervals: Sequence[Interval]) -> Drawing | None:
+def _drawing(
+    finding: Finding, result: Result, intervals: Sequence[Interval], tones: Mapping[str, str]
+) -> Drawing | None:
     """Where the run has no counts of calls, the journeys themselves show the finding."""
     faults, start, end = _window(finding, result)
     name = f"{finding.dependency}: {fault_name(finding.question)}"
     ids = {fault.id for fault in faults}
+    labels = _labels(finding, result)
+    owners = {labels[p.probe]: p.service or result.target for p in result.probes if p.probe in labels}
+    owners |= {f"to {calls.to}": calls.to for calls in result.calls}
     draw = partial(
         charts,
         [interval for interval in intervals if start <= interval["t"] < end],
         [replace(fault, line="" if i else name) for i, fault in enumerate(faults)],
         None,
-        services=_labels(finding, result),
+        services=labels,
+        tones={line: tones.get(service, "muted") for line, service in owners.items()},
         marks=[row for row in journeys.marks(result) if start <= row.mark.at < end or row.mark.fault in ids],
         start=start,
     )

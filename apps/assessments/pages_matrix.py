@@ -1,10 +1,10 @@
 """The matrix of a report as rows of a table: one for each dependency, with a cell for each journey. Pure."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from engine.assessment import formats
+from engine.assessment import _wording, formats
 from engine.assessment.result import HARD, OPTIONAL, Answer, Cell, Report
 from engine.judge.journey_result import FAILED, SLOWER, UNAFFECTED
 
@@ -13,7 +13,7 @@ UNTESTED = "Not tested", "unknown"
 
 
 class Tile(NamedTuple):
-    """`faults` are those that had this impact."""
+    """`faults` are those that had this impact. `outcome` has the `figures` that are not about calls."""
 
     journey: str
     word: str
@@ -21,6 +21,8 @@ class Tile(NamedTuple):
     run: str = ""
     faults: str = ""
     figures: Sequence[str] = ()
+    outcome: Sequence[str] = ()
+    fixed: str = ""  # the titles of its defects that were fixed since
 
 
 class Row(NamedTuple):
@@ -30,7 +32,8 @@ class Row(NamedTuple):
     tiles: list[Tile]
 
 
-def rows(report: Report) -> list[Row]:
+def rows(report: Report, fixed: Mapping[str, Report | None] | None = None) -> list[Row]:
+    """`fixed` has the keys of closed findings, each with the report that closed it, if an assessment did."""
     strengths = {(a.service, a.dependency): strength(a.declared, a.measured) for a in report.arrows}
     cells = {(cell.journey, cell.service, cell.dependency): cell for cell in report.matrix}
     return [
@@ -38,7 +41,10 @@ def rows(report: Report) -> list[Row]:
             dependency,
             service,
             strengths.get((service, dependency), ""),
-            [_tile(journey, cells.get((journey, service, dependency))) for journey in report.journeys],
+            [
+                _tile(journey, cells.get((journey, service, dependency)), report, fixed or {})
+                for journey in report.journeys
+            ],
         )
         for service, dependency in report.columns
     ]
@@ -55,14 +61,30 @@ def fault_name(question: str) -> str:
     return question.replace("-", " ")
 
 
-def _tile(journey: str, cell: Cell | None) -> Tile:
-    if cell is None or not cell.answers:
+def _tile(journey: str, cell: Cell | None, report: Report, fixed: Mapping[str, Report | None]) -> Tile:
+    if cell is None:
         return Tile(journey, *UNTESTED)
+    label, defects = _wording.label(cell, report, fixed), _wording.defects_of(cell, report)
+    closed = [finding for finding in defects if finding.key in fixed]
+    titles = ", ".join(finding.title for finding in closed)
+    if closed and closed == defects:
+        later = fixed[closed[0].key]
+        again = later and later.cell(journey, cell.service, cell.dependency)
+        is_measured = later and again and again.impact in IMPACTS and not _wording.defects_of(again, later)
+        tile = _tile(journey, again, later, {}) if later and is_measured else Tile(journey, *label)
+        return tile._replace(fixed=titles)
     if cell.impact not in IMPACTS:
-        return Tile(journey, *UNTESTED, cell.answers[0].run, f"except {_faults(cell.answers)}")
+        if defects or not cell.answers:
+            return Tile(journey, *label, next((finding.run for finding in defects), ""), fixed=titles)
+        return Tile(journey, *label, cell.answers[0].run, f"only {_faults(cell.answers)}")
     worst = () if cell.impact == UNAFFECTED else [a for a in cell.answers if a.impact == cell.impact]
-    figures = [re.sub(r"(?<=\d) (?=m?s\b)", "\u00a0", figure) for figure in formats.figures(cell)]
-    return Tile(journey, *IMPACTS[cell.impact], cell.run, _faults(worst), figures)
+    run = next((finding.run for finding in defects if finding not in closed), cell.run)
+    outcome = _unbroken([*_wording.of_data(cell), *_wording.of_recovery(cell)])
+    return Tile(journey, *label, run, _faults(worst), _unbroken(formats.figures(cell)), outcome, titles)
+
+
+def _unbroken(figures: Iterable[str]) -> list[str]:
+    return [re.sub(r"(?<=\d) (?=m?s\b)", "\u00a0", figure) for figure in figures]
 
 
 def _faults(answers: Sequence[Answer]) -> str:

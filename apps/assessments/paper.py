@@ -5,6 +5,7 @@ from collections import Counter
 from apps.assessments import pages, pages_matrix, services
 from apps.assessments.models import Assessment
 from apps.reports import pdf
+from engine.assessment import _wording
 
 PAGES = 2
 SHEET = pdf.STATIC / "css" / "assessments.css"
@@ -16,10 +17,14 @@ SIZES = ((3, 10, 12, 5), (2, 7, 12, 3), (1, 5, 8, 2), (0, 3, 4, 1))
 def as_pdf(assessment: Assessment) -> bytes:
     """Raises Refused where the machine can't make a PDF."""
     report, cards = services.report_of(assessment), pages.cards(assessment, SIZES[0][0])
-    matrix = pages_matrix.rows(report)
+    fixed = pages.fixed_since(cards)
+    matrix = pages_matrix.rows(report, fixed)
     context = {
         "assessment": assessment,
         "report": report,
+        "target": assessment.target,
+        "summary": _wording.summary(report),
+        "fixed": len(fixed),
         "plan": services.plan_of(assessment),
         "severities": Counter(card.finding.severity for card in cards if pages.is_open(card.row)).items(),
         "journeys": report.journeys[:MAX_JOURNEYS],

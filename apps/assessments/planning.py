@@ -82,16 +82,15 @@ class _Scope:
             rehearse=rehearse and all(row.site in sites.here() or not row.local for row in rows),
             calls=[call.to_engine() for call in calls if self._belongs(call)],
         )
-        callers = [
-            service.name for service in plan.services if not options.only or service.name in options.only
-        ]
         foreign = [
-            NotTested(name, other.name, "", f"{other.name} belongs to another team.", ASK)
-            for name in callers
-            for other in self._rows[name].depends_on.all()
+            NotTested(service.name, other.name, "", f"{other.name} belongs to another team.", ASK)
+            for service in plan.services
+            for other in self._rows[service.name].depends_on.all()
             if other.pk not in self._seen
         ]
-        return replace(plan, not_tested=(*plan.not_tested, *foreign))
+        selected = [gap for gap in foreign if not options.only or gap.service in options.only]
+        full = plan.full and replace(plan.full, not_tested=(*plan.full.not_tested, *foreign))
+        return replace(plan, not_tested=(*plan.not_tested, *selected), full=full)
 
     def _belongs(self, call: _seen.Call) -> bool:
         """A listed service of another team has its own row under *Not tested*."""

@@ -8,6 +8,7 @@ from django.utils import timezone
 from apps import sites
 from apps.accounts.visibility import everything
 from apps.assessments import _kills, _watching, consent, course, findings, planning, veiled
+from apps.assessments._page import remaining_steps, time_left
 from apps.assessments.course import tick
 from apps.assessments.findings import accept, reopen
 from apps.assessments.models import Assessment, Finding
@@ -36,8 +37,29 @@ from engine.assessment.plan_parts import CHECK, DEFECTS, FINDINGS, PART, TIPPING
 from engine.errors import BadInput, Refused
 
 __all__ = [
-    "StepState", "accept", "arrows", "begin", "current_run", "findings_of", "latest", "open_findings", "plan_of", "prepare",
-    "preview", "progress_of", "reopen", "report_of", "restart", "restartable", "resume", "run_again", "stop", "tick",
+    "StepState",
+    "accept",
+    "arrows",
+    "begin",
+    "current_run",
+    "findings_of",
+    "latest",
+    "open_findings",
+    "plan_of",
+    "prepare",
+    "preview",
+    "progress_of",
+    "remaining_steps",
+    "reopen",
+    "report_of",
+    "restart",
+    "restartable",
+    "resume",
+    "run_again",
+    "run_remaining",
+    "stop",
+    "tick",
+    "time_left",
 ]  # fmt: skip
 
 USUAL = Options()
@@ -204,6 +226,21 @@ def stop(assessment: Assessment, by: By, reason: str = "") -> None:
 def resume(assessment: Assessment, by: By, confirmation: str = "") -> None:
     """Goes on with the steps that have no answer. One that waits checks at once whether the application works."""
     _continue(assessment, by, confirmation, restart=False)
+
+
+@transaction.atomic
+def run_remaining(assessment: Assessment, by: By, confirmation: str = "") -> None:
+    """Continues with what a quick assessment or a selection of steps has left out. Raises Refused."""
+    with veiled.errors(assessment), everything():
+        stored = course.locked(assessment.pk)
+        if stored.state != State.DONE:
+            raise Refused(f"Assessment {stored.pk} is not done.", "Wait for its end, or resume it.")
+        if not remaining_steps(stored):
+            raise Refused(f"Assessment {stored.pk} has no remaining steps.", course.ANEW)
+        course.extend(stored)
+        stored.save()
+    resume(stored, by, confirmation)  # its guards now see the full plan
+    assessment.refresh_from_db()
 
 
 def restart(assessment: Assessment, by: By) -> None:

@@ -12,6 +12,7 @@ urlpatterns = [
     path("assessments/<int:pk>/report/<slug:form>", views.export, name="export"),
     path("assessments/<int:pk>/stop/", views.stop, name="stop"),
     path("assessments/<int:pk>/resume/", views.resume, name="resume"),
+    path("assessments/<int:pk>/continue/", views.run_remaining, name="continue"),
     path("assessments/<int:pk>/restart/", views.restart, name="restart"),
     path("findings/", views.findings, name="findings"),
     path("findings/<int:pk>/", views.finding, name="finding"),

@@ -1,5 +1,6 @@
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 
 from django.contrib import messages
 from django.http import Http404, HttpRequest, HttpResponse, QueryDict
@@ -145,6 +146,11 @@ def stop(request: HttpRequest, pk: int) -> HttpResponse:
 @require_POST
 def resume(request: HttpRequest, pk: int) -> HttpResponse:
     return _act(request, pk, services.resume)
+
+
+@require_POST
+def run_remaining(request: HttpRequest, pk: int) -> HttpResponse:
+    return _act(request, pk, partial(services.run_remaining, confirmation=request.POST.get("confirm", "")))
 
 
 @require_POST

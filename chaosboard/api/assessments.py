@@ -16,7 +16,7 @@ from apps.targets.models import Target
 from chaosboard.api.answers import Listed, Page, body, request_schema, response_schema
 from chaosboard.api.approvals import CONFIRM, Needed, confirmation
 from chaosboard.api.lists import page_or_all
-from engine.assessment import Options, Plan, baseline, formats
+from engine.assessment import Options, Plan, Step, baseline, formats
 from engine.assessment.result import Report
 from engine.errors import BadInput, Problem
 from engine.json_object import schema
@@ -76,12 +76,29 @@ class StepProgress(Schema):
         return [run.pk for run in progress.runs]
 
 
+class RemainingStep(Schema):
+    key: str
+    title: str
+    duration: float = Field(description="seconds that it usually takes")
+    warning: str = Field(description="what it kills, stops or restarts")
+
+
 class Assessment(AssessmentSummary):
     run: int | None = Field(description="that is queued or active")
     progress: list[StepProgress]
     findings: list[int] = Field(description="those of its report, once it has ended or waits")
     new_findings: list[int] = Field(description="that were not open or accepted before")
     closed_findings: list[int]
+    time_left: float | None = Field(description="estimated seconds; null unless it is running")
+    remaining: list[RemainingStep] = Field(description="that `continue` would run, once it is done")
+
+    @staticmethod
+    def resolve_time_left(row: Row) -> float | None:
+        return services.time_left(row)
+
+    @staticmethod
+    def resolve_remaining(row: Row) -> list[Step]:
+        return services.remaining_steps(row)
 
     @staticmethod
     def resolve_run(row: Row) -> int | None:
@@ -183,6 +200,17 @@ def stop(request: HttpRequest, pk: int) -> Any:
 )
 def resume(request: HttpRequest, pk: int) -> Any:
     services.resume(row := _get(pk), request.user, confirmation(request))
+    return started(row)
+
+
+@router.post(
+    "/assessments/{int:pk}/continue",
+    response=STARTED,
+    summary="Continue with the steps that `quick` or `only` has left out",
+    openapi_extra=request_schema(CONFIRM, []),
+)
+def run_remaining(request: HttpRequest, pk: int) -> Any:
+    services.run_remaining(row := _get(pk), request.user, confirmation(request))
     return started(row)
 
 

@@ -128,7 +128,8 @@ def _add_assessments(mcp: MCPServer, ask: Callable[..., Awaitable[dict[str, Any]
     ) -> dict[str, Any]:
         """The steps of an assessment of a service, their duration, and what can't be tested. Changes nothing."""
         options = {"only": only, "tipping_point": tipping_point, "quick": quick}
-        return await ask(ctx, "GET", f"/services/{service}/assess", params=options)
+        plan = await ask(ctx, "GET", f"/services/{service}/assess", params=options)
+        return {key: part for key, part in plan.items() if key != "full"}  # only what would run
 
     @mcp.tool(annotations=HURTS)
     async def assess_service(

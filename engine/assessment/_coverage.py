@@ -3,18 +3,30 @@
 from collections.abc import Sequence
 
 from engine.assessment._checking import Checked
+from engine.assessment.plan_parts import Plan
+from engine.assessment.questions import Trait, named
 from engine.assessment.reading import Reading
 from engine.assessment.result import CLEAR, FOUND, NOT_TESTED, KindState
 from engine.assessment.rules import REGISTRY
 
+QUICK, SELECTED = "Not covered by this quick assessment", "Not covered by the selected faults"
 
-def states(reading: Reading, latest: Sequence[Checked], *, is_quick: bool) -> tuple[KindState, ...]:
+
+def states(reading: Reading, latest: Sequence[Checked], plan: Plan) -> tuple[KindState, ...]:
     """`latest` are the checks of the last run of each question."""
-    every = (_state(kind, reading, latest, is_quick) for kind in REGISTRY.names())
+    answered = {(checked.observation.step.whole, checked.observation.question) for checked in latest}
+    steps = (plan.full or plan).steps if plan.full or plan.time_limit else ()
+    left_out = {
+        named(name).traits for step in steps for name in step.asked if (step.whole, name) not in answered
+    }
+    why = QUICK if plan.time_limit else SELECTED
+    every = (_state(kind, reading, latest, left_out, why) for kind in REGISTRY.names())
     return tuple(sorted(every, key=lambda each: (FOUND, CLEAR, NOT_TESTED).index(each.state)))
 
 
-def _state(kind: str, reading: Reading, latest: Sequence[Checked], is_quick: bool) -> KindState:
+def _state(
+    kind: str, reading: Reading, latest: Sequence[Checked], left_out: set[Trait], why: str
+) -> KindState:
     rule = REGISTRY.get(kind)()
     if any(finding.kind == kind for finding in reading.findings):
         return KindState(kind, FOUND)
@@ -26,4 +38,5 @@ def _state(kind: str, reading: Reading, latest: Sequence[Checked], is_quick: boo
     clear = (checked.observation for checked in latest if any(kind in each.kinds for each in checked.cleared))
     if any(map(rule.is_tested_by, clear)):
         return KindState(kind, CLEAR)
-    return KindState(kind, NOT_TESTED, f"Needs {'the full assessment, or ' * is_quick}{rule.needs}")
+    may_be_left_out = any(not rule.provoked_by or traits & rule.provoked_by for traits in left_out)
+    return KindState(kind, NOT_TESTED, why if may_be_left_out else f"Needs {rule.needs}")

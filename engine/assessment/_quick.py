@@ -2,12 +2,12 @@
 
 from collections.abc import Sequence
 
-from engine import text
 from engine.assessment import questions
-from engine.assessment.plan_parts import NotTested, Step
+from engine.assessment.plan_parts import CONTINUE, NotTested, Plan, Step
 
 TIME_LIMIT = 180.0  # seconds
 PLANNED = 150.0  # seconds; the rest is for faults that take longer than usual
+LEFT_OUT = "A quick assessment leaves these faults out."
 REMEDY = "Run the full assessment."
 
 
@@ -30,6 +30,18 @@ def chosen(
     ]
     gaps = [gap for gap in not_tested if gap.question in ("", *ranks)]
     if left:
-        reason = f"A quick assessment leaves out {text.count(len(left), 'question')}: {', '.join(dict.fromkeys(left))}."
-        gaps.append(NotTested(entry, entry, "", reason, REMEDY))
+        reason = f"A quick assessment leaves out faults of these types: {', '.join(dict.fromkeys(left))}."
+        gaps.append(NotTested(entry, entry, "", reason, REMEDY, CONTINUE))
     return tuple(kept[step.key] for step in steps if step.key in kept), tuple(gaps)
+
+
+def left_out(plan: Plan) -> list[NotTested]:
+    """Returns one row for each fault that a quick plan only sums up."""
+    known = {(step.service, step.dependency, name) for step in plan.steps for name in step.asked}
+    known |= {(gap.service, gap.dependency, gap.question) for gap in plan.not_tested}
+    return [
+        NotTested(step.service, step.dependency, name, LEFT_OUT, REMEDY, CONTINUE)
+        for step in (plan.full.steps if plan.full and plan.time_limit else ())
+        for name in step.asked
+        if (step.service, step.dependency, name) not in known
+    ]

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from engine.assessment.plan_parts import NotTested
+from engine.assessment.plan_parts import DEPENDENCY, NotTested
 from engine.assessment.plan_scope import Scope
 from engine.assessment.questions import Asking
 from engine.drivers import INCOMING
@@ -46,7 +46,7 @@ def unlisted(calls: Sequence[Dependency], scope: Scope) -> Iterator[NotTested]:
         else:
             reason = f"{call.caller} calls {called}, which is not among its dependencies."
             remedy = f"Add {call.name} to the dependencies of {call.caller}."
-        yield NotTested(call.caller, call.name, "", reason, remedy)
+        yield NotTested(call.caller, call.name, "", reason, remedy, DEPENDENCY)
 
 
 def refuse_unreached(way: Asking, target: str, sockets: Sockets, *, of_calls: bool) -> None:

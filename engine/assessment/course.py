@@ -8,7 +8,7 @@ from engine.assessment import _quick, reading
 from engine.assessment._stopped import first_stop
 from engine.assessment.course_record import Record, has_begun
 from engine.assessment.observations import observations
-from engine.assessment.plan_parts import CHECK, NotTested, Plan, Step, Try
+from engine.assessment.plan_parts import CHECK, CONTINUE, NotTested, Plan, Step, Try
 from engine.assessment.question_answers import left_blocked, stays_broken
 from engine.assessment.questions import is_search, next_search_step
 from engine.judge.result import Result
@@ -16,7 +16,7 @@ from engine.judge.result import Result
 RUN, WAIT, DONE = "run", "wait", "done"
 OPEN, SKIPPED = "open", "skipped"  # with DONE, the states of a step
 ENDINGS = ("finished", "failed")  # of a run that nothing has stopped
-OUT_OF_TIME = "The time of a quick assessment is over."
+OUT_OF_TIME = "The quick assessment ran out of time."
 PREFLIGHT = 3.0  # seconds of a run that its duration leaves out
 FIRST_CHECKS = 2  # of an application that has not worked yet
 
@@ -180,12 +180,13 @@ def is_complete(
 
 def left_out(plan: Plan, tries: Sequence[Try]) -> list[NotTested]:
     """Each planned question that has no answer so far, except those of searches."""
-    record, usual = Record(plan, tries), ("The assessment did not come to it.", "Resume the assessment.")
+    record = Record(plan, tries)
+    usual = "The assessment has not reached these faults.", "Resume the assessment.", CONTINUE
     if (repair := _repair(plan, record)) and repair.kind == WAIT:
         remedy = f"Restart {text.join(repair.services)} and resume the assessment, or allow it to restart services."
-        usual = "An earlier fault has left the application broken.", remedy
+        usual = "An earlier fault has left the application broken.", remedy, ""
     elif plan.time_limit and _is_out_of_time(plan, record, _upcoming(plan, record)):
-        usual = OUT_OF_TIME, _quick.REMEDY
+        usual = OUT_OF_TIME, _quick.REMEDY, CONTINUE
     return [
         NotTested(step.service, step.dependency, question, *(record.why_unanswered(step, question) or usual))
         for step in plan.steps

@@ -2,16 +2,18 @@
 
 import json
 import shlex
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from xml.etree import ElementTree as xml
 
 from engine import text as words
+from engine.assessment import _wording
 from engine.assessment._excerpts import abridged, fenced, heading, trace_link
 from engine.assessment._markup import autolink, one_line, plain, section, table, with_code
 from engine.assessment._sarif import sarif as sarif
+from engine.assessment._wording import place as _place
 from engine.assessment.plan_parts import NotTested
 from engine.assessment.result import Cell, Finding, Report
-from engine.judge.journey_result import FAILED, UNTESTED
+from engine.judge.journey_result import UNTESTED
 from engine.verdict import Verdict
 
 MAX_MARKDOWN = 60_000  # characters; a comment on GitHub takes 65,536
@@ -22,40 +24,8 @@ def as_json(report: Report) -> str:
 
 
 def figures(cell: Cell) -> list[str]:
-    """What was measured of a cell, such as `read timeout 2.01 s`, `10 to 16 calls` and `recovers in 310 ms`."""
-
-    def figure(name: str, shown: Callable[[float], str] = words.seconds) -> str:
-        return " to ".join(map(shown, cell.ranges.get(name, [cell[name]])))
-
-    parts = [f"{cell[name]:,} {name}" for name in ("lost", "duplicated", "partial") if cell[name]]
-    if cell.wrong:
-        parts.append(words.count(cell.wrong, "wrong answer"))
-    if cell.timeout is not None:
-        parts.append(f"{'read ' * cell.is_read_timeout}timeout {figure('timeout')}")
-    elif cell.waited is not None and cell.restarted:
-        parts.append(f"waited {words.seconds(cell.waited)}, until {cell.service} was restarted")
-    elif cell.waited is not None:
-        parts.append(f"waited > {words.seconds(cell.waited)}")
-    if cell.connect_timeout is not None:
-        parts.append(f"connect timeout {figure('connect_timeout')}")
-    if cell.calls:
-        count = figure("calls", "{:,g}".format)
-        parts.append(f"{count} {'call' if count == '1' else 'calls'}")
-    if cell.failover:
-        parts.append(f"failover in {words.seconds(cell.failover)}")
-    if not cell.recovered:
-        parts.append("not recovered")
-    elif cell.impact == FAILED and cell.recovery is not None and (cell.recovery or not cell.failover):
-        parts.append(f"recovers in {words.seconds(cell.recovery)}" if cell.recovery else "recovers at once")
-    return parts
-
-
-def _impact(cell: Cell) -> str:
-    return "Not tested" if cell.impact == UNTESTED else words.capitalize(cell.impact)
-
-
-def _place(service: str, dependency: str) -> str:
-    return service if dependency in ("", service) else f"{service} → {dependency}"
+    """What was measured of a cell, such as `read timeout 2.01 s`, `10 to 16 calls` and `recovery time 3.10 s`."""
+    return [*_wording.of_data(cell), *_wording.of_calls(cell), *_wording.of_recovery(cell)]
 
 
 def _gaps(gaps: Sequence[NotTested]) -> list[tuple[str, str]]:
@@ -100,12 +70,11 @@ def text(report: Report) -> str:
     for service, dependency in report.columns:
         lines.append(f"  {_place(service, dependency)}")
         for cell in (c for c in report.matrix if (c.service, c.dependency) == (service, dependency)):
-            lines.append(
-                f"    {cell.journey:<{width}}  {_impact(cell):<10}  {', '.join(figures(cell))}".rstrip()
-            )
+            result = f"{_wording.label(cell, report).text}: {', '.join(figures(cell))}".removesuffix(": ")
+            lines.append(f"    {cell.journey:<{width}}  {result}")
     for title, listed in (
-        (report.coverage, [f"  {state}: {names}" for state, names in _kinds(report, reasons=False)]),
-        ("Not tested", [f"  {place}: {why}" for place, why in _gaps(report.not_tested)]),
+        ("Kinds of findings", [f"  {state}: {names}" for state, names in _kinds(report, reasons=False)]),
+        ("Not tested", list(_wording.gap_lines(report.not_tested))),
         ("Seen once, not confirmed", [f"  {f.kind}: {f.text}" for f in report.unconfirmed]),
         (
             "Fixed since the baseline",
@@ -187,12 +156,11 @@ def markdown(report: Report) -> str:
     summary = f"<details><summary>{words.count(len(report.risks), 'risk')}</summary>"
     risks = ["", summary, *_findings(report.risks), "", "</details>"] if report.risks else []
     matrix = [
-        [plain(_place(*column)), *(_markdown_cell(report.cell(j, *column)) for j in report.journeys)]
+        [plain(_place(*column)), *(_markdown_cell(report.cell(j, *column), report) for j in report.journeys)]
         for column in report.columns
     ]
     fixed = [[f"`{f.kind}`", plain(_place(f.service, f.dependency))] for f in report.fixed]
     doubts = [[f"`{f.kind}`", plain(f.text)] for f in report.unconfirmed]
-    gaps = [[plain(place), plain(why)] for place, why in _gaps(report.not_tested)]
     whole = "\n".join(
         [
             f"## Assessment of {plain(report.entry)}: {words.shown(report.verdict)}",
@@ -205,10 +173,10 @@ def markdown(report: Report) -> str:
             *section("Seen once, not confirmed", table(["Kind", "Measurement"], doubts)),
             *section("Matrix", table(["Dependency", *map(plain, report.journeys)], matrix)),
             *section(
-                report.coverage,
+                "Kinds of findings",
                 table(["Result", "Kinds"], [[*map(plain, row)] for row in _kinds(report, reasons=True)]),
             ),
-            *section("Not tested", table(["Fault", "Reason"], gaps)),
+            *section("Not tested", table(["Service", "Faults", "Reason", "Remedy"], list(_gap_rows(report)))),
         ]
     )
     if len(whole) > MAX_MARKDOWN:
@@ -222,11 +190,22 @@ def markdown(report: Report) -> str:
     return whole + "\n"
 
 
-def _markdown_cell(cell: Cell | None) -> str:
+def _gap_rows(report: Report) -> Iterator[list[str]]:
+    for group in _wording.by_remedy(report.not_tested):
+        remedy = group.remedy
+        for reason, places in group.reasons.items():
+            for name, faults in places.items():
+                yield [plain(cell) for cell in (name, ", ".join(faults), reason, remedy)]
+                remedy = remedy and "As above"
+
+
+def _markdown_cell(cell: Cell | None, report: Report) -> str:
     if cell is None:
         return "–"
-    impact = f"**{_impact(cell)}**" if cell.impact == FAILED else _impact(cell)
-    return "<br>".join([impact, *map(plain, figures(cell))])
+    result, tone = _wording.label(cell, report)
+    return "<br>".join(
+        [f"**{plain(result)}**" if tone == "bad" else plain(result), *map(plain, figures(cell))]
+    )
 
 
 def junit(report: Report) -> str:
@@ -248,7 +227,7 @@ def junit(report: Report) -> str:
     weak = {(finding.service, finding.dependency) for finding in report.findings}
     for cell in report.matrix:
         if cell.impact != UNTESTED and (cell.service, cell.dependency) not in weak:
-            measured = ", ".join([_impact(cell), *figures(cell)])
+            measured = ", ".join([_wording.label(cell, report).text, *figures(cell)])
             case(_place(cell.service, cell.dependency), f"journey {cell.journey}", "system-out", [measured])
     for place, why in _gaps(report.not_tested):
         case(place, f"not tested: {words.shorten(why, 80)}", "skipped", [why])

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from engine.assessment._checking import check
 from engine.assessment.observations import Observation, latest_of
-from engine.assessment.plan_parts import NotTested, Plan
+from engine.assessment.plan_parts import SETTINGS, NotTested, Plan
 from engine.assessment.questions import is_search
 from engine.assessment.rules import REGISTRY, NotMeasured
 
@@ -12,9 +12,9 @@ from engine.assessment.rules import REGISTRY, NotMeasured
 def of_measurements(plan: Plan, every: Sequence[Observation]) -> Iterator[NotTested]:
     for seen in latest_of(every):
         for gap in _gaps(seen, every):
-            yield NotTested(
-                *gap.place or (seen.step.service, seen.dependency, seen.question), gap.reason, gap.remedy
-            )
+            service, dependency, question = gap.place or (seen.step.service, seen.dependency, seen.question)
+            action = SETTINGS if service == dependency and not question else ""  # no fault is to blame
+            yield NotTested(service, dependency, question, gap.reason, gap.remedy, action)
 
 
 def unproven(plan: Plan, every: Sequence[Observation], known: Sequence[NotTested]) -> Iterator[NotTested]:

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from engine.assessment import _checking, call_signs, kinds, paths, questions, rules
+from engine.assessment import _checking, _quick, call_signs, kinds, paths, questions, rules
 from engine.assessment._checking import Checked
 from engine.assessment.observations import CHECKS, Observation, Seen
 from engine.assessment.plan_parts import Plan
@@ -63,7 +63,7 @@ def _of_data(checked: Checked) -> list[Finding]:
 
 def _columns(plan: Plan) -> list[paths.Call]:
     planned = {(caller, step.dependency) for step in plan.steps for caller in (step.service, *step.callers)}
-    left_out = {(gap.service, gap.dependency) for gap in plan.not_tested}
+    left_out = {(gap.service, gap.dependency) for gap in (*plan.not_tested, *_quick.left_out(plan))}
     return [call for call in paths.calls(plan) if call in planned | left_out]
 
 
@@ -137,6 +137,7 @@ def _cell(name: str, call: paths.Call, trials: list[_Trial]) -> Cell:
         for a in answers
         if a.impact == FAILED and a.recovery is not None and (a.recovery or a.availability != 1)
     ]
+    outages = [trial.journey.under.time_to_recover_from_injected for trial in trials if times and recovered]
     calls, usual = _calls(own)
     is_felt = any(
         _impact(seen, other) != UNAFFECTED for seen, _ in own if not seen.on_nodes for other in seen.journeys
@@ -148,6 +149,7 @@ def _cell(name: str, call: paths.Call, trials: list[_Trial]) -> Cell:
         worst.impact,
         calls=calls,
         recovery=max(times) if times and recovered else None,
+        recovery_time=max(filter(None, outages), default=None),
         run=worst.run,
         question=worst.question,
         availability=worst.availability,

@@ -20,6 +20,8 @@ FAIL_ON = (FINDINGS, DEFECTS)
 PART = "#"  # in the key of a part of a step, before its questions
 ALL_CALLS = "all -> "  # begins the key of a step that asks about calls at the dependency's own nodes
 CHECK = "(check)"  # the key of the step that tells whether the application works
+# What a page can offer for a fault that was not tested
+CONTINUE, JOURNEY, DRIVER, DEPENDENCY, SETTINGS = "continue", "journey", "driver", "dependency", "settings"
 ENDS_NODES = {
     "kill": "kills",
     "stop": "stops",
@@ -151,6 +153,9 @@ class NotTested(JsonObject):
     question: Annotated[str, "such as hanging; empty for all"]
     reason: str
     remedy: str = ""
+    action: Annotated[
+        str, "the remedy as a word, such as continue, journey, driver, dependency or settings; may be empty"
+    ] = field(default="", compare=False)
 
 
 @dataclass(frozen=True)
@@ -184,6 +189,15 @@ class Journey(JsonObject):
 
 
 @dataclass(frozen=True)
+class FullPlan(JsonObject):
+    """The plan from which a quick assessment or a selection was taken. None of it runs unless a person continues."""
+
+    steps: tuple[Step, ...]
+    not_tested: tuple[NotTested, ...]
+    repairs: tuple[Step, ...]
+
+
+@dataclass(frozen=True)
 class Plan(JsonObject):
     """What an assessment will do, and what it can't test."""
 
@@ -204,6 +218,7 @@ class Plan(JsonObject):
     unlisted: Annotated[
         tuple[NotTested, ...], "those of `not_tested` that were seen in traffic, but are not on the map"
     ] = ()
+    full: Annotated[FullPlan | None, "null where `quick` and `only` have left nothing out"] = None
 
     def step(self, key: str) -> Step:
         """The step or the part of a step with this key. Raises KeyError."""

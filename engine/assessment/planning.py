@@ -10,6 +10,9 @@ from engine.assessment import _duration, _quick, _seen_calls, plan_choice, quest
 from engine.assessment.plan_parts import (
     ALL_CALLS,
     CHECK,
+    DEPENDENCY,
+    JOURNEY,
+    FullPlan,
     NotTested,
     Options,
     Plan,
@@ -29,7 +32,7 @@ from engine.assessment.questions import (
     restart_of,
 )
 from engine.drivers import control
-from engine.errors import BadInput, EngineError, Problem, Refused, Unreachable
+from engine.errors import BadInput, EngineError, Fix, Problem, Refused, Unreachable
 from engine.experiment import Experiment, destinations
 from engine.experiment import Step as ExperimentStep
 from engine.experiment.from_document import ExperimentReader
@@ -80,7 +83,9 @@ def plan(
     gaps = [*unlisted, *_lacking(scope, has_calls=bool(unlisted)), *planner.not_tested]
     chosen, not_tested = plan_choice.chosen(steps, gaps, options.only)
     if options.quick:
+        steps, gaps = list(chosen), list(not_tested)
         chosen, not_tested = _quick.chosen(chosen, not_tested, entry.name)
+    full = tuple(step for step in steps if step in chosen or not questions.is_search(step))
     return Plan(
         entry.name,
         chosen,
@@ -107,6 +112,7 @@ def plan(
         *_duration.bounds(chosen),
         time_limit=_quick.TIME_LIMIT if options.quick else 0.0,
         unlisted=tuple(gap for gap in unlisted if gap in not_tested),
+        full=None if full == chosen else FullPlan(full, tuple(gaps), tuple(planner.repairs(full))),
     )
 
 
@@ -115,17 +121,14 @@ def _lacking(scope: Scope, *, has_calls: bool) -> list[NotTested]:
     name, found = scope.entry.name, []
     if not scope.journeys:
         reason = f"{name} has no journey, so only its health check shows what users would see."
-        found.append(NotTested(name, name, "", reason, "Add a journey: a few requests that a user makes."))
+        remedy = "Add a journey: a few requests that a user makes."
+        found.append(NotTested(name, name, "", reason, remedy, JOURNEY))
     elif not scope.has_effects:
-        found.append(
-            NotTested(
-                name, name, "", "No journey checks what it saves, so lost data won't be noticed.", NO_EFFECTS
-            )
-        )
+        reason = "No journey checks what it saves, so lost data won't be noticed."
+        found.append(NotTested(name, name, "", reason, NO_EFFECTS, JOURNEY))
     if not (scope.entry.depends_on or has_calls):
-        found.append(
-            NotTested(name, name, "", f"{name} has no dependencies.", "List what it calls in depends_on.")
-        )
+        remedy = "List what it calls in depends_on."
+        found.append(NotTested(name, name, "", f"{name} has no dependencies.", remedy, DEPENDENCY))
     for service in scope.services:
         for unknown in (other for other in service.depends_on if other not in scope.known):
             remedy = "Add it as a service, or name its host and port."
@@ -290,7 +293,9 @@ class _Planner:
                 raise Refused(f"No node of {service.name} was found.", "Start it, or correct its selector.")
         if not any(node.control or node.upstream for node in hit.nodes):
             raise Refused(
-                f"{hit.name} has no driver.", "Give its nodes a driver, if they are yours to control."
+                f"{hit.name} has no driver.",
+                "Give its nodes a driver, if they are yours to control.",
+                fix=Fix("driver"),
             )
         experiment = self._experiment(document)
         if problems := problems_of(experiment, target):
@@ -411,7 +416,9 @@ def _without_faults(document: Json) -> Json:
 
 
 def _why(service: str, dependency: str, question: str, error: EngineError) -> NotTested:
-    return NotTested(service, dependency, question, *_reason_and_remedy(error))
+    return NotTested(
+        service, dependency, question, *_reason_and_remedy(error), error.fix.kind if error.fix else ""
+    )
 
 
 def _reason_and_remedy(error: EngineError) -> tuple[str, str]:

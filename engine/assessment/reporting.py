@@ -3,12 +3,13 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from engine import text
 from engine.assessment import (
     _checking,
     _coverage,
     _evidence,
     _pace,
+    _quick,
+    _wording,
     course,
     gaps,
     matrix,
@@ -17,7 +18,7 @@ from engine.assessment import (
     reading,
     rules,
 )
-from engine.assessment.plan_parts import Plan, Try
+from engine.assessment.plan_parts import CONTINUE, Plan, Try
 from engine.assessment.result import Report
 from engine.verdict import Verdict
 
@@ -32,8 +33,9 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
     pacing = _pace.Pacing(plan, tries)
     left_out = course.left_out(plan, tries)
     not_tested = [
-        *plan.not_tested,
+        *(gap for gap in plan.not_tested if gap.action != CONTINUE),
         *left_out,
+        *_quick.left_out(plan),
         *gaps.unproven(plan, every, left_out),
         *gaps.of_measurements(plan, every),
         *(gap for search in questions.searches() for gap in search.not_tested(pacing.plan, pacing.tries)),
@@ -56,7 +58,7 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
             unconfirmed=tuple(unconfirmed),
             tested=tuple(gaps.fully_measured(every)),
             pace=pacing.sentence,
-            kinds=_coverage.states(read, latest, is_quick=bool(plan.time_limit)),
+            kinds=_coverage.states(read, latest, plan),
             fail_on=plan.fail_on,
             cleared=tuple(dict.fromkeys(cleared for checked in latest for cleared in checked.cleared)),
         )
@@ -71,22 +73,7 @@ def _misses_all_calls(plan: Plan) -> bool:
 
 def concluded(report: Report) -> Report:
     """The report with its verdict and headline. Findings that a baseline has don't count."""
-    defects, risks = ([f for f in own if f.new is not False] for own in (report.defects, report.risks))
-    known = len(report.findings) - len(defects) - len(risks)
-    new = "new " if known or any(finding.new for finding in report.findings) else ""
-    nothing = f"no {new}{'defects' if risks else 'findings'}"
-    if defects:
-        headline, worst = text.count(len(defects), f"{new}defect"), defects[0].severity
-        if (most := sum(finding.severity == worst for finding in defects)) < len(defects):
-            headline += f" ({most:,} {worst})"
-    else:
-        headline = text.capitalize(nothing) if report.complete else f"Incomplete, with {nothing} so far"
-    headline += f", {text.count(len(risks), f'{new}risk')}" if risks else ""
-    coverage, left = report.coverage if report.complete and not defects else "", len(report.not_tested)
-    untested = text.count(left, "question") if coverage else f"{left:,}"
-    parts = filter(
-        None, [headline, f"{known:,} known" * bool(known), coverage, f"{untested} not tested" * bool(left)]
-    )
+    untested = f" · {len(report.not_tested):,} not tested" if report.not_tested else ""
     otherwise = Verdict.HELD if report.complete else Verdict.UNKNOWN
     verdict = Verdict.VIOLATED if any(map(report.fails_on, report.findings)) else otherwise
-    return replace(report, verdict=verdict, headline=" · ".join(parts))
+    return replace(report, verdict=verdict, headline=_wording.summary(report) + untested)

@@ -3,15 +3,15 @@
 from collections.abc import Callable, Sequence
 
 from engine import text
-from engine.assessment import Plan, Step, Try, _duration, course
-from engine.assessment._pace import Pacing
+from engine.assessment import Plan, Step, Try, _duration, _wording, course
+from engine.assessment.course_record import Record
 from engine.assessment.question_answers import answers, stays_broken
 from engine.events import Event
 from engine.judge.journey_result import UNAFFECTED
 
 
 def about(seconds: float) -> str:
-    return f"about {round(seconds / 60)} min" if seconds >= 90 else f"about {round(seconds, -1):.0f} s"
+    return f"about {_duration.rounded(seconds)}"
 
 
 def print_plan(plan: Plan) -> None:
@@ -27,24 +27,24 @@ def print_plan(plan: Plan) -> None:
             print(f"{'':>7}{line}")
     if restarted := [step.service for step in plan.repairs if step.warning and not step.only_after]:
         print(f"Restarted if the application stays broken: {', '.join(restarted)}")
-    reasons: dict[str, dict[str, list[str]]] = {}
-    for one in plan.not_tested:
-        whose = one.service if one.service == one.dependency else f"{one.service} -> {one.dependency}"
-        reasons.setdefault(f"{one.reason} {one.remedy}".strip(), {}).setdefault(whose, []).append(
-            one.question
-        )
-    if reasons:
-        print("Not tested")
-    for reason, questions in reasons.items():
-        for whose, asked in questions.items():
-            print(f"  {whose}: {', '.join(filter(None, asked))}".removesuffix(": "))
-        print(f"{'':>7}{reason}")
+    if plan.not_tested:
+        print("Not tested", *_wording.gap_lines(plan.not_tested), sep="\n")
     print(flush=True)
 
 
 def print_start(plan: Plan, tries: Sequence[Try], step: Step, why: str) -> None:
     states = course.progress(plan, tries)
-    left = sum(other.duration for other in Pacing(plan, tries).plan.steps if states[other.key] == course.OPEN)
+    record = Record(plan, tries)
+    paced = record.pacing.plan
+    left = _duration.left(
+        sum(
+            (record.open_part(other) or other).duration
+            for other in paced.steps
+            if states[other.key] == course.OPEN
+        ),
+        sum(paced.step(other.key).duration for other, _ in record.runs),
+        sum((result.duration or 0.0) + course.PREFLIGHT for _, result in record.runs),
+    )
     wholes = [other.whole for other in plan.steps]
     number = f"[{wholes.index(step.whole) + 1}/{len(wholes)}] " if step.whole in wholes else ""
     notes = "; ".join(filter(None, [why.rstrip("."), f"{about(left)} left" if number and left else ""]))

@@ -35,7 +35,7 @@ function choose(event, tab) {
   tab.focus();
 }
 
-for (const list of document.querySelectorAll("[data-tabs]")) {
+function setUp(list) {
   const tabs = tabsOf(list);
   list.setAttribute("role", "tablist");
   list.setAttribute("aria-label", list.dataset.tabs);
@@ -46,15 +46,23 @@ for (const list of document.querySelectorAll("[data-tabs]")) {
     tab.setAttribute("aria-controls", panel.id);
     panel.setAttribute("role", "tabpanel");
     panel.setAttribute("aria-labelledby", tab.id);
-    tab.addEventListener("click", (event) => choose(event, tab));
-    tab.addEventListener("keydown", (event) => {
+    tab.onclick = (event) => choose(event, tab);
+    tab.onkeydown = (event) => {
       if (STEPS[event.key] && !event.altKey) choose(event, tabs.at(STEPS[event.key](index) % tabs.length));
-    });
+    };
   });
   select(list.querySelector("[data-selected]") ?? tabs[0]);
 }
 
+document.querySelectorAll("[data-tabs]").forEach(setUp);
 follow(location.hash);
+// A swap brings the server's markup back, which has no roles.
+document.addEventListener("htmx:after:swap", () => {
+  for (const list of document.querySelectorAll("[data-tabs]:not([role])")) {
+    setUp(list);
+    reveal(document.getElementById(location.hash.slice(1)));
+  }
+});
 addEventListener("hashchange", () => follow(location.hash));
 document.addEventListener("click", ({ target }) => {
   const link = target.closest("a[href^='#']:not([role=tab])");

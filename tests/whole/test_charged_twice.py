@@ -133,6 +133,7 @@ def assess(page: Page) -> None:
     expect(finding).to_contain_text("charged twice")
     expect(finding.locator("path.duplicated").first).to_have_attribute("d", re.compile("^M"))
     address = page.url
+    page.get_by_role("tab", name="Dependencies").click()
     page.locator("#matrix td a").first.click()
     page.get_by_role("link", name="Open assessment").click()
     page.wait_for_url(address)

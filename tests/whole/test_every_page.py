@@ -37,7 +37,7 @@ NO_PAGES = {
     "notifications:test", "notifications:delete",
     "status:replace_link", "status:delete", "searches:begin", "searches:stop",
     "assessments:stop", "assessments:resume", "assessments:restart", "assessments:again", "assessments:accept",
-    "assessments:reopen",
+    "assessments:reopen", "assessments:continue",
     "assessments:finding",  # needs a finding: test_finding_page.py measures it
     "setup",  # needs a recording: test_from_an_address.py opens it
     # parts of pages

@@ -30,7 +30,7 @@ raise SystemExit(main())' "$@"; }
 """
 # A run has a random name. On a busy machine, a journey is slower, and its calls may not be counted.
 # A reset may hit the request or the response, which gives another error.
-VARIES = re.compile(r"cli-\w+|“.*”|(?<=question)s|(?<=Failed).*|(Unaffected|Slower).*")
+VARIES = re.compile(r"cli-\w+|“.*”|(?<=Hard dependency).*|(Unaffected|Slower).*")
 
 
 @pytest.fixture

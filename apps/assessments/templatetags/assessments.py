@@ -9,16 +9,18 @@ from django.http import HttpRequest
 from django.utils.html import format_html, format_html_join
 from django.utils.safestring import SafeString
 
-from apps.assessments import _excerpts, _standing, services
+from apps.assessments import _excerpts, _page, _standing, services
 from apps.assessments.models import Assessment, Finding
 from apps.assessments.pages_matrix import fault_name
 from apps.targets.models import Target
-from engine.assessment import formats, kinds, result
+from engine import text
+from engine.assessment import _duration, formats, kinds, result
 from engine.assessment.plan_parts import NotTested
 
 register = template.Library()
 register.filter("fault_name", fault_name)
 register.simple_tag(_excerpts.listing)
+register.simple_tag(_page.remedies)
 MAX_LISTED = 5  # findings, on the overview and on the page of a service
 PILLS = {kinds.CRITICAL: "bad", kinds.HIGH: "bad", kinds.MEDIUM: "warn"}
 
@@ -81,7 +83,12 @@ def risk_line(report: result.Report) -> str:
 @register.filter
 def roughly(seconds: float) -> str:
     """A planned duration: 47 -> "50 s", 380 -> "6 min"."""
-    return f"{round(seconds / 10) * 10}\u00a0s" if seconds < 95 else f"{round(seconds / 60)}\u00a0min"
+    return _duration.rounded(seconds).replace(" ", "\u00a0")
+
+
+@register.filter
+def countdown(seconds: float) -> str:
+    return text.limit(seconds, "duration")
 
 
 @register.filter

@@ -1,6 +1,7 @@
 import math
 
-from engine.assessment.questions import NO_EFFECTS, SPEAKS_HTTP, Asking, Question, Scenario, Subject, Trait
+from engine.assessment.questions import SPEAKS_HTTP, Asking, Question, Scenario, Subject, Trait
+from engine.assessment.questions._effects import unchecked
 from engine.errors import Refused
 from engine.experiment.reader import shown
 from engine.target import WORKER, Target
@@ -28,7 +29,7 @@ class Deploy(Question):
         service = subject.service
         if service.kind == WORKER:
             if not subject.has_effects:
-                raise Refused(f"No journey checks whether {service.name} loses jobs.", NO_EFFECTS)
+                raise unchecked(f"{service.name} loses jobs")
         elif not _serves_users(subject) or subject.timing.rate == math.inf:
             return []
         slowed = _to_slow(subject)

@@ -3,15 +3,14 @@ import math
 from engine.assessment.questions import (
     LEAST,
     MIN_PASSES,
-    NO_EFFECTS,
     Asking,
     Question,
     Scenario,
     Subject,
     Trait,
 )
+from engine.assessment.questions._effects import unchecked
 from engine.assessment.questions.leader_killed import LeaderKilled
-from engine.errors import Refused
 from engine.experiment.until import Until
 
 MARGIN = 15  # seconds for the first blocked packet, and for the injection of the kill
@@ -29,7 +28,7 @@ class LeaderCutOff(Question):
     def scenarios(self, subject: Subject) -> list[Scenario]:
         kills = [kill._replace(during=True) for (kill,) in LeaderKilled().scenarios(subject)]
         if kills and not subject.has_effects:
-            raise Refused(f"No journey checks whether {subject.service.name} loses writes.", NO_EFFECTS)
+            raise unchecked(f"{subject.service.name} loses writes")
         # The kill waits for a time and not for passes, since a sound store answers no write meanwhile.
         alone = max(LEAST, math.ceil(MIN_PASSES / subject.timing.rate))
         cut = {"nodes": "leader", "between": "peers", "coordinator": "keep"}

@@ -1,5 +1,5 @@
-from engine.assessment.questions import NO_EFFECTS, Question, Scenario, Subject, Trait, lost_responses
-from engine.errors import Refused
+from engine.assessment.questions import Question, Scenario, Subject, Trait, lost_responses
+from engine.assessment.questions._effects import unchecked
 
 LONGEST_LOSS = 60.0  # seconds, for slow journeys
 
@@ -14,7 +14,7 @@ class LostResponse(Question):
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
         if not subject.has_effects:
-            raise Refused("No journey checks whether a request is processed twice.", NO_EFFECTS)
+            raise unchecked("a request is processed twice")
         share, passes = lost_responses(subject.service.kind)
         passes = int(min(passes, LONGEST_LOSS * subject.timing.rate))
         parameters = {**subject.calls, "share": share, "reset": True}

@@ -1,6 +1,6 @@
-from engine.assessment.questions import LEAST, NO_EFFECTS, Asking, Question, Scenario, Subject, Trait
+from engine.assessment.questions import LEAST, Asking, Question, Scenario, Subject, Trait
+from engine.assessment.questions._effects import unchecked
 from engine.assessment.questions._kills import kills
-from engine.errors import Refused
 from engine.experiment.templates.promises import CLUSTER, SINGLE, shape_of
 from engine.experiment.until import Until
 from engine.target import WORKER
@@ -18,7 +18,7 @@ class NodeKilled(Question):
         service, shape = subject.service, shape_of(subject.service)
         if service.kind == WORKER:
             if not subject.has_effects:
-                raise Refused(f"No journey checks whether {service.name} loses jobs.", NO_EFFECTS)
+                raise unchecked(f"{service.name} loses jobs")
             # A crash must hit a job in progress. Jobs pile up while the worker is down, so it is busy after each start.
             return [[Asking("kill", {"nodes": "one"}, 10, 10, pulse="2s on, 2s off")]]
         if shape == SINGLE:

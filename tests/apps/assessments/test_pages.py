@@ -113,7 +113,7 @@ def test_a_cell_has_its_result_in_words_with_figures_and_run() -> None:
     report = assessed.example_report()
     rows = {(row.caller, row.dependency): row for row in pages_matrix.rows(report)}
     browse, order = rows["api", "payments"].tiles
-    assert (browse.word, order.word) == ("Unaffected", "Failed")
+    assert (browse.word, order.word) == ("Unaffected", "Duplicate effect")
     assert order.figures[:3] == ["12 duplicated", "timeout 2.02\u00a0s", "2 calls"]
     assert order.run == report.cell("order", "api", "payments").run
     assert rows["api", "recommendations"].strength == "hard, marked optional"
@@ -165,6 +165,18 @@ def test_run_again_is_not_fixed_by_closing_another_finding(admin_client, finding
     check = perform(services.run_again(finding, "bob"), HARD)
     assert check.closed_findings.get().key == key
     assert "<h1>Found again: Hard dependency</h1>" in text(admin_client, check.get_absolute_url())
+
+
+def test_the_matrix_follows_a_verified_fix(admin_client, finding) -> None:
+    def cell() -> tuple[str, str, str]:
+        tile = admin_client.get(finding.assessment.get_absolute_url()).context["matrix"][0].tiles[0]
+        return tile.word, tile.pill, tile.fixed
+
+    assert cell() == ("Hard dependency", "bad", "")
+    check = perform(services.run_again(finding, "bob"))
+    assert cell() == ("Unaffected", "ok", "Hard dependency")
+    assert "1 of 1 fixed since" in text(admin_client, finding.assessment.get_absolute_url())
+    assert "Continue with" not in text(admin_client, check.get_absolute_url())
 
 
 def test_a_run_leads_back_to_its_assessment(admin_client, finding) -> None:

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from engine.assessment import Options, course, formats, questions, rules
+from engine.assessment import Options, Plan, _continuation, course, formats, questions, rules
 from engine.assessment.reporting import report
 from engine.errors import BadInput
 from tests.support.applications import planned
@@ -34,12 +34,10 @@ def test_a_mild_fault_clears_no_kind():
     assert "clear" not in states("api -> cache#slow", {}).values()
 
 
-def test_no_defects_stands_beside_the_number_of_tested_kinds():
+def test_the_headline_has_the_only_count_of_what_was_not_tested():
     found = report(*assessed({}))
-    tested = sum(each.state in ("found", "clear") for each in found.kinds)
-    assert found.headline.startswith(
-        f"No defects, 1 risk · {tested} of {len(rules.REGISTRY.names())} kinds tested"
-    )
+    assert found.headline == "No defects, 1 risk · 1 not tested"
+    assert "kinds tested" not in formats.text(found) + formats.markdown(found)
     assert "metastable" in formats.text(found).partition("  Not tested: ")[2].splitlines()[0]
     assert "metastable. Needs the search for the tipping point." in formats.markdown(found)
 
@@ -62,4 +60,31 @@ def test_a_quick_assessment_stops_at_its_limit_only_with_a_defect():
     assert [course.next_action(plan, tries).kind for tries in (sound, weak)] == [course.RUN, course.DONE]
     assert course.OUT_OF_TIME in [gap.reason for gap in report(plan, weak).not_tested]
     reasons = {each.kind: each.reason for each in report(plan, weak).kinds}
-    assert reasons["single-point"] == "Needs the full assessment, or a node that can be killed"
+    assert reasons["single-point"] == "Not covered by this quick assessment"
+    assert reasons["metastable"] == "Needs the search for the tipping point"
+
+
+def test_a_kind_that_was_not_selected_is_not_said_to_be_impossible():
+    reasons = {each.kind: each.reason for each in report(planned(Options(only=("hanging",))), []).kinds}
+    assert reasons["single-point"] == reasons["unclean-shutdown"] == "Not covered by the selected faults"
+
+
+@pytest.mark.parametrize("options", [Options(quick=True), Options(only=("hanging",))])
+def test_a_continued_plan_is_the_full_one(options):
+    full, continued = planned(), _continuation.extended(Plan.from_dict(planned(options).to_dict()))
+    assert set(continued.not_tested) == set(full.not_tested)
+    assert replace(continued, not_tested=full.not_tested) == full
+
+
+def test_a_quick_report_lists_each_fault_that_it_left_out_with_one_remedy():
+    full, quick = (report(planned(options), []) for options in (Options(), Options(quick=True)))
+    faults = [
+        sorted(
+            (gap.service, gap.dependency, gap.question) for gap in each.not_tested if gap.action == "continue"
+        )
+        for each in (full, quick)
+    ]
+    assert faults[0] == faults[1] != []
+    assert [
+        written(quick).count("Run the full assessment.") for written in (formats.text, formats.markdown)
+    ] == [1, 1]

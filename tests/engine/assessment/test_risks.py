@@ -19,7 +19,7 @@ def test_risks_fail_unless_only_defects_do(plan, status, failures):
     found = report(*assessed(BLIND, plan))
     assert (found.verdict.exit_status, found.headline) == (
         status,
-        f"No defects, 2 risks · {found.coverage} · 1 question not tested",
+        "No defects, 2 risks · 1 not tested",
     )
     assert [finding["class"] for finding in found.to_dict()["findings"]] == ["risk", "risk"]
     assert len(ElementTree.fromstring(formats.junit(found)).findall(".//failure")) == failures

@@ -1,0 +1,31 @@
+"""What was not tested, with a link to the page that has the remedy."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from django.urls import reverse
+
+from apps.targets.models import Target
+from engine.assessment import NotTested
+from engine.assessment._wording import Gaps, by_remedy
+from engine.assessment.plan_parts import DEPENDENCY, DRIVER, JOURNEY, SETTINGS
+
+TABS = {DRIVER: "general", SETTINGS: "connection", DEPENDENCY: "dependencies"}  # of a service's form
+
+
+class Button(NamedTuple):
+    label: str
+    url: str
+
+
+def remedies(rows: Sequence[NotTested], entry: Target) -> list[tuple[Gaps, list[Button]]]:
+    keys = dict(Target.objects.filter(name__in={gap.service for gap in rows}).values_list("name", "pk"))
+    return [(group, list(_buttons(group, entry, keys))) for group in by_remedy(rows)]
+
+
+def _buttons(group: Gaps, entry: Target, keys: Mapping[str, int]) -> Iterator[Button]:
+    if group.action == JOURNEY and entry.kind == "http":
+        yield Button("Add journey", f"{reverse('journeys:add')}?service={entry.pk}")
+    elif tab := TABS.get(group.action):
+        for name in dict.fromkeys(gap.service for gap in group.rows if gap.service in keys):
+            yield Button(f"Edit {name}", f"{reverse('targets:edit', args=[keys[name]])}#{tab}")

@@ -1,0 +1,52 @@
+"""What was measured for a cell of the matrix."""
+
+from collections.abc import Callable, Iterator
+
+from engine import text
+from engine.assessment.result import Cell
+from engine.judge.journey_result import FAILED
+
+
+def ranged(cell: Cell, name: str, shown: Callable[[float], str] = text.seconds) -> str:
+    """`2.01 s`, or `1.00 s to 2.01 s` where runs disagree. Empty if it was not measured."""
+    return "" if cell[name] is None else " to ".join(map(shown, cell.ranges.get(name, [cell[name]])))
+
+
+def of_data(cell: Cell) -> Iterator[str]:
+    """A finding quotes one fault, so each fault has its own figure."""
+    for name in ("lost", "duplicated", "partial", "wrong"):
+        counts = [(a[name], f" ({a.question.replace('-', ' ')})") for a in cell.answers if a[name]]
+        for number, fault in counts if len(counts) > 1 else [(cell[name], "")]:
+            if number:
+                yield (
+                    text.count(number, "wrong answer") if name == "wrong" else f"{number:,} {name}"
+                ) + fault
+
+
+def of_calls(cell: Cell) -> Iterator[str]:
+    if cell.timeout is not None:
+        yield f"{'read ' * cell.is_read_timeout}timeout {ranged(cell, 'timeout')}"
+    elif cell.waited is not None and cell.restarted:
+        yield f"waited {text.seconds(cell.waited)}, until {cell.service} was restarted"
+    elif cell.waited is not None:
+        yield f"waited > {text.seconds(cell.waited)}"
+    if cell.connect_timeout is not None:
+        yield f"connect timeout {ranged(cell, 'connect_timeout')}"
+    if cell.calls:
+        count = ranged(cell, "calls", "{:,g}".format)
+        yield f"{count} {'call' if count == '1' else 'calls'}"
+
+
+def of_recovery(cell: Cell) -> Iterator[str]:
+    """The recovery time counts from the injection, as in a run's report. Reports of 0.2.0 and earlier lack it."""
+    if cell.failover:
+        yield f"failover in {text.seconds(cell.failover)}"
+    if not cell.recovered:
+        yield "not recovered"
+    elif cell.impact == FAILED and cell.recovery is not None:
+        if cell.recovery_time and cell.recovery_time != cell.failover:
+            yield f"recovery time {text.seconds(cell.recovery_time)}"
+        if cell.recovery:
+            yield f"errors until {text.seconds(cell.recovery)} after the fault"
+        elif not cell.failover:
+            yield "no errors after the fault"

@@ -1,0 +1,51 @@
+"""What was not tested, with each remedy once."""
+
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from engine.assessment.plan_parts import CONTINUE, NotTested
+
+
+class Gaps(NamedTuple):
+    """Those with one remedy."""
+
+    rows: list[NotTested]
+
+    @property
+    def action(self) -> str:
+        return self.rows[0].action
+
+    @property
+    def remedy(self) -> str:
+        return " ".join(dict.fromkeys(gap.remedy for gap in self.rows if gap.remedy))
+
+    @property
+    def reasons(self) -> dict[str, dict[str, list[str]]]:
+        """The faults by reason and place. A place has none where the reason is about all of them."""
+        reasons: dict[str, dict[str, list[str]]] = {}
+        for gap in self.rows:
+            places = reasons.setdefault(f"{gap.reason.rstrip('.')}.", {})
+            places.setdefault(place(gap.service, gap.dependency), []).extend(filter(None, [gap.question]))
+        return reasons
+
+
+def place(service: str, dependency: str) -> str:
+    return service if dependency in ("", service) else f"{service} → {dependency}"
+
+
+def by_remedy(rows: Iterable[NotTested]) -> list[Gaps]:
+    """Those that are easiest to resolve come first."""
+    groups: dict[str, Gaps] = {}
+    for gap in sorted(rows, key=lambda gap: (gap.action != CONTINUE, not gap.action, not gap.remedy)):
+        groups.setdefault(gap.action or gap.remedy, Gaps([])).rows.append(gap)
+    return list(groups.values())
+
+
+def gap_lines(rows: Iterable[NotTested]) -> Iterator[str]:
+    """For a terminal."""
+    for group in by_remedy(rows):
+        for reason, places in group.reasons.items():
+            yield f"  {reason}"
+            yield from (f"    {name}: {', '.join(own)}".removesuffix(": ") for name, own in places.items())
+        if group.remedy:
+            yield f"    Remedy: {group.remedy}"

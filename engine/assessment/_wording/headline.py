@@ -1,0 +1,18 @@
+from engine import text
+from engine.assessment.result import Report
+
+
+def summary(report: Report) -> str:
+    """`7 defects (4 critical), 2 risks`. Findings that a baseline has are counted apart."""
+    defects, risks = ([f for f in own if f.new is not False] for own in (report.defects, report.risks))
+    known = len(report.findings) - len(defects) - len(risks)
+    new = "new " if known or any(finding.new for finding in report.findings) else ""
+    nothing = f"no {new}{'defects' if risks else 'findings'}"
+    if defects:
+        headline, worst = text.count(len(defects), f"{new}defect"), defects[0].severity
+        if (most := sum(finding.severity == worst for finding in defects)) < len(defects):
+            headline += f" ({most:,} {worst})"
+    else:
+        headline = text.capitalize(nothing) if report.complete else f"Incomplete, with {nothing} so far"
+    headline += f", {text.count(len(risks), f'{new}risk')}" if risks else ""
+    return f"{headline} · {known:,} known" if known else headline
