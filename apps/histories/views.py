@@ -7,8 +7,8 @@ from django.http import HttpRequest, HttpResponse, JsonResponse, StreamingHttpRe
 from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
-from apps import paging, uploads
-from apps.histories import services, story_page
+from apps import uploads
+from apps.histories import _checks, services, story_page
 from apps.histories.models import History
 from engine.checkers import REGISTRY as CHECKERS
 from engine.errors import BadInput, EngineError
@@ -66,8 +66,8 @@ class UploadForm(JudgeForm):
 
 @require_GET
 def index(request: HttpRequest) -> HttpResponse:
-    listing = paging.listing(LISTED.all(), request.GET, "name", "note", "headline", "uploaded_by")
-    return render(request, "histories/list.html", {"histories": listing.rows, "listing": listing})
+    listing, rows = _checks.with_histories(request.GET)
+    return render(request, "histories/list.html", {"rows": rows, "listing": listing})
 
 
 @require_http_methods(["GET", "HEAD", "POST"])

@@ -1,11 +1,12 @@
 from collections.abc import Iterator
+from datetime import datetime
 from typing import Any
 
 from django.http import HttpRequest
 from django.shortcuts import get_object_or_404
-from ninja import Query, Router, Schema, Status
+from ninja import Field, Query, Router, Schema, Status
 
-from apps.histories import services
+from apps.histories import _checks, services
 from apps.histories.models import History
 from chaosboard.api.answers import Listed, Page, body, request_schema
 from chaosboard.api.lists import page_or_all
@@ -77,6 +78,26 @@ class Histories(Listed):
 
 class HistoryDetail(HistorySummary):
     result: Json | None
+
+
+class ConsistencyCheck(Schema):
+    run: int = Field(alias="run.pk")
+    service: str = Field(alias="run.target.name")
+    workload: str
+    verdict: str = Field(description="about the data alone; empty while the run is active")
+    headline: str
+    created_at: datetime = Field(alias="run.created_at")
+
+
+class ConsistencyChecks(Listed):
+    checks: list[ConsistencyCheck]
+
+
+@router.get("/checks", response=ConsistencyChecks, summary="Consistency checks of runs, newest first")
+def checks(request: HttpRequest, asked: Query[Page]) -> Any:
+    return page_or_all(
+        request, ConsistencyChecks, _checks.runs(), asked, *_checks.SEARCHED, prepare=_checks.of_runs
+    )
 
 
 @router.get("", response=Histories, summary="Histories, newest first")

@@ -1,0 +1,77 @@
+"""The consistency checks of runs, to list beside uploaded histories."""
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from django.core.paginator import Paginator
+from django.db.models import QuerySet, Value
+from django.http import QueryDict
+
+from apps import paging
+from apps.histories.models import History
+from apps.runs.models import Run
+from engine.inspection import catalogue
+from engine.json_object import Json
+from engine.text import capitalize
+from engine.verdict import Verdict
+
+SEARCHED = ("target__name", "version__experiment__name", "requested_by")
+WORST_FIRST = (Verdict.VIOLATED, Verdict.UNKNOWN, Verdict.HELD)
+
+
+class Check(NamedTuple):
+    """The verdict is about the data alone, and empty while the run is active."""
+
+    run: Run
+    workload: str
+    verdict: str
+    headline: str
+
+    @property
+    def title(self) -> str:
+        return catalogue.title("workloads", self.workload)
+
+
+def runs() -> QuerySet[Run]:
+    rows: QuerySet[Run] = Run.objects.filter(version__document__has_key="workload", archived=False)
+    return rows.select_related("target", "version__experiment").defer("result", "target_document")
+
+
+def of_runs(rows: Iterable[Run]) -> list[Check]:
+    """Reads only the checks of each result. They are about the run's own service, so they name no other team's."""
+    by_key = {run.pk: run for run in rows}
+    stored = dict(Run.objects.filter(pk__in=by_key).values_list("pk", "result__checks"))
+    return [_check(run, stored.get(pk) or []) for pk, run in by_key.items()]
+
+
+def _check(run: Run, stored: list[Json]) -> Check:
+    workload = next(iter(run.version.document["workload"]))
+    if not run.done:
+        return Check(run, workload, "", "")
+    if not stored:
+        return Check(run, workload, Verdict.UNKNOWN, "The run ended before its data was checked")
+    if counted := [check for check in stored if check.get("counted", True)]:
+        worst = min(counted, key=lambda check: WORST_FIRST.index(check["verdict"]))
+        return Check(run, workload, worst["verdict"], capitalize(worst["headline"]))
+    first = stored[0]
+    allowed = first["verdict"] == Verdict.VIOLATED
+    headline = capitalize(first["headline"]) + " (allowed by the experiment)" * allowed
+    return Check(run, workload, Verdict.HELD if allowed else first["verdict"], headline)
+
+
+def with_histories(query: QueryDict) -> tuple[paging.Listing, list[Check | History]]:
+    """Returns one page of both, the newest first."""
+    q, histories = paging.search_text(query.get("q", "")), History.objects.defer("result")
+    of_checks, of_uploads = (
+        paging.matching(rows, q, *columns)
+        .order_by()
+        .annotate(is_run=Value(rows.model is Run))
+        .values_list("created_at", "id", "is_run")
+        for rows, columns in ((runs(), SEARCHED), (histories, ("name", "note", "headline", "uploaded_by")))
+    )
+    both = of_checks.union(of_uploads, all=True).order_by("-created_at", "-id")
+    page = Paginator(both, paging.PAGE_SIZE).get_page(query.get("page"))
+    checks = {c.run.pk: c for c in of_runs(runs().filter(pk__in=[pk for _, pk, is_run in page if is_run]))}
+    uploads = histories.in_bulk([pk for _, pk, is_run in page if not is_run])
+    found = ((checks if is_run else uploads).get(pk) for _, pk, is_run in page)
+    return paging.Listing(page, q, {}), [row for row in found if row]

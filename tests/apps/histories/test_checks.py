@@ -1,0 +1,66 @@
+"""The consistency checks of runs, beside uploaded histories."""
+
+from django.db import connection
+from django.test.utils import CaptureQueriesContext
+
+from apps.accounts import teams
+from apps.accounts.models import Team
+from apps.accounts.roles import Role
+from apps.histories.models import History
+from apps.runs.models import Run
+from apps.targets.models import Target
+from tests.apps.assessments.conftest import client_of
+from tests.support import factories
+
+LOST = {"name": "set", "verdict": "violated", "headline": "1,169 of 1,200 acknowledged writes lost"}
+KEPT = {"name": "set", "verdict": "held", "headline": "no write lost"}
+
+
+def checked(name: str, *checks: dict) -> Run:
+    experiment = factories.experiment(factories.target(name), name=name, workload={"set": {}})
+    return factories.run(experiment, state="done", verdict="violated", result={"checks": list(checks)})
+
+
+def upload() -> History:
+    return History.objects.create(name="jepsen", filename="history.edn", size=1)
+
+
+def test_a_run_has_the_verdict_on_its_data_and_a_link_to_it(admin_client) -> None:
+    factories.run(state="done")
+    assert '/experiments/start/?action=data">Check a service' in admin_client.get("/consistency/").text
+    lost = checked("cache", KEPT, LOST)
+    checked("slow", KEPT, LOST | {"counted": False})
+    checked("aborted")
+    shown = admin_client.get("/consistency/?q=cache").text
+    assert all(words in shown for words in (LOST["headline"], "Lost writes", f"/runs/{lost.pk}/report/#data"))
+    listed = admin_client.get("/api/v1/histories/checks").json()["checks"]
+    assert [(row["service"], row["verdict"]) for row in listed] == [
+        ("aborted", "unknown"), ("slow", "held"), ("cache", "violated"),
+    ]  # fmt: skip
+
+
+def test_runs_and_uploads_share_their_pages_in_a_constant_number_of_queries(admin_client) -> None:
+    def queries() -> int:
+        with CaptureQueriesContext(connection) as captured:
+            admin_client.get("/consistency/")
+        return len(captured)
+
+    oldest, second = checked("cache", LOST), upload()
+    few = queries()
+    for i in range(25):
+        checked(f"cache {i}", LOST)
+        upload()
+    assert queries() <= few
+    history, check = admin_client.get("/consistency/?page=2").context["rows"]
+    assert (history, check.run) == (second, oldest)
+
+
+def test_a_team_sees_only_its_own_checks(db) -> None:
+    for name in ("blue", "red"):
+        checked(name, LOST)
+        Target.objects.filter(name=name).update(team=Team.objects.create(name=name))
+    History.objects.filter(pk=upload().pk).update(team=Team.objects.get(name="red"))
+    teams.set_role(user := factories.user("bert", None), Role.VIEWER, Team.objects.get(name="blue"))
+    page = client_of(user).get("/consistency/").context
+    assert ([row.run.target.name for row in page["rows"]], page["listing"].total) == (["blue"], 1)
+    assert client_of(user).get("/api/v1/histories/checks").json()["total"] == 1
