@@ -31,7 +31,8 @@ _served: dict[str, "ExitWatch"] = {}  # the watches of runs on other hosts, by i
 class ExitWatch:
     """Both sources may report the same exit, each once. It has the same `life` then."""
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: Node, *, is_light: bool = False) -> None:
+        """A light watch follows only the main process that a poll finds: no workers, and no short-lived successors."""
         stores = [
             program
             for name, kind in kinds.built_in()
@@ -39,8 +40,8 @@ class ExitWatch:
             for program in kind.programs
         ]
         self.lineage = Lineage(
-            has_workers=node.kind in APPLICATIONS,
-            seeks_successors=node.control != "docker",  # its engine remembers every life
+            has_workers=not is_light and node.kind in APPLICATIONS,
+            seeks_successors=not is_light and node.control != "docker",  # its engine remembers every life
             stores=stores,
         )
         self._id = secrets.token_hex(8)

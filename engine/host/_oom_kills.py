@@ -67,6 +67,10 @@ class OomKills:
         return None
 
 
+def on_host() -> int | None:
+    return _count(HOST)
+
+
 def _is_ending(pid: int) -> bool:
     with suppress(OSError, IndexError):
         return bool(int(Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[6]) & PF_EXITING)

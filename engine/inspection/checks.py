@@ -68,6 +68,7 @@ class NodeCheck(TypedDict):
     answer: str
     leads: bool | None  # None where no node tells who leads
     took: float | None  # seconds until a good answer; None without one
+    timed_out: NotRequired[bool]
 
 
 class Check(TypedDict):

@@ -153,6 +153,7 @@ class _Service:
             "answer": diagnosis(error).summary if took is None else "",
             "leads": None,
             "took": took,
+            "timed_out": status in (Status.TIMEOUT, Status.OVERLOAD),
         }
         if None not in nodes:
             del self._open[scheduled]

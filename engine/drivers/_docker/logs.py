@@ -34,7 +34,7 @@ def follow(api: Any, attrs: containers.Attrs, url: str, stream: LogStream) -> No
     if stream.cursor is None:
         read(tail=1)
     since = int(datetime.fromisoformat(stream.cursor).timestamp()) if stream.cursor else 0
-    read(follow=1, tail=CATCH_UP, since=since)
+    read(follow=1, tail=stream.history or CATCH_UP, since=since)
 
 
 def _messages(source: str, body: Iterable[bytes]) -> Iterator[tuple[str, bytes]]:

@@ -24,7 +24,12 @@ def follow(api: Api, pod: Object, container: str, stream: LogStream) -> None:
     stream.environment = _environment(api, namespace, spec)
 
     def read(**query: object) -> None:
-        query = {"container": container, "timestamps": "true", "tailLines": CATCH_UP, **query}
+        query = {
+            "container": container,
+            "timestamps": "true",
+            "tailLines": stream.history or CATCH_UP,
+            **query,
+        }
         if stream.cursor:
             query["sinceTime"] = stream.cursor
         try:

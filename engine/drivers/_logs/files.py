@@ -40,6 +40,7 @@ class LogFiles:
         self._named: set[str] = set()
         self._began = time.time_ns()
         self._is_started = False
+        self._history = 0  # bytes
         claims.files.append(self)
 
     def add_output(self, path: str, link: str, family: Sequence[int]) -> None:
@@ -74,6 +75,13 @@ class LogFiles:
             return False
         return key in self._tails
 
+    def rewind(self, size: int) -> None:
+        """Makes the next read return the last `size` bytes of each file, also of one that its peers write to."""
+        self._is_started, self._history = True, size
+
+    def release(self) -> None:
+        self._claims.files.remove(self)
+
     def read(self) -> Iterator[Chunk]:
         """The first call reads nothing, because other nodes have not claimed their files yet."""
         if not self._is_started:
@@ -92,7 +100,9 @@ class LogFiles:
             if other := self._other_writer(tail, sharing):
                 self.problem = f"{other} also writes to {tail.path}. Give each service its own log file."
                 continue
-            if max(sharing, key=lambda files: tail.path in files._strangers) is self:
+            if self._history:
+                yield from tail.read_end(self._history)
+            elif max(sharing, key=lambda files: tail.path in files._strangers) is self:
                 yield from tail.read()
             if tail.is_binary:
                 self.problem = f"{tail.path} is not text. Name the log files under `logs`."

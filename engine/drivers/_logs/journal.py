@@ -14,11 +14,11 @@ TIMEOUT = 10.0  # seconds for journalctl to open the journal
 def follow(user: bool, unit: str, stream: LogStream) -> None:
     """journalctl ends by itself when its reader dies."""
     command = ["journalctl", "--no-pager", "--all", f"--{'user-' * user}unit={unit}"]
-    since = f"--since=@{time.time():.6f}"
+    start = [f"--lines={stream.history}"] if stream.history else ["--no-tail", f"--since=@{time.time():.6f}"]
     _require_access(command, user)
     with (
         subprocess.Popen(
-            [*command, "--output=cat", "--quiet", "--follow", "--no-tail", since],
+            [*command, "--output=cat", "--quiet", "--follow", *start],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,

@@ -55,8 +55,10 @@ class NodeLogs:
         self._search_at = 0.0
         self._environment: Mapping[str, str] = {}
         driver = control(node)
-        self._stream: LogStream | None = LogStream(self._follow) if isinstance(driver, Logs) else None
-        self._has_processes = isinstance(driver, Host) or not self._stream
+        self._stream: LogStream | None = None
+        if isinstance(driver, Logs):
+            self._open(self._follow)
+        self._has_processes = isinstance(driver, Host) or not isinstance(driver, Logs)
 
     @property
     def is_read(self) -> bool:
@@ -89,6 +91,9 @@ class NodeLogs:
         self._files.close()
         if self._stream:
             self._stream.close()
+
+    def _open(self, follow: Callable[[LogStream], None]) -> None:
+        self._stream = LogStream(follow)
 
     def _follow(self, stream: LogStream) -> None:
         if isinstance(driver := control(self.node), Logs):
@@ -170,7 +175,8 @@ class NodeLogs:
         )
         if output.startswith("socket:") and not self._stream:
             user, unit = _systemctl.unit_of(pid)
-            self._stream = LogStream(partial(journal.follow, user, unit)) if unit else None
+            if unit:
+                self._open(partial(journal.follow, user, unit))
 
 
 def main_pid(node: Node) -> int:

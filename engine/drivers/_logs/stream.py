@@ -31,10 +31,11 @@ class Logs(Protocol):
 class LogStream:
     """Calls `follow` again and again until `close`, and keeps what it writes until `read`."""
 
-    def __init__(self, follow: Callable[["LogStream"], None]) -> None:
+    def __init__(self, follow: Callable[["LogStream"], None], history: int = 0) -> None:
+        self.history = history  # earlier lines to begin with
         self.root = ""  # the node's working directory
         self.environment: Mapping[str, str] = {}
-        self.cursor: str | None = None  # RFC 3339 time of the last line; "" for an empty log
+        self.cursor: str | None = "" if history else None  # RFC 3339 time of the last line, or ""
         self.life = ""  # the container that was followed last
         self.has_connected = False
         self.problem = ""

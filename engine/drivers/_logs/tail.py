@@ -78,6 +78,13 @@ class Tail:
                 self._is_within_line = not ended
             yield Chunk(self.path, text, at, 0 if start else skipped)
 
+    def read_end(self, size: int) -> Iterator[Chunk]:
+        """The whole lines within the last `size` bytes."""
+        with suppress(OSError), open(self._find(), "rb") as file:
+            self._offset = max(0, file.seek(0, os.SEEK_END) - size) // 4 * 4  # whole characters of UTF-32
+            self._last, self._decoder, self._is_within_line = b"", None, self._offset > 0
+        return self.read()
+
     def _open(self, path: str) -> int:
         file = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY)
         if ((status := os.fstat(file)).st_dev, status.st_ino) != self.key:
