@@ -11,8 +11,10 @@ from django.db import transaction
 from django.utils import timezone
 
 from apps import rows
-from apps.monitors.models import Bucket, Incident, IncidentEvent, Status, Watch
+from apps.monitors import _dependents
+from apps.monitors.models import ENTRY, JOURNEYS, Bucket, Incident, IncidentEvent, State, Status, Watch
 from apps.notifications import alerts
+from apps.notifications.events import About
 from apps.notifications.models import Severity
 from apps.notifications.services import forget_target, has_routes, has_told, notify
 from apps.targets import results
@@ -28,11 +30,14 @@ CHANGING = ("status", "hurt", "began_at", "seen_at", "ended_at")  # fields of a 
 changing = attrgetter(*CHANGING)
 WORST = (Status.DOWN, Status.FAILING, Status.PART)  # first
 Kind = IncidentEvent.Kind
+SLOW = 0.5  # seconds for a good answer
+MAX_CHANGES = 200  # in `Incident.checks`; beyond that, the middle ones go
+Change = tuple[float, dict[str, State]]
 
 
 @dataclass(frozen=True)
 class ServiceCheck:
-    """A check of a service, by its key. `run`: the run that has an active fault there, or recovers from one."""
+    """A check of a service, by its key. `run`: the run that can affect it now, and explains all its failures."""
 
     target: int
     at: datetime
@@ -43,6 +48,19 @@ class ServiceCheck:
     planned: bool = True  # False for one in between, which decides sooner whether there is an incident
     journeys: Sequence[str] = ()  # those that fail, each with its error
     entry: NodeCheck | None = None
+    journeys_time_out: bool = False
+    excused: frozenset[str] = frozenset()  # beside a real failure, the parts that fail because of a run
+    is_unrelated: bool = False  # a run can affect the service, but not in this way
+    changes: Sequence[Change] = ()  # the service's latest ones, up to this check
+
+    @cached_property
+    def states(self) -> dict[str, State]:
+        states = {node["name"]: _state(node) for node in self.nodes}
+        if self.entry:
+            states[ENTRY] = _state(self.entry)
+        if self.journeys:
+            states[JOURNEYS] = State.TIMEOUT if self.journeys_time_out else State.ERRORS
+        return states
 
     @property
     def answers(self) -> Check:
@@ -52,16 +70,19 @@ class ServiceCheck:
     @property
     def errors_of_clients(self) -> list[str]:
         """What fails for clients, however well the nodes are: the entry address, and journeys."""
-        error = results.error_of(self.entry)
-        return [f"Entry address: {error}", *self.journeys] if error else list(self.journeys)
+        error = "" if ENTRY in self.excused else results.error_of(self.entry)
+        journeys = [] if JOURNEYS in self.excused else list(self.journeys)
+        return [f"{ENTRY}: {error}", *journeys] if error else journeys
 
     @property
     def failing(self) -> list[NodeCheck]:
-        return [node for node in self.nodes if node["health"] != Health.UP]
+        return [
+            node for node in self.nodes if node["health"] != Health.UP and node["name"] not in self.excused
+        ]
 
     @cached_property
     def status(self) -> Status:
-        seen = {node["health"] for node in self.nodes}
+        seen = {Health.UP if node["name"] in self.excused else node["health"] for node in self.nodes}
         if Health.UP in seen and not self.errors_of_clients:
             return Status.UP if len(seen) == 1 else Status.PART
         return Status.FAILING if seen & {Health.UP, Health.FAILING} else Status.DOWN
@@ -70,6 +91,14 @@ class ServiceCheck:
     def bins(self) -> list[str]:
         """Those of `Bucket.latencies` that count the response times of the nodes."""
         return [str(Bucket.bin_of(took)) for node in self.nodes if (took := node.get("took")) is not None]
+
+
+def _state(node: NodeCheck) -> State:
+    if node["health"] == Health.UP:
+        return State.SLOW if (node.get("took") or 0) > SLOW else State.UP
+    if node["health"] == Health.FAILING:
+        return State.ERRORS
+    return State.TIMEOUT if node.get("timed_out") else State.DOWN
 
 
 class Thresholds(NamedTuple):
@@ -108,24 +137,43 @@ class _Changes:
         self.incidents = list(ongoing)
         self._events: list[IncidentEvent] = []
         self._messages: list[tuple[Incident, int, str, str, bool]] = []  # with severity, title and text
+        self._redrawn: dict[int, Incident] = {}
         self.deleted = False  # whether the page of the incident is about to go
 
     def log(self, incident: Incident, at: datetime, kind: str, text: str = "") -> None:
         self._events.append(IncidentEvent(incident=incident, at=at, kind=kind, text=text))
 
+    def add_checks(self, incident: Incident, check: ServiceCheck) -> None:
+        known, nodes = incident.checks or [], incident.nodes or []
+        later = [change for change in check.changes if not known or change[0] > known[-1][0]]
+        failing = check.failing if incident.hurt == (check.run is not None) else []
+        further = [node["name"] for node in failing if node["name"] not in nodes]
+        if later or further:
+            incident.checks, incident.nodes = [*known, *later], [*nodes, *further]
+            del incident.checks[MAX_CHANGES // 2 : -MAX_CHANGES // 2]
+            if incident.pk:
+                self._redrawn[incident.pk] = incident
+
     def tell(self, incident: Incident, name: str, what: str) -> None:
         """While an experiment has an active fault there, an incident is no more than an information."""
         severe = Severity.CRITICAL if incident.status == Status.DOWN else Severity.WARNING
         cause = f"Run {incident.run_id}" if incident.run_id else "Not caused by an experiment"
-        severity = Severity.INFO if incident.hurt else severe
+        severity, title = severe, f"{name} is {what}"
+        if incident.hurt:
+            severity = Severity.INFO
+            title = f"Run {incident.run_id} {'no longer ' if incident.ended_at else ''}affects {name}"
         self._messages.append(
-            (incident, severity, f"{name} is {what}", f"{incident.answer}\n{cause}", bool(incident.ended_at))
+            (incident, severity, title, f"{incident.answer}\n{cause}", bool(incident.ended_at))
         )
 
     def save(self) -> None:
         """Those that ended before the new ones, since a service has one open incident at most."""
         rows.update(Incident, CHANGING, [(*changing(i), i.pk) for i in self.incidents if i.pk])
-        Incident.objects.bulk_create([i for i in self.incidents if not i.pk])
+        rows.update(
+            Incident, ("nodes", "checks"), [(i.nodes, i.checks, i.pk) for i in self._redrawn.values()]
+        )
+        _dependents.begin(new := [i for i in self.incidents if not i.pk])
+        Incident.objects.bulk_create(new)
         IncidentEvent.objects.bulk_create(self._events)
         ends = [incident.pk for incident, *_, ended in self._messages if ended]
         if self._messages and (has_routes() or has_told(ends)):
@@ -138,6 +186,7 @@ class _Changes:
                     path="" if self.deleted else incident.get_absolute_url(),
                     incident=incident.pk,
                     resolved=ended,
+                    about=About(run=incident.run_id),
                 )
 
 
@@ -150,12 +199,15 @@ def update(checks: Sequence[ServiceCheck], targets: Mapping[int, Thresholds]) ->
     changes = _Changes(ongoing.values())
     for check in checks:
         if watch := watches.get(check.target):
+            if check.target in ongoing and watch.status == Status.UP != check.status:
+                watch.settle()  # good checks don't count toward another cause
             watch.looked_at, watch.status = check.at, check.status
         else:
             watch = watches[check.target] = _Watch(check.at, check.status)
         incident = ongoing.get(check.target)
         if incident:
             _put_clock_back(incident, check.at)
+            changes.add_checks(incident, check)
         if check.maintenance or targets[check.target].paused:
             watch.settle()
         elif incident := _decide(targets[check.target], watch, incident, check, changes):
@@ -163,13 +215,15 @@ def update(checks: Sequence[ServiceCheck], targets: Mapping[int, Thresholds]) ->
         else:
             ongoing.pop(check.target, None)
     changes.save()
+    _dependents.count((c.target, c.at) for c in checks if c.status in (Status.DOWN, Status.FAILING))
     rows.upsert(Watch, ("target",), WATCHED, [(key, *watched(watch)) for key, watch in watches.items()])
     return {key for key, watch in watches.items() if watch.against}
 
 
 def _locked(targets: Iterable[int]) -> list[Incident]:
     """The open incidents of these services. A check must not write one back that a person has just ended."""
-    return list(Incident.objects.filter(target__in=targets, ended_at=None).select_for_update().order_by("pk"))
+    ongoing = Incident.objects.filter(target__in=targets, ended_at=None).defer("logs", "exits", "noticed")
+    return list(ongoing.select_for_update().order_by("pk"))
 
 
 def end_paused() -> None:
@@ -204,7 +258,7 @@ def _decide(
 ) -> Incident | None:
     """The incident after this check, if there is one."""
     bad = len(check.failing) >= min(limits.nodes, len(check.nodes)) or bool(check.errors_of_clients)
-    if bad == (incident is not None):
+    if (bad and incident.hurt == (check.run is not None)) if incident else not bad:
         watch.settle()
         return _continued(incident, check, limits.name, changes) if incident else None
     if not watch.against or watch.against_since is None or watch.against_since > check.at:
@@ -213,14 +267,19 @@ def _decide(
     watch.against_run = watch.against_run or check.run
     if watch.against < limits.checks:
         return incident
-    since, run = watch.against_since, watch.against_run
+    since, run = watch.against_since, None if check.is_unrelated else check.run or watch.against_run
     watch.settle()
+    if incident and bad and incident.hurt and not check.is_unrelated:
+        incident.hurt = False
+        still = f"still {shown(check.status).lower()} after an experiment"
+        changes.log(incident, check.at, Kind.CHANGED, still.capitalize())
+        changes.tell(incident, limits.name, still)
+        return _continued(incident, check, limits.name, changes)
     if incident:
         incident.ended_at = since
-        changes.log(incident, since, Kind.CLOSED)
+        changes.log(incident, since, Kind.CLOSED, "An incident with another cause follows" if bad else "")
         changes.tell(incident, limits.name, f"up again after {seconds(incident.lasted)}")
-        return None
-    return _opened(check, since, run, limits.name, changes)
+    return _opened(check, since, run, limits.name, changes) if bad else None
 
 
 def _opened(check: ServiceCheck, since: datetime, run: int | None, name: str, changes: _Changes) -> Incident:
@@ -236,6 +295,7 @@ def _opened(check: ServiceCheck, since: datetime, run: int | None, name: str, ch
         seen_at=check.at,
     )
     changes.incidents.append(incident)
+    changes.add_checks(incident, check)
     changes.log(incident, since, Kind.OPENED, f"{shown(check.status)}: {incident.answer}")
     changes.tell(incident, name, shown(check.status).lower())
     return incident
@@ -243,9 +303,6 @@ def _opened(check: ServiceCheck, since: datetime, run: int | None, name: str, ch
 
 def _continued(incident: Incident, check: ServiceCheck, name: str, changes: _Changes) -> Incident:
     incident.seen_at = check.at
-    if incident.hurt and check.run is None:  # what outlasts the experiment is one like any other
-        incident.hurt = False
-        changes.tell(incident, name, f"still {shown(check.status).lower()} after an experiment")
     worst = min(Status(incident.status), check.status, key=WORST.index)
     if worst != incident.status:
         incident.status = worst

@@ -14,8 +14,10 @@ from apps.journeys.models import Journey
 from apps.targets.models import Target
 from engine.errors import EngineError
 from engine.journeys import Journey as Definition
+from engine.journeys._obtained import KEPT
 from engine.journeys.marks import Marks
 from engine.journeys.player import Player
+from engine.samples import Status
 from engine.target import Target as EngineTarget
 
 RETRY = 5.0  # seconds until the next pass, while too few have failed for an incident
@@ -35,6 +37,14 @@ class Monitored:
     failures: int = field(compare=False)
 
 
+@dataclass
+class _Details:
+    """What incidents need of the passes, beside their errors."""
+
+    secrets: deque[str] = field(default_factory=lambda: deque(maxlen=KEPT))  # tokens and cookies
+    timed_out: dict[int, bool] = field(default_factory=dict)  # by the key of a journey
+
+
 class Results:
     """The database side. `take` is called by the event loop, all else by one thread."""
 
@@ -43,6 +53,9 @@ class Results:
         self.failing: dict[
             int, tuple[str, ...]
         ] = {}  # by the key of a service: its journeys with their errors
+        self.details = _Details()
+        self.failed_at: dict[int, datetime] = {}  # by the key of a service, as is the next
+        self.timed_out: dict[int, bool] = {}
         self._rows: dict[int, Journey] = {}
         self._taken: deque[tuple[int, datetime, str]] = deque()
 
@@ -76,22 +89,26 @@ class Results:
             key, at, error = self._taken.popleft()
             if row := self._rows.get(key):
                 row.failures, row.error = (row.failures + 1 if error else 0), error[:300]
+                row.checked_at = at
                 Journey.objects.filter(pk=key).update(checked_at=at, failures=row.failures, error=row.error)
                 self._find_failing()
 
     def _find_failing(self) -> None:
-        self.failing = {}
+        self.failing, self.failed_at, self.timed_out = {}, {}, {}
         for key, monitored in self.monitored.items():
             if (row := self._rows[key]).failures >= monitored.needed:
                 earlier = self.failing.get(row.target_id, ())
                 self.failing[row.target_id] = (*earlier, f"Journey {row.name}: {row.error}")
+                self.timed_out[row.target_id] = self.details.timed_out.get(key, False)
+                if at := row.checked_at:
+                    self.failed_at[row.target_id] = max(at, self.failed_at.get(row.target_id, at))
 
 
 class Passes:
     """Performs them inside a running loop. `report` takes the key of a journey and its error, "" after a good pass."""
 
-    def __init__(self, report: Callable[[int, str], None]) -> None:
-        self._report = report
+    def __init__(self, report: Callable[[int, str], None], details: _Details | None = None) -> None:
+        self._report, self._details = report, details or _Details()
         self._running: dict[int, tuple[Monitored, asyncio.Task[None]]] = {}
 
     def watch(self, journeys: Mapping[int, Monitored]) -> None:
@@ -111,17 +128,21 @@ class Passes:
         while True:
             interval = min(RETRY, journey.every) if 0 < failures < journey.needed else journey.every
             await asyncio.sleep(min(max(interval - waited, 0.0), interval))  # the schedule itself
-            error = await _error_of_a_pass(journey)
+            error = await _error_of_a_pass(key, journey, self._details)
             failures, waited = (failures + 1 if error else 0), 0.0
             self._report(key, error)
 
 
-async def _error_of_a_pass(journey: Monitored) -> str:
+async def _error_of_a_pass(key: int, journey: Monitored, details: _Details) -> str:
     try:
-        player = Player(journey.definition, journey.services)
+        player = Player(
+            journey.definition, journey.services, on_secret=lambda secret, _: details.secrets.append(secret)
+        )
     except EngineError as error:
         return str(error)
     try:
-        return (await player.play(Marks.new().next(), player.users[0])).error
+        outcome = await player.play(Marks.new().next(), player.users[0])
+        details.timed_out[key] = outcome.status is Status.TIMEOUT
+        return outcome.error
     finally:
         await player.close()

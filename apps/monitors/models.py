@@ -5,9 +5,13 @@ from typing import Any
 
 from django.db import models
 from django.urls import reverse
+from django.utils import timezone
 
 from apps.accounts.visibility import VisibleManager
 from apps.targets.models import Node, Target
+
+EVIDENCE = ("checks", "logs")  # the large columns of an incident
+ENTRY, JOURNEYS = "Entry address", "Journeys"  # the parts of a service beside its nodes
 
 
 class Status(models.TextChoices):
@@ -15,6 +19,16 @@ class Status(models.TextChoices):
     PART = "part", "in part"  # some nodes
     FAILING = "failing"  # no node, but at least one answers
     DOWN = "down"  # no node answers
+
+
+class State(models.TextChoices):
+    """Of one part of a service, at one check."""
+
+    UP = "up"
+    SLOW = "slow"
+    ERRORS = "errors"
+    TIMEOUT = "timeout", "No answer"
+    DOWN = "down"
 
 
 class Watcher(models.Model):
@@ -104,6 +118,12 @@ class Incident(models.Model):
     )
     acknowledged_at = models.DateTimeField(null=True)
     acknowledged_by = models.CharField(max_length=150, blank=True, db_default="")
+    # Incidents of earlier releases have none of these.
+    nodes = models.JSONField(null=True)  # the names of those that failed, the first one first
+    checks = models.JSONField(null=True)  # at each change: epoch seconds, and the `State` of each part
+    noticed = models.JSONField(null=True)  # see `_dependents`
+    exits = models.JSONField(null=True)  # by node: `Postmortem.exit`
+    logs = models.JSONField(null=True)  # by node: `Postmortem.last_lines`
 
     objects = VisibleManager()
 
@@ -127,6 +147,15 @@ class Incident(models.Model):
         end: Any = self.ended_at or self.seen_at
         # the clock may have been put back before the end
         return max((end - self.began_at).total_seconds(), 0.0)
+
+    @property
+    def elapsed(self) -> float:
+        """Seconds until the end, or until now."""
+        return (
+            self.lasted
+            if self.ended_at
+            else max((timezone.now() - self.began_at).total_seconds(), self.lasted)
+        )
 
 
 class IncidentEvent(models.Model):

@@ -1,12 +1,12 @@
 """The monitoring process: one event loop that checks all services, one thread that stores the results, one that finds the
-nodes of services with a selector, and one that reads certificates."""
+nodes of services with a selector, one that reads certificates, and one that collects evidence for incidents."""
 
 import asyncio
 import logging
 import signal
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import Self
 
 from django.db import DatabaseError, connection
@@ -26,7 +26,7 @@ async def run(ready: Callable[[], None] = lambda: None) -> None:
     """Checks all services until it is canceled or the process gets SIGTERM."""
     recorder, stop = Recorder(), asyncio.Event()
     monitor, loop = Monitor(recorder.take, recorder.take_untested), asyncio.get_running_loop()
-    passes = Passes(recorder.journeys.take)
+    passes = Passes(recorder.journeys.take, recorder.journeys.details)
     selected = encrypted = False  # whether there are services with selectors, and with TLS
     with suppress(RuntimeError, ValueError):  # only the main thread hears signals
         loop.add_signal_handler(signal.SIGTERM, stop.set)
@@ -34,6 +34,8 @@ async def run(ready: Callable[[], None] = lambda: None) -> None:
         ThreadPoolExecutor(1, "monitor-database") as database,
         _Repeated("monitor-nodes", follow_selectors) as finder,
         _Repeated("monitor-certificates", certificates.read_due) as reader,
+        closing(recorder.evidence),
+        _Repeated("monitor-evidence", recorder.evidence.collect) as collector,
     ):
         try:
             while not stop.is_set():
@@ -47,6 +49,7 @@ async def run(ready: Callable[[], None] = lambda: None) -> None:
                     finder.begin()
                 if encrypted:
                     reader.begin()
+                collector.begin()
                 monitor.check_again(recorder.unsettled)
                 ready()
                 with suppress(TimeoutError):

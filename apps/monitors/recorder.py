@@ -3,6 +3,7 @@
 import socket
 import time
 from collections import deque
+from dataclasses import replace
 from datetime import datetime, timedelta
 
 from django.conf import settings
@@ -12,7 +13,9 @@ from django.utils import timezone
 
 from apps import sites
 from apps.monitors import incidents, journeys, rollup
-from apps.monitors.incidents import ServiceCheck
+from apps.monitors._attribution import Attribution
+from apps.monitors._evidence import Evidence
+from apps.monitors.incidents import Change, ServiceCheck
 from apps.monitors.models import Watcher
 from apps.targets import results, services
 from apps.targets.models import Target
@@ -28,6 +31,7 @@ MAX_WRITE_INTERVAL = timedelta(minutes=3)
 HOLD = timedelta(seconds=45)  # for which another host leaves the monitoring to this one
 SERVICES_AT_ONCE = 250  # in a transaction: SQLite has one writer at a time, and runs wait for it
 WRITE_PAUSE = 0.1  # seconds between two of them, in which a waiting writer tries again
+RECENT_CHANGES = 8  # of a service, with which its incident begins
 MAX_WAITING = 100_000  # checks that wait for the database
 
 
@@ -42,6 +46,10 @@ class Recorder:
     def __init__(self) -> None:
         self.unsettled: set[int] = set()  # services that need more checks to decide on an incident
         self.journeys = journeys.Results()
+        self.evidence = Evidence(lambda text: self.journeys.details.secrets.copy())
+        self._attribution = Attribution(self.evidence.exit_of, self.evidence.pids_of)
+        self._services: dict[int, Settings] = {}
+        self._changes: dict[int, tuple[Change, ...]] = {}
         self._taken: deque[tuple[int, datetime, Check, bool]] = deque()
         self._untested: deque[tuple[int, str, str]] = deque(maxlen=MAX_WAITING)
         self._waiting: deque[ServiceCheck] = deque(maxlen=MAX_WAITING)
@@ -113,7 +121,8 @@ class Recorder:
 
     def _sort_in(self) -> None:
         """Marks the new checks with what was going on meanwhile."""
-        disturbed = rollup.disturbed() if self._taken else {}
+        if self._every:
+            self._attribution.refresh(timezone.now())
         while self._taken:
             target, at, check, planned = self._taken.popleft()
             if target not in self._every:
@@ -121,23 +130,34 @@ class Recorder:
             nodes, failing = check["nodes"], self.journeys.failing.get(target, ())
             seen: list[object] = [*((node["health"], node["leads"]) for node in nodes), len(failing)]
             seen.append(check["entry"]["health"] if "entry" in check else None)
-            if target in self.unsettled or seen != self._seen.get(target):
-                self._changed.add(target)
-            self._seen[target] = seen
             until = self._maintenance.get(target)
-            self._waiting.append(
+            taken = self._explained(
                 ServiceCheck(
                     target,
                     at,
                     self._every[target],
                     nodes,
-                    run=disturbed.get(target),
                     maintenance=bool(until and at < until),
                     planned=planned,
                     journeys=failing,
                     entry=check.get("entry"),
+                    journeys_time_out=self.journeys.timed_out.get(target, False),
+                    changes=self._changes.get(target, ()),
                 )
             )
+            seen += [taken.run, taken.excused]
+            if target in self.unsettled or seen != self._seen.get(target):
+                self._changed.add(target)
+            self._seen[target] = seen
+            self._waiting.append(taken)
+
+    def _explained(self, check: ServiceCheck) -> ServiceCheck:
+        key = check.target
+        self.evidence.take(check)
+        if not check.changes or check.changes[-1][1] != check.states:
+            self._changes[key] = (*check.changes, (check.at.timestamp(), check.states))[-RECENT_CHANGES:]
+            check = replace(check, changes=self._changes[key])
+        return self._attribution.attributed(check, self._services[key][0], self.journeys.failed_at.get(key))
 
     def _watched(self, holds: bool, others: list[str]) -> dict[int, Settings]:
         """Each site checks what only it reaches. The one that `holds` checks the rest, also for sites that are off."""
@@ -157,7 +177,10 @@ class Recorder:
         saved = {(target.pk, target.updated_at) for target in targets}
         self._seen = {pk: self._seen[pk] for pk, _ in saved & self._saved if pk in self._seen}
         self._saved = saved
-        return {target.pk: (target.to_engine(), target.look_every) for target in targets}
+        self._services = {target.pk: (target.to_engine(), target.look_every) for target in targets}
+        self._changes = {key: changes for key, changes in self._changes.items() if key in self._services}
+        self.evidence.services = [(target, self._services[target.pk][0]) for target in targets]
+        return self._services
 
     def _hold(self, now: datetime) -> bool:
         """Whether this host is the one that monitors. It says so anew before the others would take over."""

@@ -9,14 +9,16 @@ from django.db import transaction
 from django.db.models import Count, Q
 
 from apps import rows
-from apps.monitors import incidents
+from apps.monitors import _attribution, incidents
 from apps.monitors.incidents import ServiceCheck
 from apps.monitors.models import Bucket, Incident
+from apps.runs.models import Retention
 from apps.targets import results, services
 from apps.targets.models import Target
 
 RETENTION = {Bucket.Span.MINUTE: timedelta(days=2), Bucket.Span.HOUR: timedelta(days=400)}
 MAX_INCIDENTS = 500  # per service
+LOG_DAYS = 30  # for which an incident keeps its log lines, unless runs are kept for less
 DISTURBED_PHASES = ("fault", "recovery")  # of a run
 DISTURBED_STATES = ("injecting", "active", "healing", "unverified", "stuck")  # of an injection
 COUNTS = ("up", "part", "failing", "down", "hurt", "seconds", "latencies")  # of a bucket
@@ -24,7 +26,7 @@ counts = attrgetter(*COUNTS)
 
 
 def disturbed() -> dict[int, int]:
-    """The keys of the services that have an active fault or recover from one, or depend on such a one, with the run's."""
+    """The keys of the services that a fault can affect, or that recover from one, with the run's."""
     first, *more = (
         Target.objects.filter(**condition).order_by().values_list("pk", f"{runs}__pk")
         for runs in ("runs", "faulted_by__version__runs")
@@ -35,7 +37,9 @@ def disturbed() -> dict[int, int]:
     )
     hit = dict(first.union(*more))
     needed_by = services.needed_by() if hit else {}
-    return {pk: run for target, run in hit.items() for pk in services.dependent_keys(target, needed_by)} | hit
+    reached = _attribution.reach_of(_attribution.current_faults()) if hit else {}
+    dependents = {pk: run for target, run in hit.items() for pk in services.dependent_keys(target, needed_by)}
+    return {pk: reach.run for pk, reach in reached.items() if reach.run in hit.values()} | dependents | hit
 
 
 @transaction.atomic
@@ -104,11 +108,14 @@ def _delete_old(fresh: Mapping[int, datetime]) -> None:
     now = max(fresh.values())
     for span, age in RETENTION.items():  # of all services at once, which frees whole pages
         Bucket.objects.filter(span=span, start__lt=now - age).delete()
+    days = min(Retention.objects.values_list("keep_days", flat=True).first() or LOG_DAYS, LOG_DAYS)
+    Incident.objects.filter(logs__isnull=False, ended_at__lt=now - timedelta(days=days)).update(logs=None)
     counted = (
         Incident.objects.filter(target__in=fresh).order_by().values("target").annotate(number=Count("pk"))
     )
     for pk in counted.filter(number__gt=MAX_INCIDENTS).values_list("target", flat=True):
-        old = Incident.objects.filter(target=pk).values_list("pk", flat=True)[MAX_INCIDENTS:]
+        real_first = Incident.objects.filter(target=pk).exclude(ended_at=None).order_by("hurt", "-began_at")
+        old = real_first.values_list("pk", flat=True)[MAX_INCIDENTS:]
         Incident.objects.filter(pk__in=list(old)).delete()
 
 

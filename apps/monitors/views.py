@@ -1,10 +1,11 @@
 from django.contrib import messages
+from django.db.models import Count, Q
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_POST, require_safe
 
 from apps import paging
-from apps.monitors import incidents, latency, services
+from apps.monitors import _story, incidents, latency, services
 from apps.monitors.models import Incident
 from apps.targets.models import Target
 from engine.errors import BadInput
@@ -32,15 +33,26 @@ def change(request: HttpRequest, pk: int) -> HttpResponse:
 
 @require_safe
 def incident_list(request: HttpRequest) -> HttpResponse:
-    rows = Incident.objects.select_related("target", "run")
-    listing = paging.listing(rows, request.GET, "target__name", "answer")
-    return render(request, "monitors/incidents.html", {"listing": listing, "incidents": list(listing.rows)})
+    cause = asked if (asked := request.GET.get("cause", "")) in _story.CAUSES else "real"
+    rows = Incident.objects.filter(_story.CAUSES[cause]).select_related("target").defer("logs")
+    open_first = rows.alias(is_over=Q(ended_at__isnull=False)).order_by("is_over", "-began_at", "-pk")
+    listing = paging.listing(open_first, request.GET, "target__name", "answer", keep=("cause",))
+    counts = Incident.objects.aggregate(
+        **{key: Count("pk", filter=q or None) for key, q in _story.CAUSES.items()}
+    )
+    context = {
+        "listing": listing,
+        "summaries": _story.summaries(listing.rows),
+        "cause": cause,
+        "counts": counts,
+    }
+    return render(request, "monitors/incidents.html", context)
 
 
 @require_safe
 def incident(request: HttpRequest, pk: int) -> HttpResponse:
-    row = get_object_or_404(Incident.objects.select_related("target", "run__version__experiment"), pk=pk)
-    return render(request, "monitors/incident.html", {"incident": row, "events": row.events.all()})
+    row = get_object_or_404(Incident.objects.select_related("target"), pk=pk)
+    return render(request, "monitors/incident.html", {"incident": row, "details": _story.Details(row)})
 
 
 @require_POST

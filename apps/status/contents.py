@@ -9,7 +9,7 @@ from django.utils import timezone
 
 from apps.experiments.models import longest
 from apps.monitors import uptime
-from apps.monitors.models import Incident
+from apps.monitors.models import EVIDENCE, Incident
 from apps.monitors.recorder import WRITE_INTERVAL, write_interval
 from apps.monitors.rollup import disturbed
 from apps.monitors.uptime import DailyUptime, UptimeSummary
@@ -109,9 +109,10 @@ def _read(page: StatusPage) -> Status:
     now = timezone.now()
     names = dict(page.services.values_list("target", "name"))
     targets = list(Target.objects.filter(pk__in=names).select_related("watch").prefetch_related("nodes"))
-    recent = Incident.objects.filter(target__in=names, began_at__gt=now - PAST)
-    ongoing = Incident.objects.filter(target__in=names, ended_at=None)
-    since = {incident.target_id: incident.began_at for incident in ongoing}
+    recent = Incident.objects.filter(target__in=names, hurt=False, began_at__gt=now - PAST).defer(*EVIDENCE)
+    ongoing = Incident.objects.filter(target__in=names, ended_at=None).defer(*EVIDENCE)
+    since = {incident.target_id: incident.began_at for incident in ongoing if not incident.hurt}
+    planned = {incident.target_id for incident in ongoing if incident.hurt}
     hours, experiments = uptime.summaries(targets, now), disturbed()
     stored_late = write_interval(Target.objects.count()) - WRITE_INTERVAL  # on a large installation
     key = f"status-days:{page.key}:{hash(tuple(sorted(names)))}"
@@ -119,7 +120,7 @@ def _read(page: StatusPage) -> Status:
     services = [
         ServiceStatus(
             names[target.pk],
-            _state(target, target.pk in since, now - stored_late),
+            "maintenance" if target.pk in planned else _state(target, target.pk in since, now - stored_late),
             since.get(target.pk),
             target.pk in experiments,
             hours[target.pk],
@@ -131,7 +132,7 @@ def _read(page: StatusPage) -> Status:
     return Status(
         now,
         sorted(services, key=lambda service: (worst.index(service.state), service.name.lower())),
-        [_shown(incident, names) for incident in ongoing],
+        [_shown(incident, names) for incident in ongoing if not incident.hurt],
         [_shown(incident, names) for incident in recent.exclude(ended_at=None)[:MAX_LISTED]],
         _planned(names, now),
     )

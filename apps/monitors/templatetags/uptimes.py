@@ -4,8 +4,9 @@ from collections.abc import Iterable
 from datetime import datetime
 
 from django import template
+from django.utils.html import format_html
 
-from apps.monitors import certificates, uptime
+from apps.monitors import _story, certificates, uptime
 from apps.monitors.models import Incident
 from apps.targets.models import Target
 
@@ -24,7 +25,20 @@ def uptime_summary(target: Target) -> uptime.UptimeSummary:
 
 @register.simple_tag
 def incidents_of(target: Target, limit: int = 8) -> list[Incident]:
-    return list(target.incidents.all()[:limit])
+    return list(target.incidents.filter(hurt=False).defer("logs")[:limit])
+
+
+@register.filter
+def headline(incident: Incident) -> str:
+    return _story.Summary(incident, {}).headline
+
+
+@register.filter
+def to_the_second(at: datetime) -> str:
+    """A time element in UTC, which the page converts to the reader's zone."""
+    return format_html(
+        '<time datetime="{}" data-form="seconds">{} UTC</time>', at.isoformat(), f"{at:%Y-%m-%d %H:%M:%S}"
+    )
 
 
 @register.simple_tag

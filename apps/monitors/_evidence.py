@@ -1,0 +1,178 @@
+"""Adds exits and last log lines to incidents. It works in its own thread, so a slow driver delays no check."""
+
+import logging
+import math
+import time
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import partial
+
+from apps.accounts.models import Team
+from apps.journeys.services import with_journeys
+from apps.monitors.incidents import ServiceCheck
+from apps.monitors.models import Incident, Status
+from apps.targets._ownership import RunGuard
+from apps.targets.models import Target
+from engine import drivers
+from engine.collectors._postmortem import Claims, NodeSecrets, Postmortem, revealed
+from engine.host import _oom_kills, _snapshot
+from engine.inspection import Health
+from engine.json_object import Json
+from engine.target import Node
+from engine.target import Target as EngineTarget
+
+MAX_NODES = 200  # that are watched; each takes a file descriptor
+MAX_LOGS = 5  # nodes of one incident whose logs are read
+INTERVAL = 30.0  # seconds between two polls of a node whose state does not change
+BUDGET = 0.1  # seconds after which a round leaves the remaining nodes to the next one
+SLACK = 2.0  # seconds by which a good check may be reported after the exit
+
+log = logging.getLogger(__name__)
+
+
+@dataclass
+class _Watched:
+    postmortem: Postmortem
+    settings: object
+    due: float = 0.0  # monotonic seconds
+    up_at: float = 0.0  # epoch seconds of the last good check
+    is_failing: bool = False
+    is_back: bool = False
+    captured: int | None = None  # the incident for which the logs were read
+
+
+class Evidence:
+    """The evidence thread calls `collect`. The other methods never wait."""
+
+    def __init__(self, obtained: Callable[[str], Iterable[str]]) -> None:
+        self.services: Sequence[tuple[Target, EngineTarget]] = ()
+        self._loaded = self.services
+        self._obtained = obtained
+        self._nodes: dict[tuple[int, str], _Watched] = {}
+        self._claims = Claims()
+        self._failing: dict[int, bool] = {}  # by the key of a service with a watched node
+        self._oom_kills: deque[int | None] = deque(maxlen=_oom_kills.SAMPLES + 1)
+        self._guard: RunGuard | None = None
+
+    def take(self, check: ServiceCheck) -> None:
+        for node in check.nodes:
+            if watched := self._nodes.get((check.target, node["name"])):
+                self._failing[check.target] = check.status != Status.UP
+                is_up = node["health"] == Health.UP
+                if is_up:
+                    watched.up_at = check.at.timestamp()
+                if is_up == watched.is_failing:
+                    watched.is_failing, watched.is_back, watched.due = not is_up, is_up, 0.0
+
+    def exit_of(self, service: int, node: str) -> Json:
+        """Returns the exit since the node's last good check; empty if none is known."""
+        watched = self._nodes.get((service, node))
+        is_recent = watched and watched.postmortem.exit.get("at", -math.inf) > watched.up_at - SLACK
+        return watched.postmortem.exit if watched and is_recent else {}
+
+    def pids_of(self, service: int, node: str) -> tuple[int, ...]:
+        return watched.postmortem.pids if (watched := self._nodes.get((service, node))) else ()
+
+    def collect(self) -> None:
+        if self.services is not self._loaded:
+            self._load(self.services)
+        if not self._nodes:
+            return
+        with _snapshot.taken():
+            if failing := [key for key, fails in self._failing.copy().items() if fails]:
+                deadline = time.monotonic() + BUDGET
+                for incident in Incident.objects.filter(target__in=failing, ended_at=None, hurt=False).defer(
+                    "logs"
+                ):
+                    if self._capture(incident) and time.monotonic() > deadline:
+                        break
+            self._poll_due()
+
+    def close(self) -> None:
+        self._load(())
+
+    def _load(self, services: Sequence[tuple[Target, EngineTarget]]) -> None:
+        wanted = [
+            (row, service, node)
+            for row, service in services
+            for node in service.nodes
+            if node.control != "memory" and (node.control or service.log_files or drivers.is_local(node))
+        ]
+        wanted = sorted(wanted, key=lambda one: not one[2].control)[:MAX_NODES]
+        documents = [one.to_dict() for one in with_journeys(s for _, s in services)] if wanted else []
+        self._guard = (
+            RunGuard(wanted[0][0], wanted[0][1].name) if wanted and Team._base_manager.exists() else None
+        )
+        secrets, nodes = frozenset(revealed(documents)), {}
+        for row, service, node in wanted:
+            # A selector takes the address from a node that has ended.
+            settings = (
+                service.name,
+                row.team_id,
+                service.logs,
+                node.control,
+                node.control_params or node.address,
+            )
+            watched = self._nodes.get((row.pk, node.name))
+            if watched is None or watched.settings != settings:
+                check_access = partial(self._check_access, service, node)
+                known = NodeSecrets(obtained=self._obtained)
+                watched = _Watched(Postmortem(service, node, self._claims, known, check_access), settings)
+            watched.postmortem.secrets.known |= secrets
+            nodes[row.pk, node.name] = watched
+        for key, watched in self._nodes.items():
+            if nodes.get(key) is not watched:
+                watched.postmortem.close()
+        self._nodes, self._loaded = nodes, services
+
+    def _check_access(self, service: EngineTarget, node: Node) -> None:
+        if self._guard:
+            self._guard.permit_reading(service, node)
+
+    def _poll_due(self) -> None:
+        # After an out-of-memory kill, all nodes need fresh counters, or a later SIGKILL would look like another.
+        self._oom_kills.append(_oom_kills.on_host())
+        now, is_urgent = time.monotonic(), len(set(self._oom_kills)) > 1
+        for watched in sorted(self._nodes.values(), key=lambda watched: watched.due):
+            if time.monotonic() > now + BUDGET:
+                break
+            if watched.due <= now or is_urgent or watched.postmortem.has_just_ended:
+                watched.due = now + INTERVAL
+                if watched.is_back:
+                    watched.is_back = False
+                    watched.postmortem.forget_logs()
+                with _isolated(watched):
+                    watched.postmortem.poll()
+
+    def _capture(self, incident: Incident) -> bool:
+        """Reads a node's logs once, and again at its exit, which may follow long after it closed its port."""
+        key, exits = incident.target_id, dict(incident.exits or {})
+        logs: dict[str, list[Json]] = {}
+        for name in (incident.nodes or [name for service, name in self._nodes if service == key])[:MAX_LOGS]:
+            watched = self._nodes.get((key, name))
+            if watched is None or name in exits:
+                continue
+            if watched.captured != incident.pk or self.exit_of(key, name):
+                logs[name] = []
+                with _isolated(watched):
+                    watched.postmortem.poll()
+                    exits |= {name: end} if (end := self.exit_of(key, name)) else {}
+                    logs[name] = watched.postmortem.last_lines()
+        if logs:
+            earlier = incident.logs or {}  # a restarted monitor must not replace the lines from the start
+            kept = {name: rows for name, rows in earlier.items() if name not in exits or name not in logs}
+            Incident.objects.filter(pk=incident.pk).update(exits=exits, logs=logs | kept)
+            for name in logs:
+                self._nodes[key, name].captured = incident.pk
+        return bool(logs)
+
+
+@contextmanager
+def _isolated(watched: _Watched) -> Iterator[None]:
+    """An error of one node's driver must not stop the evidence of the others."""
+    try:
+        yield
+    except Exception as error:
+        log.warning("Can't collect evidence of %s: %r", watched.postmortem.node.name, error)

@@ -1,0 +1,194 @@
+"""All that the page and the API say about one incident."""
+
+from datetime import UTC, datetime, timedelta
+from functools import cached_property
+from itertools import pairwise
+from typing import NamedTuple
+from urllib.parse import urlencode
+
+from django.urls import reverse
+from django.utils import timezone
+
+from apps.monitors._story.summary import Summary, summaries
+from apps.monitors.models import JOURNEYS, Incident, IncidentEvent, State
+from apps.notifications.models import Notice
+from apps.notifications.services import KEPT, told_of
+from apps.runs._results import result_of
+from apps.runs.models import Run
+from engine.json_object import Json
+from engine.text import count, join, recovery_time
+
+LEAD = 30.0  # seconds that the strips show before the incident, at least
+NEAR = timedelta(seconds=30)  # by which monitoring may notice a dependency's incident later
+BARS = {  # the class, top and height of each state in a strip, as in a report
+    State.UP: ("up", 7, 16),
+    State.SLOW: ("partly", 6, 18),
+    **dict.fromkeys((State.ERRORS, State.TIMEOUT, State.DOWN), ("down", 4, 22)),
+}
+ACTIONS = {"kill": "Kill", "slow": "Slow down", "cut": "Cut off"}
+
+
+class Strip(NamedTuple):
+    name: str
+    note: str
+    paths: dict[str, str]
+
+
+class Dependent(NamedTuple):
+    id: int
+    name: str
+    failed_checks: int | None  # None until it was checked
+    incident: Incident | None
+
+
+class Experiment(NamedTuple):
+    title: str
+    url: str
+
+
+class Details(Summary):
+    def __init__(self, incident: Incident) -> None:
+        super().__init__(incident, summaries([incident])[0].services)
+        margin = timedelta(seconds=max(LEAD, incident.elapsed / 5))
+        self.start = incident.began_at - margin
+        # The checks that close an incident are its last.
+        self.end = (
+            incident.ended_at + timedelta(seconds=incident.target.incident_checks)
+            if incident.ended_at
+            else timezone.now()
+        )
+
+    @cached_property
+    def run(self) -> Run | None:
+        """None also for a run of another team."""
+        return Run.objects.filter(pk=self.incident.run_id).first() if self.incident.run_id else None
+
+    @cached_property
+    def recovery_in_report(self) -> str:
+        measured = result_of(self.run).users if self.run and self.run.done else None
+        users = measured.recovery if measured else None
+        return (
+            recovery_time(users.time_to_recover_from_injected, broken=users.broken, measured=True)
+            if users
+            else ""
+        )
+
+    @property
+    def exits(self) -> list[Json]:
+        exits = (self.incident.exits or {}).items()
+        rows = [{**end, "node": node, "at": datetime.fromtimestamp(end["at"], UTC)} for node, end in exits]
+        return sorted(rows, key=lambda row: row["at"])
+
+    @property
+    def timeline(self) -> list[IncidentEvent]:
+        exits = (IncidentEvent(at=e["at"], kind="exit", text=f"{e['node']} {e['how']}") for e in self.exits)
+        return sorted([*exits, *self.incident.events.all()], key=lambda event: event.at)
+
+    @property
+    def checks(self) -> list[Json]:
+        changes = self.incident.checks or ()
+        return [{"at": datetime.fromtimestamp(at, UTC), "states": states} for at, states in changes]
+
+    @property
+    def is_old(self) -> bool:
+        """Whether its notifications may have been deleted."""
+        return timezone.now() - self.end > KEPT
+
+    @property
+    def logs(self) -> list[Json]:
+        logs = self.incident.logs if self.incident.target.collects_logs else None
+        return [{"node": node, **row} for node, rows in sorted((logs or {}).items()) for row in rows]
+
+    @property
+    def basis(self) -> str:
+        """What the statement about users rests on."""
+        rows = [row for row in self.audience if row["service"] in self.services]
+        if failed := [row for row in rows if row["failed"]]:
+            return f"{count(sum(row['failed'] for row in failed), 'check')} of {self._names(failed)} failed"
+        if not (rows := list(filter(self.was_checked, rows))):
+            return "no check stands for users"
+        if any(row["has_journeys"] for row in rows):
+            return f"checks and journeys of {self._names(rows)} passed"
+        is_own = rows[0]["service"] == self.incident.target_id
+        return f"{'other nodes answered' if is_own else f'health checks of {self._names(rows)} passed'}, no journey is monitored"
+
+    def _names(self, rows: list[Json]) -> str:
+        return join([self.services[row["service"]].name for row in rows])
+
+    def _concurrent(self, **condition: object) -> list[Incident]:
+        rows = (
+            Incident.objects.filter(began_at__lt=self.end, **condition).select_related("target").defer("logs")
+        )
+        return list(rows.exclude(ended_at__lt=self.incident.began_at))
+
+    @cached_property
+    def dependents(self) -> list[Dependent]:
+        incidents = {other.target_id: other for other in self._concurrent(target__in=self.services)}
+        return [
+            Dependent(
+                key,
+                self.services[key].name,
+                row["failed"] or (0 if self.was_checked(row) else None),
+                incidents.get(key),
+            )
+            for row in self.incident.noticed or ()
+            if (key := row["service"]) in self.services and key != self.incident.target_id
+        ]
+
+    @cached_property
+    def dependencies(self) -> list[Incident]:
+        """The incidents of the service's dependencies that were open when this one began, the latest first."""
+        return self._concurrent(
+            target__needed_by=self.incident.target_id, began_at__lte=self.incident.began_at + NEAR
+        )
+
+    @cached_property
+    def notices(self) -> list[Notice]:
+        return list(told_of(self.incident.pk))
+
+    @property
+    def notified(self) -> list[str]:
+        """The destinations that have accepted a message."""
+        sent = (n for n in self.notices if n.delivery and n.delivery.state == n.delivery.State.SENT)
+        return sorted({notice.route.name for notice in sent})
+
+    @cached_property
+    def strips(self) -> list[Strip]:
+        start, end = self.start.timestamp(), self.end.timestamp()
+        scale, strips = 1000 / max(end - start, 1.0), dict[str, Strip]()
+        for (at, states), (until, _) in pairwise([*(self.incident.checks or ()), (end, {})]):
+            left, right = (max(at, start) - start) * scale, (min(until, end) - start) * scale
+            for part, state in states.items() if right > left else ():
+                kind, top, height = BARS[state]
+                paths = strips[part].paths if part in strips else {}
+                paths[kind] = f"{paths.get(kind, '')}M{left:.1f} {top}H{right:.1f}v{height}H{left:.1f}z"
+                strips[part] = Strip(part, State(state).label, paths)
+        return sorted(strips.values(), key=lambda strip: strip.name)
+
+    @cached_property
+    def experiment(self) -> Experiment:
+        """Errors without an exit are reproduced at the dependency that failed with them."""
+        seen, cause = {self.incident.pk}, self
+        while cause.failure != State.DOWN and not cause.incident.exits:
+            if not (further := [other for other in cause.dependencies if other.pk not in seen]):
+                break
+            seen.add(further[-1].pk)
+            cause = Details(further[-1])
+        return cause._own_experiment()
+
+    def _own_experiment(self) -> Experiment:
+        incident, target, action = self.incident, self.incident.target, "kill"
+        failed, nodes = incident.nodes or [], list(target.nodes.values_list("name", flat=True))
+        if self.failure == State.TIMEOUT and not incident.exits:
+            was_slow = any("partly" in strip.paths for strip in self.strips if strip.name in failed)
+            action = (
+                "slow" if was_slow or (not failed and any(s.name == JOURNEYS for s in self.strips)) else "cut"
+            )
+        query, name = {"action": action, "target": target.pk}, target.name
+        if len(nodes) > 1 and set(failed) >= set(nodes):
+            query["nodes"] = "all"
+        elif failed and target.selector:
+            query["nodes"] = "one"
+        elif failed and failed[0] in nodes:
+            query["nodes"] = name = failed[0]
+        return Experiment(f"{ACTIONS[action]} {name}", f"{reverse('experiments:start')}?{urlencode(query)}")

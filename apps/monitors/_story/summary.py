@@ -1,0 +1,148 @@
+"""What stopped, how, and whether users noticed. These sentences quote no log or answer, so they may be shared."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import NamedTuple
+
+from django.db.models import F, Q, Sum
+
+from apps.monitors.incidents import WORST
+from apps.monitors.models import ENTRY, JOURNEYS, Bucket, Incident, State, Status
+from apps.monitors.uptime import SUMS
+from apps.targets.models import Target
+from engine.json_object import Json
+from engine.text import count, join, seconds
+
+CAUSES = {"real": Q(hurt=False), "runs": Q(hurt=True), "all": Q()}
+MAX_NAMED = 2  # nodes in a headline
+CONDITIONS = {State.ERRORS: "failing", State.TIMEOUT: "unresponsive"}
+
+
+class Service(NamedTuple):
+    name: str
+    look_every: float
+
+
+@dataclass
+class Summary:
+    """`services` has those of `Incident.noticed` that the reader may see."""
+
+    incident: Incident
+    services: Mapping[int, Service]
+
+    @property
+    def duration(self) -> str:
+        elapsed = self.incident.elapsed
+        if elapsed >= 2 * 86400:
+            return count(int(elapsed // 86400), "day")
+        return (
+            f"{elapsed:.0f} s"
+            if elapsed < 59.5
+            else seconds(elapsed if self.incident.ended_at else max(60, elapsed // 60 * 60))
+        )
+
+    @property
+    def failure(self) -> str:
+        """The `State` in which the first failed part was last seen failing; "" if that was not recorded."""
+        parts = (self.incident.nodes or [])[:1] or (JOURNEYS, ENTRY)
+        states = (states.get(part) for _, states in reversed(self.incident.checks or []) for part in parts)
+        return next((state for state in states if state not in (None, State.UP, State.SLOW)), "")
+
+    @property
+    def nodes(self) -> list[str]:
+        """Those that failed; of an open incident, those that still do."""
+        incident, nodes = self.incident, self.incident.nodes or []
+        last = incident.checks[-1][1] if incident.checks and not incident.ended_at else {}
+        return [node for node in nodes if last.get(node) not in (State.UP, State.SLOW)] or nodes
+
+    @property
+    def headline(self) -> str:
+        """`shop2 has been down for 4 min`"""
+        incident, nodes = self.incident, self.nodes
+        subject, is_plural = incident.target.name, False
+        condition = {Status.DOWN: "down", Status.FAILING: "failing"}.get(Status(incident.status), "degraded")
+        if nodes and (incident.status == Status.PART or nodes != incident.nodes):
+            named = join(nodes) if len(nodes) <= MAX_NAMED else count(len(nodes), "node")
+            subject, is_plural = (
+                named if named.startswith(subject) else f"{named} of {subject}",
+                len(nodes) > 1,
+            )
+            condition = CONDITIONS.get(State(self.failure or State.DOWN), "down")
+        verbs = ("was", "were") if incident.ended_at else ("has been", "have been")
+        return f"{subject} {verbs[is_plural]} {condition} for {self.duration}"
+
+    @property
+    def exit(self) -> str:
+        """`It was killed by SIGTERM.`, or "" if no exit is known."""
+        exits = self.incident.exits or {}
+        node = next((node for node in self.nodes if node in exits), None)
+        return f"{'It' if self.nodes == [node] else node} {exits[node]['how']}." if node else ""
+
+    @property
+    def audience(self) -> list[Json]:
+        """The rows of `Incident.noticed` that stand for users."""
+        return [row for row in self.incident.noticed or () if row["is_entry"] or row["has_journeys"]]
+
+    @property
+    def impact(self) -> str:
+        """`errors`, `unaffected`, or "" where the checks can't tell."""
+        incident, rows = self.incident, self.audience
+        if any(row["failed"] for row in rows if row["service"] in self.services):
+            return "errors"
+        if not rows or not all(map(self.was_checked, rows)):
+            return ""
+        if any(row["has_journeys"] for row in rows):
+            return "unaffected"
+        # A health page may pass without the service, and clients may call a node directly.
+        has_front = incident.target.entry or rows[0]["service"] != incident.target_id
+        return "unaffected" if incident.status == Status.PART and has_front else ""
+
+    def was_checked(self, row: Json) -> bool:
+        service = self.services.get(row["service"])
+        return service is not None and self.incident.elapsed >= service.look_every
+
+    @property
+    def users(self) -> str:
+        is_over = self.incident.ended_at is not None
+        if self.impact == "errors":
+            return "Users got errors."
+        if self.impact:
+            return f"Users {'were' if is_over else 'are'} not affected."
+        return "The effect on users is unknown." if self.incident.noticed else ""
+
+    @property
+    def text(self) -> str:
+        """The sentences after the headline."""
+        run = self.incident.run_id
+        if self.incident.hurt:
+            return f"{f'Run {run}' if run else 'A run'} caused this."
+        return " ".join(filter(None, [run and f"It did not recover after run {run}.", self.exit, self.users]))
+
+
+def summaries(incidents: Iterable[Incident]) -> list[Summary]:
+    """One query. Select each incident with its `target`."""
+    rows = list(incidents)
+    named = Target.objects.filter(pk__in={0, *(one["service"] for row in rows for one in row.noticed or ())})
+    services = {key: Service(*values) for key, *values in named.values_list("pk", *Service._fields)}
+    return [Summary(row, services) for row in rows]
+
+
+def open_incidents() -> list[Summary]:
+    """The real ones that the reader may see: the worst first, then the oldest. Two queries."""
+    rows = Incident.objects.filter(CAUSES["real"], ended_at=None).select_related("target").defer("logs")
+    return summaries(sorted(rows, key=lambda row: (WORST.index(row.status), row.began_at)))
+
+
+class Period(NamedTuple):
+    uptime: float | None  # the share of good checks of all services; None without checks
+    incidents: int  # real ones that were open at any time in it
+
+
+def period(start: datetime, end: datetime) -> Period:
+    """Two queries. The uptime is of the hours that overlap the period."""
+    hours = Bucket.objects.filter(span=Bucket.Span.HOUR, start__gt=start - timedelta(hours=1), start__lt=end)
+    sums = hours.aggregate(good=Sum(F("up") + F("part"), default=0), bad=SUMS["downs"])
+    total = sums["good"] + (sums["bad"] or 0)
+    real = Incident.objects.filter(CAUSES["real"], began_at__lt=end).exclude(ended_at__lt=start)
+    return Period(sums["good"] / total if total else None, real.count())

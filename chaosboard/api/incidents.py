@@ -1,0 +1,99 @@
+"""Incidents, with their evidence."""
+
+from datetime import datetime
+from typing import Any, Literal
+
+from django.http import HttpRequest
+from django.shortcuts import get_object_or_404
+from ninja import Field, Query, Router, Schema
+
+from apps.monitors import _story, incidents
+from apps.monitors.models import Incident
+from chaosboard.api.answers import Listed, Page, body, request_schema
+from chaosboard.api.lists import page_or_all
+from engine.errors import BadInput, Problem
+
+router = Router()
+_ALL = Incident.objects.select_related("target")
+
+
+class IncidentInfo(Schema):
+    id: int = Field(alias="incident.pk")
+    service: str = Field(alias="incident.target.name")
+    status: str = Field(alias="incident.status", description="the worst: part, failing or down")
+    headline: str
+    text: str
+    error: str = Field(alias="incident.answer")
+    nodes: list[str]
+    began_at: datetime = Field(alias="incident.began_at")
+    ended_at: datetime | None = Field(alias="incident.ended_at")
+    duration: float = Field(alias="incident.elapsed", description="seconds, until now if it is open")
+    run: int | None = Field(alias="incident.run_id", description="whose fault began it")
+    caused_by_run: bool = Field(alias="incident.hurt", description="false once it outlasts the run")
+    impact: str = Field(description="on users: errors or unaffected; empty if unknown")
+    acknowledged_by: str = Field(alias="incident.acknowledged_by")
+
+
+class IncidentDependent(Schema):
+    name: str
+    failed_checks: int | None
+    incident: int | None = Field(None, alias="incident.pk")
+
+
+class IncidentNotification(Schema):
+    destination: str = Field(alias="route.name")
+    at: datetime
+    title: str
+    state: str = Field("waiting", alias="delivery.state", description="waiting, sent or failed")
+
+
+class IncidentEntry(Schema):
+    at: datetime
+    kind: str
+    by: str
+    text: str
+
+
+class IncidentDetail(IncidentInfo):
+    exits: list[dict[str, Any]] = Field(description="node, at, status, signal, out_of_memory and how")
+    logs: list[dict[str, str]] = Field(description="node, with source and text, or with missing")
+    checks: list[dict[str, Any]] = Field(description="at and states, for each change")
+    dependents: list[IncidentDependent]
+    notifications: list[IncidentNotification] = Field(alias="notices")
+    timeline: list[IncidentEntry]
+    reproduce: str = Field(alias="experiment.url", description="the page with the matching experiment")
+
+
+class Incidents(Listed):
+    incidents: list[IncidentInfo]
+
+
+@router.get("", response=Incidents, summary="List incidents, newest first")
+def index(request: HttpRequest, asked: Query[Page], cause: Literal["real", "runs", "all"] = "real") -> Any:
+    rows = _ALL.filter(_story.CAUSES[cause]).defer("logs")
+    return page_or_all(request, Incidents, rows, asked, "target__name", "answer", prepare=_story.summaries)
+
+
+@router.get("/{int:pk}", response=IncidentDetail, summary="Get an incident with its evidence")
+def get(request: HttpRequest, pk: int) -> Any:
+    return _story.Details(get_object_or_404(_ALL, pk=pk))
+
+
+@router.post("/{int:pk}/acknowledge", response=IncidentDetail, summary="Acknowledge an incident")
+def acknowledge(request: HttpRequest, pk: int) -> Any:
+    incidents.acknowledge(get_object_or_404(_ALL, pk=pk), request.user.get_username())
+    return get(request, pk)
+
+
+@router.post(
+    "/{int:pk}/note",
+    response=IncidentDetail,
+    summary="Add a note to an incident",
+    openapi_extra=request_schema({"text": {"type": "string"}}, ["text"]),
+)
+def note(request: HttpRequest, pk: int) -> Any:
+    incident, text = get_object_or_404(_ALL, pk=pk), body(request).get("text")
+    if not isinstance(text, str) or not text.strip():
+        raise BadInput([Problem("text", "Enter the text of the note.")])
+    incidents.add_note(incident, request.user.get_username(), text)
+    return get(request, pk)
