@@ -30,7 +30,7 @@ RUNS = {  # what operators do: start, approve and stop runs, roll back, halt, ac
     "faults/*/heal", "halt", "halt/resume", "hurt/*/acknowledge", "hurt/*/heal", "resume", "runs/*/abort",
     "runs/*/extend", "runs/*/note", "runs/approvals/*", "runs/approvals/*/refuse", "services/incidents/*/answer",
     "services/*/assess", "assessments/*/stop", "assessments/*/resume", "assessments/*/restart", "findings/*/again",
-    "services/*/assess/watch", "incidents/*/acknowledge", "incidents/*/note", "assessments/*/continue",
+    "services/*/assess/watch", "findings/*/verify", "incidents/*/acknowledge", "incidents/*/note", "assessments/*/continue",
 }  # fmt: skip
 # ends of pages that only owners have a use for
 FORMS = ("/add", "/delete", "/discovery", "/edit", "/import", "experiments/start")

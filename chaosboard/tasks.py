@@ -11,6 +11,7 @@ from celery.worker import state as worker
 from django.conf import settings
 from django.utils import timezone
 
+from apps.assessments import _findings
 from apps.assessments import services as assessments
 from apps.assessments.models import Assessment
 from apps.histories import services as histories
@@ -24,7 +25,15 @@ from apps.searches.models import Search
 
 BUSY_INTERVAL = 1.0  # seconds
 # the last may have a silent run to end, which takes a while
-TICKS = (schedules.tick, histories.tick, notifications.tick, searches.tick, assessments.tick, runs.tick)
+TICKS = (
+    schedules.tick,
+    histories.tick,
+    notifications.tick,
+    searches.tick,
+    assessments.tick,
+    _findings.catch_up,
+    runs.tick,
+)
 
 log = logging.getLogger(__name__)
 # Ticks that hang leave the worker's other threads to the requests of other sites.

@@ -1,54 +1,119 @@
+"""The list of findings, and the page of one."""
+
 from django.contrib import messages
-from django.db.models import Q
+from django.db.models import Count, Exists, OuterRef, Q
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.utils.http import url_has_allowed_host_and_scheme
 from django.views.decorators.http import require_POST, require_safe
 
 from apps import paging
-from apps.assessments import pages, pages_charts, services
-from apps.assessments.models import Finding
+from apps.assessments import _findings, pages, pages_charts, services
+from apps.assessments.models import Finding, FindingEvent
+from apps.experiments import _risk, outgoing
+from apps.experiments.models import Experiment
+from apps.runs.approvals import ApprovalNeeded
 from apps.runs.filters import number
 from apps.runs.models import Run
 from apps.targets.models import Target
 from engine.errors import EngineError
 
+ALL = Finding.objects.select_related("target__environment", "assignee")
+State = Finding.State
+
 
 @require_safe
 def findings(request: HttpRequest) -> HttpResponse:
-    """The findings in one state, of all services or of one."""
-    state = request.GET.get("state", "")
-    state = state if state in Finding.State.values else Finding.State.OPEN
-    rows, service = Finding.objects.filter(state=state).select_related("target"), None
-    if "service" in request.GET:
-        service = get_object_or_404(Target, pk=number(request.GET["service"]))
+    """The findings in one state: of all services or of one, of all people or of the reader."""
+    _findings.catch_up()
+    asked, rows, service, related = request.GET, ALL.all(), None, 0
+    state = asked["state"] if asked.get("state") in State.values else State.OPEN
+    if is_mine := asked.get("assignee") == "me":
+        rows = rows.filter(assignee=request.user)
+    if "service" in asked:
+        service = get_object_or_404(Target, pk=number(asked["service"]))
         rows = rows.filter(Q(target=service) | Q(service=service) | Q(dependency=service))
-    listing = paging.listing(rows, request.GET, "target__name", keep=("state", "service"))
-    cards = [pages.Card(row.shown, row) for row in listing.rows]
-    runs = Run.objects.filter(pk__in=[row.run_id for row in listing.rows])
-    linked = set(map(str, runs.values_list("pk", flat=True)))
-    context = {"listing": listing, "cards": cards, "state": state, "service": service, "linked": linked}
-    return render(request, "assessments/findings.html", {**context, "states": Finding.State.choices})
+        if "related" not in asked:
+            related = rows.filter(state=state).exclude(_findings.owned_by(service)).count()
+            rows = rows.filter(_findings.owned_by(service))
+    counts = dict(rows.order_by().values_list("state").annotate(Count("pk")))
+    back = FindingEvent.objects.filter(finding=OuterRef("pk"), kind=FindingEvent.Kind.BACK)
+    order = ("-closed_at",) if state == State.CLOSED else ("is_risk", "-harm")
+    rows = rows.filter(state=state).annotate(is_back=Exists(back)).order_by(*order, "pk")
+    listing = paging.listing(rows, asked, "target__name", keep=("state", "service", "related", "assignee"))
+    context = {
+        "listing": listing,
+        "state": state,
+        "states": [(value, label, counts.get(value, 0)) for value, label in State.choices],
+        "service": service,
+        "related": related,
+        "is_mine": is_mine,
+        "linked": _visible([row.run_id for row in listing.rows]),
+    }
+    return render(request, "assessments/findings.html", context)
+
+
+def _visible(runs: list[int | None]) -> set[int]:
+    return set(Run.objects.filter(pk__in=runs).values_list("pk", flat=True))
 
 
 @require_safe
 def finding(request: HttpRequest, pk: int) -> HttpResponse:
-    row = get_object_or_404(Finding.objects.select_related("target__environment"), pk=pk)
-    found = row.shown
-    card = pages.Card(found, row, pages_charts.drawings([found]).get(found.key))
-    linked = {found.run} if Run.objects.filter(pk=row.run_id).exists() else set()
-    context = {"row": row, "finding": found, "card": card, "linked": linked}
+    """While a fix is verified, htmx asks for the banner alone. The page reloads with the outcome."""
+    row = get_object_or_404(ALL, pk=pk)
+    found, verification = row.shown, _findings.verification(row)
+    context = {"row": row, "finding": found, "verification": verification}
+    if "progress" in request.GET:
+        if verification and verification.is_active:
+            return render(request, "assessments/_verification.html", context)
+        return HttpResponse(headers={"HX-Refresh": "true"})
+    sides, history = _findings.before_and_after(row), list(row.history.all())
+    context |= {
+        "card": pages.Card(found, row, None if sides else pages_charts.drawings([found]).get(found.key)),
+        "sides": sides,
+        "history": history,
+        "runs": _visible([row.run_id, *(event.run_id for event in history)]),
+        "owner": Target.objects.filter(pk=row.service_id).first(),
+        "experiment": Experiment.objects.filter(pk=row.experiment_id).first(),
+        "people": _findings.readers(row),
+    }
     return render(request, "assessments/finding.html", context)
 
 
 @require_POST
 def again(request: HttpRequest, pk: int) -> HttpResponse:
-    row = get_object_or_404(Finding, pk=pk)
+    """Verify fix."""
+    row = get_object_or_404(ALL, pk=pk)
     try:
-        return redirect(services.run_again(row, request.user))
+        if question := _data_at_risk(request, row):
+            return question
+        _findings.verify(row, request.user)
+    except ApprovalNeeded as error:
+        return redirect(error.approval)
     except EngineError as error:
         messages.error(request, str(error))
-    return _back(request, row)
+    return redirect(row)
+
+
+def _data_at_risk(request: HttpRequest, row: Finding) -> HttpResponse | None:
+    """Asks each time: whoever verifies a fix may never have seen the experiment or the plan."""
+    back = row.get_absolute_url()
+    if experiment := _findings.experiment_of(row):
+        return _risk.confirmation_of_saved(request, experiment, back)
+    if run := Run.objects.filter(pk=row.run_id).first():
+        return _risk.confirmation(request, outgoing.bound(run.version.to_engine()), run.target, back)
+    return None
+
+
+@require_POST
+def assign(request: HttpRequest, pk: int) -> HttpResponse:
+    row = get_object_or_404(ALL, pk=pk)
+    try:
+        _findings.assign(row, request.POST.get("assignee"), request.user)
+        messages.success(request, f"Assigned to {row.assignee}." if row.assignee else "Assignee removed.")
+    except EngineError as error:
+        messages.error(request, str(error))
+    return redirect(row)
 
 
 @require_POST

@@ -22,6 +22,8 @@ def of_finding(stored: Json, seen: Collection[str]) -> Json:
         return shown  # no other field draws on the response of another service
     if stored.get("library"):  # its fix names it too
         usual = getattr(rules.named(stored["kind"]), "fix", "")
-        shown["fix"] = usual.format(service=service, dependency=stored["dependency"])
+        shown["fix"] = stored.get("general_fix") or usual.format(
+            service=service, dependency=stored["dependency"]
+        )
     has_details = hidden or stored.get("location") or stored.get("missing")
     return shown | {"cause": "", "library": "", "location": None, "missing": WITHHELD if has_details else ""}

@@ -7,11 +7,15 @@ class AssessmentsConfig(AppConfig):
     default_auto_field = "django.db.models.BigAutoField"
 
     def ready(self) -> None:
-        from apps.assessments import keeping, services
+        from apps.assessments import _findings, keeping, services
+        from apps.reports.trials import CORRECTIONS
         from apps.runs.approvals import ON_ASSESSMENT
+        from apps.runs.outcomes import ON_VERDICT
         from apps.runs.retention import NEEDED
         from apps.targets.services import BEFORE_DELETION
 
         ON_ASSESSMENT.append(services.follow_approval)
+        ON_VERDICT.append(_findings.store)
+        CORRECTIONS.append(_findings.corrected)
         NEEDED.append(keeping.needed_runs)
         BEFORE_DELETION.append(keeping.end_with_service)

@@ -5,12 +5,15 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from django.db import transaction
+from django.db.models import Q
 from django.utils import timezone
 
-from apps.assessments.models import Assessment, Finding
+from apps.assessments import _sources
+from apps.assessments.models import Assessment, Finding, FindingEvent, Source
 from apps.audit.log import record
 from apps.audit.models import Entry
 from apps.rights import By
+from apps.runs.involved import Involved
 from apps.runs.models import Run
 from apps.targets.models import Target
 from engine.assessment import Plan, Try, reading
@@ -29,11 +32,12 @@ def store(assessment: Assessment, plan: Plan, tries: Sequence[Try]) -> None:
     """Opens what the report has, and closes what its runs have passed. Repeating it changes nothing."""
     if not tries:
         return
-    report, stored = Report.from_dict(assessment.report), Finding.objects.filter(target=assessment.target_id)
-    rows = {}
-    for row in stored.select_for_update():
-        follow_names(row, names_in(assessment))
-        rows[row.key] = row
+    report, names, rows = Report.from_dict(assessment.report), names_in(assessment), dict[str, Finding]()
+    reach = _sources.in_reach(assessment.target, assessment.involved)
+    for row in reach.filter(Q(target=assessment.target_id) | Q(assessment=None)).select_for_update():
+        follow_names(row, names)
+        if row.key not in rows or row.target_id == assessment.target_id:
+            rows[row.key] = row
     known = [row.shown for row in rows.values() if row.state != State.CLOSED]
     # One step alone can show the symptom of a known finding without its cause.
     explained = {key for found in known for key in found.covers} if assessment.options["only"] else set()
@@ -43,11 +47,17 @@ def store(assessment: Assessment, plan: Plan, tries: Sequence[Try]) -> None:
             _seen(rows.pop(found.key, None), found, assessment, tries)
     for row in rows.values():
         if row.key in covered and row.state == State.OPEN and row.opened_in_id == assessment.pk:
-            if not row.checks.exists():
+            if not (row.checks.exists() or row.sources.filter(is_assessment=False).exists()):
                 row.delete()  # stored at a stop, before the run that found its cause
-        elif row.state != State.CLOSED and _has_passed(row.shown, plan, tries):
-            row.state, row.closed_in, row.closed_at = State.CLOSED, assessment, timezone.now()
-            row.save()
+        elif row.state != State.CLOSED:
+            _clear(row, assessment, plan, tries)
+
+
+def _clear(row: Finding, assessment: Assessment, plan: Plan, tries: Sequence[Try]) -> None:
+    waiting = {s: as_named(s, names_in(assessment)) for s in _sources.of(row) if not s.cleared_at}
+    if passed := [source for source, found in waiting.items() if _has_passed(found, plan, tries)]:
+        proof = next((t for t in reversed(tries) if _has_passed(waiting[passed[0]], plan, [t])), tries[-1])
+        _sources.clear(row, passed, Run.objects.defer("result").get(pk=proof.run), assessment)
 
 
 def _has_passed(found: Found, plan: Plan, tries: Sequence[Try]) -> bool:
@@ -62,42 +72,63 @@ def _seen(row: Finding | None, found: Found, assessment: Assessment, tries: Sequ
         row and (int(row.shown.run) > run.pk or (row.closed_at and row.closed_at > run.created_at))
     ):
         return
-    if row is None or row.state == State.CLOSED:
-        row = row or Finding(target_id=assessment.target_id, key=found.key)
-        row.state, row.opened_in, row.opened_at = State.OPEN, assessment, timezone.now()
-        row.closed_in = row.closed_at = None
-        row.reason, row.accepted_by, row.accepted_at = "", "", None
-    keys = {service["name"]: service["key"] for service in assessment.involved}
-    services = Target.objects.in_bulk([keys.get(found.service), keys.get(found.dependency)])
-    row.service, row.dependency = (services.get(keys.get(name)) for name in (found.service, found.dependency))
+    row = row or Finding(key=found.key)
+    row.target = assessment.target  # also of one that only ordinary runs have shown so far
     faults = (fault for tried in tries if tried.run == found.run for fault in tried.result.faults)
-    row.fault = next((fault.name for fault in faults if fault.id == found.fault), "")
-    row.data, row.harm, row.involved = found.to_dict(), found.harm, assessment.involved
-    row.assessment, row.run, row.seen_at = assessment, run, run.finished_at or timezone.now()
-    row.save()
+    source = Source(
+        is_assessment=True,
+        run=run,
+        seen_at=_sources.began(run),
+        data=found.to_dict(),
+        involved=assessment.involved,
+        fault=next((fault.name for fault in faults if fault.id == found.fault), ""),
+    )
+    _sources.add(row, source, assessment)
 
 
 def follow_names(row: Finding, present: Mapping[int, str]) -> None:
     """Gives the finding the names of renamed services, by which a new plan and report know it. `present` is by key."""
     if not (names := other_names(row, present)):
         return
-    found = row.shown
-    texts: Json = {name: renamed(found[name], names) for name in NAMING}
-    # The service of an excerpt decides who may read it.
-    texts["evidence"] = tuple(replace(e, service=names.get(e.service, e.service)) for e in found.evidence)
-    found = replace(found, covers=tuple(renamed(key, names) for key in found.covers), **texts)
+    found = as_named(row, present)
     if not Finding.objects.filter(target=row.target_id, key=found.key).exclude(pk=row.pk).exists():
         row.key, row.data = found.key, found.to_dict()
         row.involved = [{**s, "name": names.get(s["name"], s["name"])} for s in row.involved]
         row.save(update_fields=["key", "data", "involved"])
 
 
+def as_named(row: Finding | Source, wanted: Mapping[int, str]) -> Found:
+    """What the row shows, with these names for its services."""
+    found, names = Found.from_dict(row.data), other_names(row, wanted)
+    texts: Json = {name: renamed(found[name], names) for name in (*NAMING, "general_fix")}
+    # The service of an excerpt decides who may read it.
+    texts["evidence"] = tuple(replace(e, service=names.get(e.service, e.service)) for e in found.evidence)
+    return replace(found, covers=tuple(renamed(key, names) for key in found.covers), **texts)
+
+
+def as_assessed(row: Finding) -> Found:
+    """What an assessment last showed of it, under the present names. Raises Refused if none did."""
+    present = dict(Target.objects.values_list("pk", "name"))
+    follow_names(row, present)
+    if not row.shown.experiment:
+        return row.shown
+    if source := row.sources.filter(is_assessment=True).first():
+        return as_named(source, present)
+    raise Refused(
+        f"Finding {row.pk} comes from an experiment.", f"Use POST /api/v1/findings/{row.pk}/verify."
+    )
+
+
 def names_in(assessment: Assessment) -> dict[int, str]:
     """By the key of each service, the name that it had then."""
-    return {service["key"]: service["name"] for service in assessment.involved if service["key"]}
+    return by_key(assessment.involved)
 
 
-def other_names(row: Finding, names: Mapping[int, str]) -> dict[str, str]:
+def by_key(involved: Sequence[Involved]) -> dict[int, str]:
+    return {service["key"]: service["name"] for service in involved if service["key"]}
+
+
+def other_names(row: Finding | Source, names: Mapping[int, str]) -> dict[str, str]:
     """Those of `names` that differ from the finding's, by these."""
     return {s["name"]: names[s["key"]] for s in row.involved if names.get(s["key"], s["name"]) != s["name"]}
 
@@ -118,7 +149,8 @@ def accept(row: Finding, reason: object, by: By) -> None:
     if not unclosed.update(
         state=State.ACCEPTED, reason=reason, accepted_by=str(by), accepted_at=timezone.now()
     ):
-        raise Refused("The finding is closed: a later run has passed its step.")
+        raise Refused("The finding is closed: a later run has passed its test.")
+    row.history.create(kind=FindingEvent.Kind.ACCEPTED, by=str(by), note=reason)
     record(Entry.Action.ACCEPTED, "finding", str(row), {"reason": [None, reason]}, by=str(by))
     row.refresh_from_db()
 
@@ -129,5 +161,6 @@ def reopen(row: Finding, by: By) -> None:
     accepted = Finding.objects.filter(pk=row.pk, state=State.ACCEPTED)
     if not accepted.update(state=State.OPEN, reason="", accepted_by="", accepted_at=None):
         raise Refused("Only an accepted finding can be reopened.")
+    row.history.create(kind=FindingEvent.Kind.REOPENED, by=str(by))
     record(Entry.Action.REOPENED, "finding", str(row), {"reason": [row.reason, None]}, by=str(by))
     row.refresh_from_db()

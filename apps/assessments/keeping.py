@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from django.db.models import Q
 
 from apps.accounts.visibility import everything
-from apps.assessments.models import Assessment, Attempt, Finding
+from apps.assessments.models import Assessment, Attempt, Finding, Source
 from apps.audit.log import record
 from apps.audit.models import Entry
 from apps.experiments.models import LISTED
@@ -20,6 +20,7 @@ def needed_runs() -> Iterator[int]:
     yield from Finding.objects.exclude(Q(state=Finding.State.CLOSED) | Q(run=None)).values_list(
         "run", flat=True
     )
+    yield from Source.objects.filter(cleared_at=None).exclude(run=None).values_list("run", flat=True)
     yield from Attempt.objects.filter(assessment__state__in=Assessment.ACTIVE).values_list("run", flat=True)
 
 

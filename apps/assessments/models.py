@@ -8,9 +8,9 @@ from django.utils import timezone
 
 from apps.accounts.per_reader import per_reader
 from apps.accounts.visibility import VisibleManager
-from apps.assessments import _wording, veiled
+from apps.assessments import veiled
 from apps.runs.models import ASSESSMENT
-from engine.assessment import result
+from engine.assessment import result, rules
 
 
 @per_reader(plan=veiled.column, report=veiled.report, options=veiled.column, reason=veiled.reason)
@@ -187,17 +187,24 @@ class Finding(models.Model):
 
     @property
     def where(self) -> str:
-        return _wording.where(self.shown)
+        """`in cache`, or `from shop to cache` where it is about those calls."""
+        found = self.shown
+        is_call = {"service", "dependency"} <= {*rules.named(found.kind).identity}
+        if is_call and found.dependency not in ("", found.service):
+            return f"from {found.service} to {found.dependency}"
+        return f"in {found.service}"
 
     @property
-    def hint(self) -> str:
-        return _wording.hint(self.shown)
+    def shown_state(self) -> str:
+        if self.state == self.State.CLOSED:
+            return "Withdrawn" if self.is_withdrawn else "Fixed"
+        return str(self.get_state_display())
 
 
 class Source(models.Model):
     """What one experiment last showed of a finding. The finding stays open while an experiment still shows it.
 
-    An assessment gets a row when an ordinary run replaces its evidence. `data` is never shown to a reader.
+    All assessments share one row. Times are those at which the runs began. `data` is never shown to a reader.
     """
 
     finding = models.ForeignKey(Finding, models.CASCADE, related_name="sources")
@@ -251,7 +258,7 @@ class FindingEvent(models.Model):
 
 
 class UnreadRun(models.Model):
-    """A failed run from before the upgrade, whose findings are not stored yet."""
+    """A run whose findings are not stored yet, such as one that failed before the upgrade."""
 
     run = models.OneToOneField("runs.Run", models.CASCADE, primary_key=True, related_name="+")
 

@@ -46,7 +46,7 @@ def _drawing(
 ) -> Drawing | None:
     """Where the run has no counts of calls, the journeys themselves show the finding."""
     faults, start, end = _window(finding, result)
-    name = f"{finding.dependency}: {fault_name(finding.question)}"
+    name = f"{finding.dependency}: {fault_name(finding.question) or ', '.join(finding.fault_kinds)}"
     ids = {fault.id for fault in faults}
     labels = _labels(finding, result)
     owners = {labels[p.probe]: p.service or result.target for p in result.probes if p.probe in labels}

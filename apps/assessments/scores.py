@@ -26,15 +26,12 @@ def store(assessment: Assessment, plan: Plan, tries: Sequence[Try]) -> None:
     """For each service with journeys. A kind of fault has failed while a finding that it showed is not closed."""
     by_kind = _by_kind(plan, tries)
     keys = {service["name"]: service["key"] for service in assessment.involved}
-    unclosed = list(Finding.objects.exclude(state=Finding.State.CLOSED))
+    unclosed = list(Finding.objects.exclude(state=Finding.State.CLOSED).filter(experiment=None))
     for name in dict.fromkeys([journey.service for journey in plan.journeys] or [plan.entry]):
         if target := Target.objects.filter(pk=keys.get(name)).first():
             own = [row for row in unclosed if _affected(row) == target.pk]
-            data = (
-                False
-                if any(rules.named(row.shown.kind).category == rules.DATA for row in own)
-                else _data(name, tries)
-            )
+            has_wrong_data = any(rules.named(row.shown.kind).category == rules.DATA for row in own)
+            data = None if has_wrong_data else _data(name, tries)  # such a finding caps the score by itself
             # An earlier assessment may have asked `hanging` with a partition. That outcome ends with its findings.
             is_replaced = "hang" in by_kind and all(row.fault != "partition" for row in own)
             replaced = [*by_kind, "partition"] if is_replaced else by_kind

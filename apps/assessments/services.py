@@ -284,7 +284,7 @@ def restartable(assessment: Assessment) -> list[str]:
     return list(veiled.shown(names, assessment.involved))
 
 
-def _without_new_kills(prepared: Planned, row: Finding) -> Planned:
+def _without_new_kills(prepared: Planned, row: Finding, question: str) -> Planned:
     """Nobody sees this plan, so it keeps to the kills of the one that showed the finding. Raises Refused."""
     remedy = "Start an assessment, which shows its plan first."
     with everything():
@@ -294,20 +294,20 @@ def _without_new_kills(prepared: Planned, row: Finding) -> Planned:
             agreed = _kills.earlier(prepared.involved)
     limited = _kills.limited(prepared, agreed, remedy)
     left_out = {gap.question for gap in limited.plan.not_tested if gap.remedy == remedy}
-    if not limited.plan.steps or row.shown.question in left_out:
-        raise Refused("Can't run the finding again: that now needs a further kill, stop or restart.", remedy)
+    if not limited.plan.steps or question in left_out:
+        raise Refused("Can't verify the fix: that now needs a further kill, stop or restart.", remedy)
     return limited
 
 
 def run_again(row: Finding, by: By, confirmation: str = "", trigger: str = "hand") -> Assessment:
     """An assessment of the one question that showed the finding. It closes the finding if that passes."""
     with everything():
-        findings.follow_names(row, dict(Target.objects.values_list("pk", "name")))
-        step = f"{row.shown.step}{PART}"  # its key alone may be the name of a service
+        found = findings.as_assessed(row)
+        step = f"{found.step}{PART}"  # its key alone may be the name of a service
         options = Options(
             only=(step,),
-            tipping_point=row.shown.question == TIPPING_POINT,
-            fail_on=FINDINGS if row.shown.is_risk else DEFECTS,
+            tipping_point=found.question == TIPPING_POINT,
+            fail_on=FINDINGS if found.is_risk else DEFECTS,
         )
     try:
         prepared = prepare(row.target, options, by)
@@ -315,10 +315,10 @@ def run_again(row: Finding, by: By, confirmation: str = "", trigger: str = "hand
         prepared = None
     if prepared is None or not prepared.plan.steps:
         raise Refused(
-            "Can't run the finding again: its fault is no longer in the plan.",
+            "Can't verify the fix: its fault is no longer in the plan.",
             "See what the plan leaves out, or accept the finding.",
         )
-    prepared = _without_new_kills(prepared, row)
+    prepared = _without_new_kills(prepared, row, found.question)
     return begin(
         row.target, options, by=by, trigger=trigger, confirmation=confirmation, prepared=prepared, finding=row
     )

@@ -1,6 +1,6 @@
 from django.urls import path
 
-from apps.assessments import views
+from apps.assessments import _finding_views, views
 
 app_name = "assessments"
 urlpatterns = [
@@ -19,4 +19,5 @@ urlpatterns = [
     path("findings/<int:pk>/again/", views.again, name="again"),
     path("findings/<int:pk>/accept/", views.accept, name="accept"),
     path("findings/<int:pk>/reopen/", views.reopen, name="reopen"),
+    path("findings/<int:pk>/assign/", _finding_views.assign, name="assign"),
 ]

@@ -18,7 +18,8 @@ from engine.json_object import Json
 # Keys whose values are fixed words, the numbers of runs, or about the reader's own code
 FIXED = frozenset({
     "chart", "declared", "fault", "impact", "kind", "measured", "question", "questions", "run", "runs", "severity",
-    "verdict", "kinds", "class", "fail_on", "type", "trace_id", "location", "library", "action",
+    "verdict", "kinds", "class", "fail_on", "type", "trace_id", "location", "library",
+    "label", "experiment", "fault_kinds", "action",
 })  # fmt: skip
 
 

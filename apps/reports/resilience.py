@@ -143,7 +143,7 @@ def _recovery(newest: dict[str, Trial]) -> Part:
 def _data(trial: Trial | None) -> Part:
     if trial is None:
         return Part("Data integrity", 0.0, DATA, "No workload ran during a fault")
-    basis = f"{'No data lost' if trial.data else 'Data lost or corrupt'} in run {trial.run}"
+    basis = f"{'No data lost' if trial.data else 'Data lost or corrupt'}{f' in run {trial.run}' if trial.run else ''}"
     return _part("Data integrity", DATA, [(bool(trial.data), trial.age)], basis, "")
 
 

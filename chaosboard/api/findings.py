@@ -1,25 +1,30 @@
-"""Findings, which outlive the assessments that found them."""
+"""Findings, which outlive the assessments and runs that found them."""
 
 from datetime import datetime
 from typing import Annotated, Any, Literal
 
 from django.http import HttpRequest
 from django.shortcuts import get_object_or_404
-from ninja import Field, Query, Router, Schema
+from ninja import Field, Query, Router, Schema, Status
 
-from apps.assessments import services
+from apps.assessments import _findings, services
 from apps.assessments.models import Finding as Row
+from apps.runs.approvals import ApprovalNeeded
+from apps.targets.models import Target
 from chaosboard.api.answers import Listed, Page, body, request_schema
-from chaosboard.api.approvals import CONFIRM, confirmation
+from chaosboard.api.approvals import CONFIRM, Needed, confirmation
 from chaosboard.api.assessments import STARTED, started
 from chaosboard.api.lists import page_or_all
 from engine import _tracing
 from engine.assessment import result
 
 router = Router()
-ALL = Row.objects.select_related("target")
+ALL = Row.objects.select_related("target", "assignee")
 REASON = request_schema(
     {"reason": {"type": "string", "description": "why the risk is acceptable"}}, ["reason"]
+)
+ASSIGNEE = request_schema(
+    {"assignee": {"type": ["string", "null"], "description": "a user who can see the finding"}}, ["assignee"]
 )
 
 
@@ -41,7 +46,9 @@ class Excerpt(Schema):
 class Finding(Schema):
     id: int
     state: str = Field(description="open, accepted or closed")
-    entry: str = Field(alias="target.name", description="the service that was assessed")
+    entry: str = Field(
+        alias="target.name", description="the service that was assessed, or the target of the run"
+    )
     key: str
     kind: str = Field(alias="data.kind")
     __annotations__["class"] = Annotated[
@@ -67,6 +74,35 @@ class Finding(Schema):
     accepted_by: str
     accepted_at: datetime | None
     closed_at: datetime | None
+    title: str = Field(alias="shown.title")
+    experiment: int | None = Field(alias="experiment_id", description="of `run`; null for an assessment's")
+    closed_by: int | None = Field(alias="closed_by_id", description="the run that verified the fix")
+    assignee: str | None = Field(None, alias="assignee.username")
+
+
+class FindingEvent(Schema):
+    kind: str = Field(description="new, fixed, back, withdrawn, accepted, reopened, assigned or unassigned")
+    at: datetime
+    by: str
+    note: str = Field(description="the reason for accepting, or the assignee")
+    run: int | None = Field(alias="run_id")
+    assessment: int | None = Field(alias="assessment_id")
+
+
+class Verification(Schema):
+    state: str = Field(description="waiting, running, fixed, found or unverified")
+    text: str
+    run: int | None = Field(None, alias="run.pk")
+    assessment: int | None = Field(None, alias="assessment.pk")
+
+
+class WholeFinding(Finding):
+    history: list[FindingEvent] = Field(description="the newest first")
+    verification: Verification | None = Field(description="the latest repeat of its test")
+
+    @staticmethod
+    def resolve_verification(row: Row) -> _findings.Verification | None:
+        return _findings.verification(row)
 
 
 class Findings(Listed):
@@ -79,13 +115,19 @@ def index(
     asked: Query[Page],
     state: Literal["open", "accepted", "closed", "all"] = "open",
     entry: str = "",
+    service: Annotated[str, Query(description="that must change")] = "",
+    assignee: str = "",
 ) -> Any:
+    _findings.catch_up()
     rows = ALL.all() if state == "all" else ALL.filter(state=state)
     rows = rows.filter(target__name=entry.replace("\0", "")) if entry else rows
+    if service:
+        rows = rows.filter(service__in=Target.objects.filter(name=service.replace("\0", "")))
+    rows = rows.filter(assignee__username=assignee.replace("\0", "")) if assignee else rows
     return page_or_all(request, Findings, rows, asked, "target__name")
 
 
-@router.get("/{int:pk}", response=Finding, summary="Get a finding")
+@router.get("/{int:pk}", response=WholeFinding, summary="Get a finding")
 def get(request: HttpRequest, pk: int) -> Any:
     return get_object_or_404(ALL, pk=pk)
 
@@ -111,3 +153,24 @@ def reopen(request: HttpRequest, pk: int) -> Any:
 def again(request: HttpRequest, pk: int) -> Any:
     row = get_object_or_404(ALL, pk=pk)
     return started(services.run_again(row, request.user, confirmation(request), trigger="api"))
+
+
+@router.post(
+    "/{int:pk}/verify",
+    response={202: WholeFinding, 409: Needed},
+    summary="Verify a fix: repeat the experiment or the step that showed the finding",
+    openapi_extra=request_schema(CONFIRM, []),
+)
+def verify(request: HttpRequest, pk: int) -> Any:
+    row = get_object_or_404(ALL, pk=pk)
+    try:
+        _findings.verify(row, request.user, confirmation(request), trigger="api")
+    except ApprovalNeeded as error:
+        return Status(409, {"error": str(error), "approval": error.approval})
+    return Status(202, row)
+
+
+@router.post("/{int:pk}/assign", response=Finding, summary="Assign a finding", openapi_extra=ASSIGNEE)
+def assign(request: HttpRequest, pk: int) -> Any:
+    _findings.assign(row := get_object_or_404(ALL, pk=pk), body(request).get("assignee", False), request.user)
+    return row

@@ -185,8 +185,13 @@ def _add_assessments(mcp: MCPServer, ask: Callable[..., Awaitable[dict[str, Any]
 
     @mcp.tool(annotations=HURTS)
     async def run_finding_again(ctx: Context, finding: Id, confirm: Confirm = "") -> dict[str, Any]:
-        """Injects the fault of a finding again, as a short assessment that closes it if it passes. Ask the user first."""
+        """Repeats the step of an assessment's finding, and closes it if that passes. See also `verify_fix`. Ask the user first."""
         return await ask(ctx, "POST", f"/findings/{finding}/again", json={"confirm": confirm})
+
+    @mcp.tool(annotations=HURTS)
+    async def verify_fix(ctx: Context, finding: Id, confirm: Confirm = "") -> dict[str, Any]:
+        """Repeats the experiment or step of any finding. `get_finding` has the outcome. Ask the user first."""
+        return await ask(ctx, "POST", f"/findings/{finding}/verify", json={"confirm": confirm})
 
     @mcp.tool(annotations=CHANGES)
     async def accept_finding(ctx: Context, finding: Id, reason: str) -> dict[str, Any]:

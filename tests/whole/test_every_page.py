@@ -38,6 +38,7 @@ NO_PAGES = {
     "status:replace_link", "status:delete", "searches:begin", "searches:stop",
     "assessments:stop", "assessments:resume", "assessments:restart", "assessments:again", "assessments:accept",
     "assessments:reopen", "assessments:continue",
+    "assessments:assign",
     "assessments:finding",  # needs a finding: test_finding_page.py measures it
     "setup",  # needs a recording: test_from_an_address.py opens it
     # parts of pages

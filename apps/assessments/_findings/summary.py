@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator
 from datetime import datetime, timedelta
 from typing import NamedTuple
 
-from django.db.models import Max, OuterRef, QuerySet, Subquery
+from django.db.models import Max, OuterRef, Q, QuerySet, Subquery
 from django.db.models.functions import Coalesce
 from django.utils import timezone
 
@@ -30,6 +30,10 @@ def open_defects() -> QuerySet[Finding]:
     return rows.annotate(owner=Coalesce("service", "target"))
 
 
+def owned_by(service: Target) -> Q:
+    return Q(service=service) | Q(service=None, target=service)
+
+
 def events(start: datetime, end: datetime) -> QuerySet[FindingEvent]:
     """When defects were new, fixed or back again, the newest first."""
     rows: QuerySet[FindingEvent] = FindingEvent.objects.filter(
@@ -41,19 +45,20 @@ def events(start: datetime, end: datetime) -> QuerySet[FindingEvent]:
 def standings(targets: Iterable[Target]) -> dict[int, Standing]:
     now, scores = timezone.now(), trials.scores(targets)
     times = {pk: [] if s.age is None else [now - timedelta(days=s.age)] for pk, s in scores.items()}
-    for pk, at in _tests(list(scores)):
+    for pk, at in tests_of(list(scores)):
         if pk in times and at:
             times[pk].append(at)
     return {pk: Standing(score, max(times[pk], default=None)) for pk, score in scores.items()}
 
 
-def _tests(keys: list[int]) -> Iterator[tuple[int, datetime | None]]:
+def tests_of(keys: list[int]) -> Iterator[tuple[int, datetime | None]]:
     """When a service was the target of a run, had a finding, or was at either end of an assessed call."""
     judged = Figures.objects.filter(target=OuterRef("pk"), verdict__in=("held", "violated"))
     last_run = Subquery(judged.order_by("-run_id").values("at")[:1])
-    yield from Target.objects.filter(pk__in=keys).order_by().values_list("pk", last_run)
-    findings = Finding.objects.filter(service__in=keys).order_by()
-    yield from findings.values_list("service").annotate(at=Max(Coalesce("closed_at", "seen_at")))
+    findings = Finding.objects.filter(service=OuterRef("pk")).annotate(at=Coalesce("closed_at", "seen_at"))
+    last_finding = Subquery(findings.order_by("-at").values("at")[:1])
+    for pk, *times in Target.objects.filter(pk__in=keys).order_by().values_list("pk", last_run, last_finding):
+        yield from ((pk, at) for at in times)
     done = Assessment.objects.filter(state=Assessment.State.DONE, finding=None).order_by()
     newest = Assessment.objects.filter(pk__in=done.values("target").annotate(last=Max("pk")).values("last"))
     for involved, arrows, at in newest.values_list("involved", "report__arrows", "finished_at"):

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, replace
 
-from apps.assessments import _findings, veiled
+from apps.assessments import veiled
 from apps.assessments.models import Finding
 from engine.wire._bodies import without_bodies
 
@@ -26,6 +26,6 @@ def describe(row: Finding, *, is_public: bool) -> DefectRow:
         row.where,
         without_bodies(found.text) if is_public else found.text,
         found.location,
-        _findings.hint(replace(found, location=None)),
+        replace(found, location=None).hint,
         row.get_absolute_url(),
     )

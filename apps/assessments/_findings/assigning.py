@@ -1,0 +1,33 @@
+"""Who works on a finding."""
+
+from django.contrib.auth.models import User
+from django.db import transaction
+from django.db.models import Q, QuerySet
+
+from apps.accounts.models import Member
+from apps.assessments.models import Finding, FindingEvent
+from apps.audit.log import record
+from apps.audit.models import Entry
+from apps.rights import By
+from engine.errors import BadInput, Problem
+
+
+def readers(row: Finding) -> QuerySet[User]:
+    members = Member.objects.filter(team=row.target.team_id).values("user")
+    return User.objects.filter(Q(is_superuser=True) | Q(pk__in=members), is_active=True).order_by("username")
+
+
+@transaction.atomic
+def assign(row: Finding, name: object, by: By) -> None:
+    """An empty name or None removes the assignee. Raises BadInput."""
+    user = next((user for user in readers(row) if user.username == name), None)
+    if user is None and name not in ("", None):
+        raise BadInput([Problem("assignee", "Select a user who can see this finding.")])
+    if user == row.assignee:
+        return
+    change = [each.username if each else None for each in (row.assignee, user)]
+    row.assignee = user
+    row.save(update_fields=["assignee"])
+    kind = FindingEvent.Kind.ASSIGNED if user else FindingEvent.Kind.UNASSIGNED
+    row.history.create(kind=kind, by=str(by), note=change[1] or "")
+    record(Entry.Action.CHANGED, "finding", str(row), {"assignee": change}, by=str(by))

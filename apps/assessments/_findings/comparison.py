@@ -1,0 +1,57 @@
+"""A fixed finding, before and after."""
+
+from dataclasses import replace
+from typing import NamedTuple
+
+from apps.assessments import pages_charts, queries
+from apps.assessments.models import Finding
+from apps.reports._page import tiles
+from apps.runs._results import result_of
+from apps.runs.models import Run
+from engine import text
+from engine.assessment import formats
+from engine.assessment.result import Finding as Found
+
+FIGURES = {
+    "recovery": "Recovery time",
+    "failed": "Failed requests",
+    "latency": "Latency, p99",
+    "lost": "Lost writes",
+}
+
+
+class Side(NamedTuple):
+    """`run` is None once it is deleted. Each figure has its name, value and tone."""
+
+    name: str
+    text: str
+    run: Run | None
+    figures: list[tuple[str, str, str]]
+    drawing: pages_charts.Drawing | None
+
+
+def before_and_after(row: Finding) -> list[Side]:
+    if row.state != Finding.State.CLOSED or row.is_withdrawn:
+        return []
+    runs = Run.objects.in_bulk([row.run_id, row.closed_by_id])
+    old, new = runs.get(row.run_id), runs.get(row.closed_by_id)
+    return [_side("Before", row.shown, old), _side("After", _afterwards(row, new), new)]
+
+
+def _afterwards(row: Finding, run: Run | None) -> Found:
+    """The finding with the run, the fault and the measurement that closed it."""
+    sentence = run.headline if run and not run.assessment_id else "The test passed"
+    found = replace(row.shown, run=str(row.closed_by_id or ""), text=f"{sentence}.")
+    for cell in queries.report_of(row.closed_in).matrix if row.closed_in else ():
+        for answer in cell.answers:
+            if (answer.run, answer.question, cell.journey) == (found.run, found.question, found.journey):
+                measured = ", ".join(formats.figures(cell)) or f"journey {cell.journey} {answer.impact}"
+                return replace(found, fault=answer.fault, text=f"{text.capitalize(measured)}.")
+    return found
+
+
+def _side(name: str, found: Found, run: Run | None) -> Side:
+    """The figures of an assessment's run would include its other faults."""
+    shown = tiles(result_of(run), "") if run and not run.assessment_id else {}
+    figures = [(FIGURES[key], tile.value, tile.tone) for key, tile in shown.items() if tile.tone != "unknown"]
+    return Side(name, found.text, run, figures, pages_charts.drawings([found]).get(found.key))

@@ -1,0 +1,61 @@
+"""Makes resilience scores follow findings, whichever experiment or assessment opened or closed them."""
+
+from dataclasses import replace
+from typing import Any
+
+from django.db.models.functions import Coalesce
+from django.utils import timezone
+
+from apps.accounts.visibility import everything
+from apps.assessments.models import Finding
+from apps.reports.resilience import Trial
+from apps.reports.trials import Trials
+from engine.assessment import kinds, rules
+
+COLUMNS = ("pk", "key", "state", "is_risk", "fault", "run", "sources__run", "seen_at", "service", "noticed")
+
+
+def corrected(trials: Trials) -> Trials:
+    """A fault fails while a defect that it showed is not closed. A run passes once all its findings are."""
+    if not trials:
+        return trials
+    with everything():  # a score is the same for each reader
+        stored = Finding.objects.filter(is_withdrawn=False).annotate(noticed=Coalesce("affected", "target"))
+        rows = list(stored.values_list(*COLUMNS, named=True))
+    unclosed = [row for row in rows if row.state != Finding.State.CLOSED]
+    fixed = _runs(rows) - _runs(unclosed)
+    found = {
+        key: [_passed(t) if t.run in fixed or (t.held and t.data is False) else t for t in own]
+        for key, own in trials.items()
+    }
+    for row in unclosed:
+        if row.fault and not row.is_risk:
+            for key in {row.service, row.noticed} & found.keys():
+                found[key].append(_failed(row, found[key]))
+    return found
+
+
+def _runs(rows: list[Any]) -> set[int]:
+    return {run for row in rows for run in (row.run, row.sources__run)}
+
+
+def _passed(trial: Trial) -> Trial:
+    """What had failed earns no points until a run measures it again."""
+    return replace(trial, held=True, recovers=trial.recovers or None, data=trial.data or None)
+
+
+def _failed(row: Any, trials: list[Trial]) -> Trial:
+    """The newest trial of the finding's fault, as a failed one."""
+    kind, age = row.key.partition(":")[0], (timezone.now() - row.seen_at).total_seconds() / 86400
+    category = rules.DATA if kind == kinds.INCONSISTENT_DATA else rules.named(kind).category
+    same = [trial for trial in trials if row.fault in trial.faults] or [Trial(0, (), False, age)]
+    newest = min(reversed(same), key=lambda trial: trial.age)
+    return replace(
+        newest,
+        run=row.run or 0,
+        faults=(row.fault,),
+        held=False,
+        recovers=False if category == rules.RECOVERY else newest.recovers,
+        data=False if category == rules.DATA else None,
+        finding=row.pk,
+    )
