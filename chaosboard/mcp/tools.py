@@ -185,7 +185,7 @@ def _add_assessments(mcp: MCPServer, ask: Callable[..., Awaitable[dict[str, Any]
 
     @mcp.tool(annotations=HURTS)
     async def run_finding_again(ctx: Context, finding: Id, confirm: Confirm = "") -> dict[str, Any]:
-        """Repeats the step of an assessment's finding, and closes it if that passes. See also `verify_fix`. Ask the user first."""
+        """Repeats the step of an assessment's finding, and closes it if that passes. Ask the user first."""
         return await ask(ctx, "POST", f"/findings/{finding}/again", json={"confirm": confirm})
 
     @mcp.tool(annotations=HURTS)
