@@ -38,7 +38,7 @@ def restore(request: HttpRequest) -> str:
     try:
         with transaction.atomic():
             for row in serializers.deserialize("json", deleted["rows"]):
-                row.save()
+                row.save(save_m2m=False)  # the rows that link it to others are in the list themselves
     except IntegrityError:
         raise Refused(f"{deleted['name']} was not restored: its name is in use.") from None
     return str(deleted["name"])

@@ -35,6 +35,7 @@ READ_ELSEWHERE = {
     "CHAOSBOARD_BROWSER": ("path", "Chromium or Chrome on `PATH`"),
 }
 DEFAULTS_IN_WORDS = {
+    "CHAOSBOARD_URL": "[the host and port](monitoring.md#links-in-messages) of the dashboard",
     "DATABASE_URL": "SQLite in the state directory",
     "REDIS_URL": "a server that chaosboard starts",
     "SECRET_KEY": "`secret_key` in the state directory",

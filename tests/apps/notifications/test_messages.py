@@ -15,9 +15,10 @@ from apps.notifications import markup, sender, services
 from apps.notifications.message import Entry, Message, size
 from apps.notifications.models import Delivery, Severity
 from engine.errors import BadInput
-from tests.apps.notifications.conftest import Receiver, route_to, send_all
+from tests.apps.notifications.conftest import route_to, send_all
 from tests.support.addresses import state
 from tests.support.mail_server import sink
+from tests.support.webhook import Receiver
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db
@@ -140,6 +141,9 @@ def test_a_plain_webhook_gets_the_documented_body(admin_client: Client, receiver
     (post,) = receiver.posts
     assert post.path == f"/in/{TOKEN}?profile=ops"
     assert post.json == {
+        **dict.fromkeys(("service", "experiment", "run", "verdict", "impact", "change")),
+        "event": "integration",
+        "link": post.json["url"],
         "title": f"{NAME} is down",
         "message": f"n1: refused\n{BOARD}/x/",
         "severity": "critical",
