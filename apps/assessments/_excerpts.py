@@ -49,7 +49,7 @@ def listing(excerpt: Excerpt, location: str | None = None) -> Listing:
     return Listing(
         (trace and (error or trace.call)) or " · ".join(filter(None, map(str.strip, lines[:HEAD]))),
         stretches,
-        f"{excerpt.count:,} {COUNTED.get(excerpt.type, 'times')}" if excerpt.count > 1 else "",
+        f"{excerpt.count:,} {COUNTED.get(excerpt.type, 'times on this node')}" if excerpt.count > 1 else "",
         _tracing.link(excerpt.trace_id) if excerpt.trace_id else "",
     )
 

@@ -55,9 +55,10 @@ def progress(assessment: Assessment) -> dict[str, object]:
     }
 
 
-def _linked(assessment: Assessment) -> set[str]:
-    """Its runs that can be opened. A report also names those that were deleted, and those of other teams."""
-    return set(map(str, Run.objects.filter(attempt__assessment=assessment).values_list("pk", flat=True)))
+def _linked(assessment: Assessment, every: Sequence[Card]) -> set[str]:
+    """The runs that can be opened, its own and those of fixes. A report also names deleted ones, and other teams'."""
+    keys = [assessment.pk, *(card.row.closed_in_id for card in every if card.row)]
+    return set(map(str, Run.objects.filter(attempt__assessment__in=keys).values_list("pk", flat=True)))
 
 
 def context(assessment: Assessment) -> dict[str, object]:
@@ -79,7 +80,7 @@ def context(assessment: Assessment) -> dict[str, object]:
         "risks": [card for card in every if card.finding.is_risk],
         "matrix": pages_matrix.rows(report, fixed),
         "restarted": [step.service for step in plan.repairs if step.warning and not step.only_after],
-        "linked": _linked(assessment),
+        "linked": _linked(assessment, every),
         "closed": assessment.closed_findings.all(),
         "restartable": services.restartable(assessment) if waits else (),
         "is_repeated": assessment.finding_id is None

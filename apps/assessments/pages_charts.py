@@ -63,8 +63,20 @@ def _drawing(
     )
     for key in (finding.chart, kinds.AVAILABILITY):
         if wide := draw(only=key, width=WIDE):
-            return Drawing(*wide, *draw(only=key, width=NARROW))
+            titled = replace(wide[0], name=_title(wide[0], finding, result))
+            return Drawing(titled, *draw(only=key, width=NARROW))
     return None
+
+
+def _title(chart: Chart, finding: Finding, result: Result) -> str:
+    """A finding counts the calls of one journey, and its chart those of all that may call the dependency."""
+    if chart.key == kinds.MARKS:
+        return "Requests with wrong data"
+    if chart.key != kinds.CALLS or chart.unit:
+        return chart.name
+    counted = (own for calls in result.calls if calls.to == finding.dependency for own in calls.journeys)
+    callers = {own.journey for own in counted if own.calls or own.usual or own.calls is own.usual is None}
+    return "Calls for each request" + (f", mean of {len(callers)} journeys" if len(callers) > 1 else "")
 
 
 def _window(finding: Finding, result: Result) -> tuple[list[Fault], float, float]:

@@ -14,11 +14,13 @@ from engine.run.live_calls import AVERAGED
 
 
 def of_calling_journeys(intervals: Iterable[Interval], result: Result) -> Iterator[Interval]:
-    """The same intervals. Their `per_pass` leaves out the journeys that are known not to call a destination."""
+    """The same intervals. Their `per_pass` leaves out the journeys that don't call a destination, during the fault or else before it."""
     counted = [(calls.to, own) for calls in result.calls for own in calls.journeys]
     callers = {(to, own.journey) for to, own in counted if own.calls or own.usual}
     called = {to for to, _ in callers}
-    others = {(to, own.journey) for to, own in counted if to in called and own.calls == 0} - callers
+    others = {
+        (to, own.journey) for to, own in counted if to in called and 0 in (own.calls, own.usual)
+    } - callers
     recent: deque[Interval] = deque()
     for interval in intervals:
         recent.append(interval)

@@ -12,7 +12,7 @@ from apps.histories.models import History
 from apps.runs.models import Run
 from engine.inspection import catalogue
 from engine.json_object import Json
-from engine.text import capitalize
+from engine.text import capitalize, count
 from engine.verdict import Verdict
 
 SEARCHED = ("target__name", "version__experiment__name", "requested_by")
@@ -40,23 +40,24 @@ def runs() -> QuerySet[Run]:
 def of_runs(rows: Iterable[Run]) -> list[Check]:
     """Reads only the checks of each result. They are about the run's own service, so they name no other team's."""
     by_key = {run.pk: run for run in rows}
-    stored = dict(Run.objects.filter(pk__in=by_key).values_list("pk", "result__checks"))
-    return [_check(run, stored.get(pk) or []) for pk, run in by_key.items()]
+    results = Run.objects.filter(pk__in=by_key).values_list("pk", "result__checks", "result__operations")
+    return [_check(by_key[pk], checks or [], operations) for pk, checks, operations in results]
 
 
-def _check(run: Run, stored: list[Json]) -> Check:
+def _check(run: Run, stored: list[Json], operations: Json | None) -> Check:
     workload = next(iter(run.version.document["workload"]))
     if not run.done:
         return Check(run, workload, "", "")
     if not stored:
         return Check(run, workload, Verdict.UNKNOWN, "The run ended before its data was checked")
-    if counted := [check for check in stored if check.get("counted", True)]:
-        worst = min(counted, key=lambda check: WORST_FIRST.index(check["verdict"]))
-        return Check(run, workload, worst["verdict"], capitalize(worst["headline"]))
-    first = stored[0]
-    allowed = first["verdict"] == Verdict.VIOLATED
-    headline = capitalize(first["headline"]) + " (allowed by the experiment)" * allowed
-    return Check(run, workload, Verdict.HELD if allowed else first["verdict"], headline)
+    counted = [check for check in stored if check.get("counted", True)]
+    worst = min(counted or stored[:1], key=lambda check: WORST_FIRST.index(check["verdict"]))
+    verdict, headline = worst["verdict"], capitalize(worst["headline"])
+    if verdict == Verdict.VIOLATED and not counted:
+        return Check(run, workload, Verdict.HELD, f"{headline} (allowed by the experiment)")
+    if verdict == Verdict.HELD and operations and operations.get("lost") == 0:
+        headline = f"None of {count(operations['acknowledged'], 'acknowledged write')} lost"
+    return Check(run, workload, verdict, headline)
 
 
 def with_histories(query: QueryDict) -> tuple[paging.Listing, list[Check | History]]:

@@ -9,12 +9,15 @@ import pytest
 from django.http import QueryDict
 from django.test import Client
 
-from apps.assessments import pages_matrix, pages_plan, services
+from apps.assessments import pages_charts, pages_matrix, pages_plan, services
 from apps.assessments.models import Assessment, Finding
 from apps.dashboard import attention, service_map
 from apps.runs.models import Event, Run
+from apps.targets import _colors
 from apps.targets.models import Environment, Target
 from engine.assessment import Options, tipping
+from engine.assessment.result import Finding as Found
+from engine.judge.call_result import CallsOfJourney
 from tests.support import assessed, factories
 from tests.support.addresses import state
 from tests.support.stored_assessments import BROKEN, HARD, perform, shop
@@ -165,6 +168,29 @@ def test_run_again_is_not_fixed_by_closing_another_finding(admin_client, finding
     check = perform(services.run_again(finding, "bob"), HARD)
     assert check.closed_findings.get().key == key
     assert "<h1>Found again: Hard dependency</h1>" in text(admin_client, check.get_absolute_url())
+
+
+@pytest.mark.parametrize(
+    ("order", "peak", "title"),
+    [
+        ((0, 0), 16, "Calls for each request"),
+        ((None, 0), 16, "Calls for each request"),
+        ((None, None), 8, "Calls for each request, mean of 2 journeys"),
+    ],
+)
+def test_the_chart_of_a_retry_storm_has_its_figure_or_says_what_it_counts(entry, order, peak, title) -> None:
+    stored = assessed.tried(assessed.shop_plan(), "api -> cache#down", {}, "1").result
+    journeys = CallsOfJourney("browse", 16, 1), CallsOfJourney("order", *order)
+    stored = replace(stored, calls=(replace(stored.calls[0], journeys=journeys),))
+    run = factories.run(factories.experiment(entry), state="done", result=stored.to_dict())
+    calls = [{"to": "cache", "calls": 80, "per_pass": 8, "wait": None}]
+    data = {"t": 6, "width": 1, "probes": {}, "passes": {"browse": 5, "order": 5}, "calls": calls}
+    Event.objects.create(run=run, n=1, at=6, kind="interval", data=data)
+    storm = Found("retry-storm", "api", "cache", "browse", "", str(run.pk), chart="calls")
+    ((chart, _),) = pages_charts.drawings([storm]).values()
+    (line,) = chart.traces
+    assert (chart.name, line.points[0][1]) == (title, peak)
+    assert line.kind == _colors.tones()["cache"]
 
 
 def test_the_matrix_follows_a_verified_fix(admin_client, finding) -> None:
