@@ -89,10 +89,7 @@ def dashboard(request: HttpRequest, pk: int) -> HttpResponse:
 def start(request: HttpRequest, pk: int) -> HttpResponse:
     experiment = get_object_or_404(Experiment, pk=pk)
     try:
-        is_new = not Run.objects.filter(version=experiment.current).exists()
-        if is_new and (
-            question := _risk.confirmation_of_saved(request, experiment, experiment.get_absolute_url())
-        ):
+        if question := _risk.confirmation_of_saved(request, experiment, experiment.get_absolute_url()):
             return question
         run = services.request_run(experiment, by=request.user.get_username())
     except ApprovalNeeded as error:

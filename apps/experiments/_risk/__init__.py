@@ -48,7 +48,7 @@ class Risk:
         if self.ends_all:
             return f"{name} loses all data that it has not saved to disk."
         if self.may_end_leader:
-            return f"If its leader restarts, all nodes of {name} lose the data that is not on its disk."
+            return f"If the leader of {name} restarts, it loses what is not on its disk, and its replicas copy that loss."
         return f"A replica of {name} must copy its data from the leader again."
 
 

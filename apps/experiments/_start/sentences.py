@@ -34,7 +34,7 @@ def describe(recipe: Recipe) -> Iterator[str]:
     if (hit := _hit(recipe)) and (
         spared := [n.name for n in recipe.service.nodes.all() if n.name not in hit]
     ):
-        yield f"{_listed(spared)} {'is' if len(spared) == 1 else 'are'} left alone."
+        yield f"{_listed(spared)} {'gets' if len(spared) == 1 else 'get'} no fault."
 
 
 def data_outside_stores(recipe: Recipe) -> str:

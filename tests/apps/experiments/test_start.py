@@ -74,7 +74,7 @@ def test_the_summary_names_the_nodes_and_the_risk(ada, orders):
     orders.nodes.filter(name="n1").update(up=True, leads=True)
     said = text(summary(ada, orders))
     assert said.startswith("Kills the leader of orders (now n1).")
-    assert "n0 and n2 are left alone. Data is at risk." in said
+    assert "n0 and n2 get no fault. Data is at risk." in said
     assert "can pass with users down" not in said
     assert "can pass with users down" in text(summary(ada, orders, outage="30s"))
 
@@ -143,11 +143,14 @@ def test_a_template_shows_its_risk_and_needs_the_confirmation_each_time(ada):
         ("http", [("0s", "kill", "all")], False),
     ],
 )
-def test_the_first_run_of_a_saved_experiment_asks_too(ada, kind, steps, asks):
+def test_each_run_of_a_saved_experiment_asks_too(ada, kind, steps, asks):
     make_target(kind=kind)
     faults = [{"at": at, "for": "5s", fault: {"nodes": nodes.split()}} for at, fault, nodes in steps]
-    ada.post(f"/experiments/{save_experiment(kill_document(faults=faults), by='ada').pk}/start/")
-    assert Run.objects.exists() != asks
+    address = f"/experiments/{save_experiment(kill_document(faults=faults), by='ada').pk}/start/"
+    ada.post(address, {"confirmed": "yes"})
+    Run.objects.update(state="done")
+    ada.post(address)
+    assert Run.objects.count() == (1 if asks else 2)
 
 
 def test_of_many_services_the_map_shows_those_around_the_target(ada, django_assert_max_num_queries):
