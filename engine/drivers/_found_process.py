@@ -109,7 +109,7 @@ class FoundProcess(Driver):
             some = "; ".join(describe(pid) for pid in eldest[:3])
             raise Refused(
                 f"{len(eldest)} processes have {self.match!r} in their command line: {some}.",
-                "Enter a longer part of it.",
+                "In the node's driver settings, enter a longer part as match, or a pid_file or pid instead.",
             )
         return eldest[0]
 
