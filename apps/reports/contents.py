@@ -12,14 +12,14 @@ from apps.histories import story_page
 from apps.reports import _evidence, _page, figures, journeys
 from apps.reports._calls import of_calling_journeys
 from apps.reports.charts import Moment, charts
-from apps.reports.recommendations import TRY_MORE, Advice, advice
+from apps.reports.recommendations import RUN_AGAIN, TRY_MORE, Advice, advice
 from apps.reports.spread import spread
 from apps.runs import _changes
 from apps.runs._results import complete
 from apps.runs.models import Run
 from apps.targets import _colors
 from apps.targets.models import Target
-from engine.assessment import library_advice
+from engine.assessment._runs import remedies
 from engine.errors import EngineError
 from engine.events import Interval, StoredEvent
 from engine.inspection import faults_for
@@ -195,16 +195,6 @@ def next_steps(run: Run, result: Result, entry: Target | None = None) -> list[Ad
     return [tip for tip in tips if tip is not TRY_MORE or not run.assessment_id]
 
 
-def _timeout_setting(run: Run, result: Result, excerpt: _evidence.Entry | None) -> str:
-    """How to set a timeout in the library in which threads waited while requests failed."""
-    if not excerpt or excerpt.quoted or result.impact not in ("errors", "down"):
-        return ""
-    others = [*(calls.to for calls in result.calls), *(fault.service for fault in result.faults)]
-    called = Target.objects.filter(name__in=others).first() or run.target
-    found = library_advice("no-timeout", called.kind, [excerpt.whole])
-    return f"In {found.library}: {found.fix}" if found else ""
-
-
 def entry_of(run: Run, result: Result) -> Target | None:
     """The service that users call: that of a journey, or a web service with dependencies."""
     if names := [journey.service or result.target for journey in result.journeys]:
@@ -279,10 +269,14 @@ def context(run: Run) -> dict[str, object]:
     draw = partial(charts, *shapes, tones=_line_tones(result, tones), users=users)
     explanation = _page.explanation(result, summary, collected)
     comparable = next((row for row in before if row["availability"] is not None), None)
+    tips, nodes = (
+        next_steps(run, result, entry),
+        [node["name"] for node in run.target_document.get("nodes", ())],
+    )
+    replaced = [*remedies.for_run(result, run.target.kind, nodes), TRY_MORE, RUN_AGAIN]  # by a finding's fix
     return {
         "tiles": _page.tiles(result, comparable["recovery"] if comparable else ""),
         "explanation": explanation,
-        "timeout_setting": _timeout_setting(run, result, explanation.excerpt),
         "timeline": timeline,
         "charts": draw(),
         "narrow_charts": cache(partial(draw, width=_NARROW)),  # drawn only if the template asks
@@ -301,7 +295,8 @@ def context(run: Run) -> dict[str, object]:
         "unlisted_marks": journeys.unlisted_marks(result),
         "hidden": run.veil.watched,
         "figures": figures.figures(result),
-        "advice": next_steps(run, result, entry),
+        "advice": tips,
+        "other_advice": [tip for tip in tips if tip not in replaced],
         "collected": collected,
         "entry": entry,
         "notes": [note for note in run.report_notes.all() if note.kind == "decision"],

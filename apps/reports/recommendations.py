@@ -19,6 +19,7 @@ TRIES = {
     "latency": "Try latency to test a slow network.",
 }
 USUAL = remedies.USUAL
+RUN_AGAIN = Advice("Fix the cause above and run the experiment again.")
 TRY_MORE = Advice("All expectations passed. Try a longer fault, more nodes or more load.")
 
 
@@ -51,7 +52,7 @@ def advice(
     else:
         tips += [Advice(TRIES[fault], fault=fault) for fault in untested]
     if not tips and result.verdict is not Verdict.HELD and result.evidence:
-        return [Advice("Fix the cause above and run the experiment again.")]
+        return [RUN_AGAIN]
     return tips[:SHOWN] or [TRY_MORE]
 
 
@@ -66,7 +67,7 @@ def _ending(result: Result) -> Iterator[Advice]:
             "A fault did not take effect. Check its nodes and parameters, and that traffic reaches it."
         )
     if not result.started:
-        yield Advice("Fix the cause above and run the experiment again.")
+        yield RUN_AGAIN
     elif result.ending == "failed":
         yield Advice("The run had an error. Fix the cause and run it again.")
     elif result.ending in ("aborted", "halted"):

@@ -4,7 +4,6 @@ Nothing here runs an experiment. `planning.plan` makes the steps, `course.next_a
 the report reads the runs. The state of an assessment is its plan and its tries, so it can stop and resume at any run.
 """
 
-from engine.assessment._libraries import advice as library_advice
 from engine.assessment.plan_parts import NotTested, Options, Plan, Step, Try
 
-__all__ = ["NotTested", "Options", "Plan", "Step", "Try", "library_advice"]
+__all__ = ["NotTested", "Options", "Plan", "Step", "Try"]

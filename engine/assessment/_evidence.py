@@ -45,7 +45,9 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     if not finding.dependency:  # it happened without the fault, so the fault's evidence would mislead
         return finding
     if _is_of_dead_connection(finding, observation) and not finding.journey:
-        return replace(finding, missing="A listener on a dead connection gets no error.")
+        return finding  # a listener on a dead connection gets no error
+    if finding.kind == kinds.SINGLE_POINT:
+        finding = _at_balancer(finding, observation)
     exits = _exits(observation, finding.service)
     responses = list(_responses(finding, observation))
     if finding.is_risk:
@@ -70,6 +72,16 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     if not finding.location:
         finding = replace(finding, missing=_missing(finding, observation, source))
     return _advised(finding, finding.kind, observation, history)
+
+
+def _at_balancer(finding: Finding, observation: Observation) -> Finding:
+    """If a known balancer failed to use the other nodes, its settings must change."""
+    if paths.service(observation.plan, finding.dependency).nodes > 1:
+        for journey in (each for each in observation.journeys if each.name == finding.journey):
+            moved = replace(finding, service=observation.caller(journey))
+            if _advised(moved, finding.kind, observation, [observation]).library:
+                return moved
+    return finding
 
 
 def _exits(observation: Observation, service: str) -> list[Json]:
@@ -207,16 +219,14 @@ def _cause(source: _Source, logs: Sequence[_Source]) -> str:
 
 
 def _missing(finding: Finding, observation: Observation, source: _Source | None) -> str:
-    """Is empty for a run that recorded no logs at all, as those of earlier releases."""
+    """Says how to get a location. Is empty where no line of the service's own code is to be found."""
     service = finding.service
-    if "logs" not in observation.result.measurements:
+    if "logs" not in observation.result.measurements or observation.has(Trait.INTERRUPTS_JOBS):
         return ""
-    if observation.has(Trait.INTERRUPTS_JOBS):
-        return f"No call of {service} shows when it commits a job."
-    if source and source.trace:
-        return f"The {'stack' if source.type == 'stack' else 'traceback'} of {service} has no frame in its own code."
-    if service == finding.dependency and not source:
-        return f"The fault hit {service} itself, so none of its calls failed."
+    if (source and source.trace) or (service == finding.dependency and not source):
+        return ""
+    if any(row.get("native") for row in _rows(observation, "stacks", service)):
+        return ""  # as of a server that others wrote in C
     collectors = ("stacks", "logs") if observation.has(Trait.SILENT) else ("logs",)
     reasons = (row.get("missing") for name in collectors for row in _rows(observation, name, service))
     silent = f"{service} logged no traceback for this. Log the errors of its calls with their stack."
@@ -253,10 +263,12 @@ def _advised(
         connecting=observation.has(Trait.BLOCKS_CONNECTS),
         programs=_programs(same_calls, service),
     )
+    library = _libraries.recognize(dependency.kind, texts, _programs(same_calls, service))
+    if library and library.program:  # its settings must change, and no line of code
+        finding = replace(finding, missing="")
     if not advice:
         return finding
-    missing = "" if advice.is_program else finding.missing
-    return replace(finding, library=advice.library, fix=advice.fix, general_fix=finding.fix, missing=missing)
+    return replace(finding, library=advice.library, fix=advice.fix, general_fix=finding.fix)
 
 
 def _programs(observations: Sequence[Observation], service: str) -> set[str]:

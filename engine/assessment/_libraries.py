@@ -33,7 +33,6 @@ class Advice(NamedTuple):
     library: str
     fix: str  # sentences, with code in backticks
     docs: str = ""
-    is_program: bool = False  # the fix belongs in a configuration file, so no line of code is missing
 
 
 @dataclass(frozen=True)
@@ -109,7 +108,7 @@ def advice(
     if library := recognize(dependency_kind, texts, programs):
         fix = library.fix(CONNECTING, dependency_kind) if connecting and kind == "no-timeout" else ""
         fix = fix or library.fix(kind, dependency_kind)
-        found = Advice(library.name, fix, library.docs, bool(library.program)) if fix else None
+        found = Advice(library.name, fix, library.docs) if fix else None
     for outer in libraries():
         fix = outer.fix(kind, dependency_kind) if outer.around and dependency_kind in outer.kinds else ""
         if fix and any(re.search(outer.messages, text) for text in texts):

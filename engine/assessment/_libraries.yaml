@@ -575,6 +575,9 @@
       Set `proxy_connect_timeout 1s;` and `proxy_read_timeout 3s;` in the `location`. Both are 60 s by default.
       With `fastcgi_pass`, `uwsgi_pass` or `grpc_pass`, use that prefix instead.
     slow-recovery: Add `fail_timeout=2s` to each `server` of the `upstream`. nginx skips a failed server for that long.
+    single-point: >-
+      Set `proxy_next_upstream error timeout;`, and list all nodes in the `upstream`. To give up a silent node, add
+      `proxy_connect_timeout 1s;` and `proxy_read_timeout 3s;`. With `fastcgi_pass`, `uwsgi_pass` or `grpc_pass`, use that prefix instead.
   variants:
     - name: HTTP
       signs: 'upstream: "https?://'
@@ -607,10 +610,13 @@
   docs: https://docs.haproxy.org/2.6/configuration.html#4.2-timeout%20server
   kinds: [http]
   program: haproxy
-  messages: '\bServer \S+/\S+ is DOWN, reason: |\bbackend \S+ has no server available!|\bhaproxy\[\d+\]: '
+  messages: '\bServer \S+/\S+ is DOWN, reason: |\bbackend \S+ has no server available!|\bhaproxy\[\d+\]: |\bNo server is available to handle this request'
   fixes:
     no-timeout:
       http: >-
         Set `timeout connect 1s` and `timeout server 3s` in the `backend`. WebSockets then need `timeout tunnel 1h`.
+    single-point: >-
+      Set `option redispatch 1` and `retries 2` in the `backend`. To take a failed node out, add `option httpchk` there,
+      and `check inter 1s rise 2` to each `server`.
     retry-storm: Set `retries 2` in the `backend`.
     slow-recovery: Add `check inter 1s rise 2` to each `server` of the `backend`.

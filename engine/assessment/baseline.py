@@ -197,7 +197,7 @@ def _newly_hard(report: Report, cell: Cell, answer: Answer) -> Finding:
         cell.service,
         cell.dependency,
         cell.journey,
-        f"{text.share(failed)} of the passes of journey {cell.journey} failed {when}, and none in the baseline.",
+        f"{text.share(failed)} of the requests of journey {cell.journey} failed {when}, and none in the baseline.",
         answer.run,
         key=key(kinds.HARD_DEPENDENCY, cell.service, cell.dependency),
         step=answer.step,

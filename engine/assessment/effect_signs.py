@@ -18,7 +18,7 @@ def too_few_passes(seen: Observation, journeys: Sequence[Seen]) -> str:
     if not few:
         return ""
     passes = few[0].under.passes
-    return f"Duplicates: the fault met {passes} of the {enough} passes of journey {few[0].name} that rule them out"
+    return f"Duplicates: the fault met {passes} of the {enough} requests of journey {few[0].name} that rule them out"
 
 
 def unread(seen: Observation) -> str:

@@ -13,6 +13,7 @@ from engine.verdict import Verdict
 HARD, OPTIONAL = "hard", "optional"
 DEFECT, RISK = "defect", "risk"
 FOUND, CLEAR, NOT_TESTED = "found", "clear", "not-tested"
+_OF_CALLS = (kinds.NO_TIMEOUT, kinds.RETRY_STORM, kinds.NO_RECONNECT, kinds.MISSED_LIMIT)
 _FIRST_SENTENCE = re.compile(r"(?:`[^`]*`|(?![.:](?: |$)).)*")  # or up to a colon; code may contain both
 
 
@@ -90,6 +91,18 @@ class Finding(JsonObject):
     @property
     def title(self) -> str:
         return self.label or str(getattr(rules.named(self.kind), "title", self.kind))
+
+    @property
+    def place(self) -> str:
+        """What follows the title: `from shop to cache`, or `in cache`."""
+        is_of_calls = self.kind in _OF_CALLS and self.dependency not in ("", self.service)
+        return f"from {self.service} to {self.dependency}" if is_of_calls else f"in {self.service}"
+
+    @property
+    def lines(self) -> list[str]:
+        """The finding, its cause and its fix, for a terminal."""
+        details = filter(None, [self.cause, f"{self.fix_label}: {self.fix}"])
+        return [f"{self.title} {self.place} ({self.severity}): {self.text}", *(f"  {d}" for d in details)]
 
     @property
     def hint(self) -> str:

@@ -83,6 +83,6 @@ def named(journeys: Sequence[Seen]) -> str:
 
 
 def failures(journeys: Sequence[Seen]) -> str:
-    """`24 of 25 passes of journey order`."""
+    """`24 of 25 requests of journey order`."""
     failed, passes = sum(j.failed for j in journeys), sum(j.under.passes for j in journeys)
-    return f"{failed:,} of {passes:,} {'pass' if passes == 1 else 'passes'} of {named(journeys)}"
+    return f"{failed:,} of {text.count(passes, 'request')} of {named(journeys)}"

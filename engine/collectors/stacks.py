@@ -93,7 +93,8 @@ class _Watch:
                 watched.record({**common, **row, **masked, "own": [*map(watched.mask, row["own"])]}, at=at)
             if hang.during and not any(row["new"] for _, row in rows):
                 missing = watched.mask(f"No stack of {watched.node.name}: {hang.why_nothing_is_new()}")
-                watched.record({**common, "missing": missing}, at=hang.during[-1].at)
+                native = {"native": True} if hang.during[-1].is_native else {}
+                watched.record({**common, **native, "missing": missing}, at=hang.during[-1].at)
 
     def _start(self, wanted_by: dict[str, list[Sample]]) -> None:
         if wanted_by and not self._pending:

@@ -151,6 +151,7 @@ class Users(JsonObject):
     estimated: Annotated[
         bool, "true for an older run without its files: the figures come from its events"
     ] = False
+    slow_time: Annotated[float, "how long requests were slower"] = 0.0
 
     @property
     def failed_share(self) -> float | None:
@@ -378,6 +379,12 @@ class Result(JsonObject):
     def user_recovery(self) -> Recovery:
         """The recovery time, time to detect and availability that stand for the whole run."""
         return self.users.recovery if self.users else self.recovery
+
+    @property
+    def slower_for(self) -> str:
+        """`slower for 10.2 s`, if that is all that users noticed."""
+        took = self.users.slow_time if self.users and self.impact == "slower" else 0.0
+        return f"slower for {text.seconds(took)}" if took else ""
 
 
 def lateness(due: float | None, injected: float) -> float:

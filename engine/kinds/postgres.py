@@ -71,7 +71,11 @@ class Postgres(Kind):
         "failover": Remedy(
             "Use synchronous replication, so that the standby has all acknowledged writes.",
             "synchronous_commit = on, synchronous_standby_names = 'ANY 1 (*)'",
-        )
+        ),
+        "crash": Remedy(
+            "A commit then waits until it is on disk. Unlogged tables are still emptied after a crash.",
+            "synchronous_commit = on, fsync = on",
+        ),
     }
     advice_with = {
         "Patroni": {

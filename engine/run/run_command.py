@@ -11,6 +11,8 @@ from pathlib import Path
 from typing import Any
 
 from engine import _tracing, document, drivers, exchange, experiment, inspection, units
+from engine import state as files
+from engine.assessment._runs import RunRecord, findings_of, not_measured
 from engine.errors import BadInput, EngineError, Problem
 from engine.events import Event
 from engine.experiment import Experiment, destinations, journeys, plan, sizes
@@ -45,7 +47,9 @@ def run(arguments: Any) -> int:
         return _show_plan(plan.plan(watching, target, leader=_leader(target) if needs_leader else None))
     result, directory = perform(definition, target, arguments.state.absolute(), print_events)
     if result.started:
-        _print_findings(result)
+        watched = map(Target.from_dict, files.read(directory / "watched.json") or ())
+        services = list({each.name: each for each in (*definition.targets, *watched, target)}.values())
+        _print_findings(RunRecord(directory.name, result, definition, services, definition.name))
     print(verdict_line(result.verdict, with_reason(result.headline, result.ending_reason)))
     print(f"Files: {directory}")
     if arguments.json:
@@ -53,8 +57,10 @@ def run(arguments: Any) -> int:
     return result.verdict.exit_status
 
 
-def _print_findings(result: Result) -> None:
+def _print_findings(record: RunRecord) -> None:
+    result = record.result
     causes = result.causes if result.verdict is not Verdict.HELD else ()
+    gaps = not_measured(record) if result.verdict is Verdict.VIOLATED else []
     parts = {
         "Expectations": [_row(judgement) for judgement in (*result.expectations, *result.checks)],
         "Evidence": [_row(judgement) for judgement in result.evidence],
@@ -68,7 +74,9 @@ def _print_findings(result: Result) -> None:
         "Not tested": [
             f"Only the health check of {service or result.target} ran. Add a journey to test what users do."
             for service in result.health_only
-        ],
+        ]
+        + [f"{gap.reason}. {gap.remedy}".strip() for gap in gaps],
+        "Findings": [line for finding in findings_of(record) for line in finding.lines],
         "Result": key_figures(result),
     }
     for title, lines in parts.items():

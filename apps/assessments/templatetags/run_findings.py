@@ -1,16 +1,19 @@
-"""What an assessment found in a run, for the pages of that run.
+"""What the rules found in a run, for the pages of that run.
 
 The verdict of a run is only about its expectations. A run that passes them can still show a defect.
 """
 
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from django import template
 
-from apps.assessments import veiled
+from apps.assessments import _private, veiled
 from apps.assessments.models import Assessment
+from apps.runs._results import record_of
 from apps.runs.models import Run
 from engine import text
+from engine.assessment._runs import findings_of
 from engine.assessment.result import Finding
 
 register = template.Library()
@@ -48,6 +51,19 @@ def assessed(context: template.Context, run: Run) -> Assessed | None:
     if findings:
         return Assessed(findings, text.count(len(findings), "risk"), "warn")
     return Assessed([]) if is_judged else Assessed([], "Completed", "unknown")
+
+
+@register.simple_tag
+def findings_in(run: Run) -> list[Finding]:
+    """Those of an ordinary run, as the present reader may see them. Stored findings have only their latest run."""
+    if run.assessment_id or not (record := record_of(run)):
+        return []
+    seen = {service.name for service in record.services} - run.veil.names.keys()
+    own = [_private.of_finding(finding.to_dict(), seen) for finding in findings_of(record)]
+    shown = [Finding.from_dict(data) for data in veiled.shown(own, run.involved or [])]
+    if run.is_public:  # a missed limit may quote a response
+        return [veiled.public(replace(finding, text=run.veil.text(finding.text))) for finding in shown]
+    return shown
 
 
 def _assessment(context: template.Context, run: Run) -> tuple[bool, list[Finding]]:

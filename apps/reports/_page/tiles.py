@@ -70,6 +70,7 @@ def _recovery(result: Result, last: str) -> Tile:
     if limit and limit.name == AFTER_ROLLBACK:  # it applies to another figure than the large one
         bound = f"after the rollback: {text.seconds(recovery.time_to_recover_from_healed)}, {bound}"
     notes = [
+        result.slower_for and f"requests were {result.slower_for}",
         _line(bound, last and f"last run: {text.uncapitalize(last)}"),
         f"node {slowest.node} {recovery_note(slowest)}" if slowest else "",
     ]

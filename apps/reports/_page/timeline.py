@@ -157,7 +157,7 @@ def _note(row: Row, result: Result) -> str:
         )
         return f"down for {text.seconds(down)}" if is_brief else recovery_note(row.recovery)
     if row.kind == "users" and result.impact:
-        return text.shown(result.impact).lower()
+        return result.slower_for or text.shown(result.impact).lower()
     if any(_share_not_up(row.spans, fault) >= MOSTLY for fault in result.faults):
         return "failed checks" if any(span.status == DOWN for span in row.spans) else "slower"
     return "checks stayed up" if result.impact in ("errors", "down") else "no outage"

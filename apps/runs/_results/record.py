@@ -1,5 +1,7 @@
 """A stored run in the form that the rules read."""
 
+from dataclasses import replace
+
 from apps.accounts.visibility import everything
 from apps.runs._results.stored import UNREADABLE, log, result_of
 from apps.runs.models import Run
@@ -24,9 +26,8 @@ def record_of(run: Run) -> RunRecord | None:
             services = [Target.from_dict(document) for document in recorded]
             names = {each["name"] for each in run.involved or ()} - {each.name for each in services}
             services += [row.to_engine() for row in complete().filter(name__in=names)]
-            return RunRecord(
-                str(run.pk), result_of(run), experiment, services, str(run.version.experiment_id)
-            )
+            result = replace(result_of(run), target=services[0].name)
+            return RunRecord(str(run.pk), result, experiment, services, str(run.version.experiment_id))
         except UNREADABLE as error:
             log.warning("Can't apply the rules to run %s: %r", run.pk, error)
             return None

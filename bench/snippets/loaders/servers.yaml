@@ -55,6 +55,7 @@ loaders:
       backend shop
         <<timeout>>
         <<retries>>
+        <<option>>
         server one 127.0.0.1:$PORT <<check>>" > haproxy.cfg
       haproxy -c -dW -f haproxy.cfg
 
@@ -69,6 +70,7 @@ loaders:
     code: |
       psql -h 127.0.0.1 -p $PORT -U postgres -c "ALTER SYSTEM SET <<synchronous_c>>"
       psql -h 127.0.0.1 -p $PORT -U postgres -c "ALTER SYSTEM SET <<synchronous_s>>"
+      psql -h 127.0.0.1 -p $PORT -U postgres -c "ALTER SYSTEM SET <<fsync>>"
 
   - &mariadb
     library: mariadb

@@ -14,10 +14,11 @@ from apps.experiments.models import Experiment
 from apps.experiments.services import import_experiment
 from apps.reports.exports import as_junit
 from apps.runs import baseline, services
-from apps.runs._results import result_of
+from apps.runs._results import record_of, result_of
 from apps.runs.models import Figures, Run
 from chaosboard.management.verdicts import VerdictCommand
 from engine import document
+from engine.assessment._runs import findings_of
 from engine.errors import EngineError
 from engine.judge._users import key_figures
 from engine.judge.result import with_reason
@@ -142,6 +143,8 @@ class Command(VerdictCommand):
                 "name": run.name,
             }
             Path(out).write_text(json.dumps(result, indent=1, ensure_ascii=False), "utf-8")
+        for finding in findings_of(record) if (record := record_of(run)) else ():
+            self.stdout.write("\n".join(finding.lines))
         for line in key_figures(result_of(run)):
             self.stdout.write(line)
         reason = (run.result or {}).get("ending_reason") or ""

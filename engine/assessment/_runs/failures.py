@@ -189,16 +189,25 @@ def _traced(finding: Finding, observation: Observation) -> Finding:
     finding = replace(
         finding, service=caller, dependency=name, journey=journey.name, journeys=(journey.name,)
     )
-    like = finding.kind  # the kind whose fixes for libraries apply
-    if caller != name and observation.has_recovered:
-        if kept_waiting(observation, journey):
-            like = kinds.NO_TIMEOUT
-            fix = rules.named(like).fix.format(service=caller, dependency=name)
-            finding = replace(finding, label="Hanging calls", fix=fix)
-        elif not observation.has(Trait.WAITS):
-            like = kinds.HARD_DEPENDENCY
-    found = _evidence.explained(replace(finding, kind=like), [observation])
-    return replace(found, kind=finding.kind, missing=found.missing if like != finding.kind else "")
+    if is_failover and len(observation.fault.nodes) == 1:
+        found = _explained(finding, observation, kinds.SINGLE_POINT)
+        return found if found.service == name else replace(found, label="Failed calls")
+    if caller == name or not observation.has_recovered:
+        return _explained(finding, observation)
+    if kept_waiting(observation, journey):
+        fix = rules.named(kinds.NO_TIMEOUT).fix.format(service=caller, dependency=name)
+        return _explained(replace(finding, label="Hanging calls", fix=fix), observation, kinds.NO_TIMEOUT)
+    if observation.result.impact == "slower" or observation.traits == Trait.WAITS:
+        return _explained(replace(finding, label="Slow calls"), observation)
+    fix = f"Make {caller} answer without {name}, or use another node. If neither is possible, accept the finding."
+    like = "" if observation.has(Trait.WAITS) else kinds.HARD_DEPENDENCY
+    return _explained(replace(finding, label="Failed calls", fix=fix), observation, like)
+
+
+def _explained(finding: Finding, observation: Observation, like: str = "") -> Finding:
+    """`like` is the kind of finding whose fixes for libraries apply."""
+    found = _evidence.explained(replace(finding, kind=like or finding.kind), [observation])
+    return replace(found, kind=finding.kind, missing=found.missing if like else "")
 
 
 def kept_waiting(observation: Observation, journey: Seen) -> bool:

@@ -1,4 +1,7 @@
-"""What usually helps against the failures in a result, where no rule knows their cause."""
+"""What usually helps against the failures in a result, where no rule knows their cause.
+
+Each advice begins with what to do, since lists show only its first sentence.
+"""
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
@@ -134,33 +137,28 @@ def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
         return
     if result.impact == "slower" and is_behind:
         yield Advice(
-            f"Requests wait for {service}. If that is too slow, give its callers a timeout "
-            "and a fallback, such as another node or an earlier answer."
+            f"To wait less for {service}, give its callers a timeout and a fallback. "
+            "That can be another node or a cached answer."
         )
     elif result.impact == "slower":
-        yield Advice(f"Users call {service} directly. Put a balancer in front that avoids slow nodes.")
+        yield Advice(f"Put a balancer that avoids slow nodes in front of {service}.")
     elif is_behind and users.p99 and users.p99 >= max(LONG_WAIT, slow_above(users.usual_p99 or 0.0)):
         yield Advice(
-            f"Requests hung while they waited for {service}. "
-            "Set a shorter timeout on these calls, then use another node or answer without it."
+            f"Set a shorter timeout on the calls to {service}. Then use another node, or answer without it."
         )
     elif called:
-        yield Advice(
-            f"Requests fail without {service}. Handle its errors, and answer without it where you can."
-        )
+        yield Advice(f"Handle the errors of {service}, and answer without it where you can.")
     elif single:
-        yield Advice(
-            f"Requests fail without {service}, which has one node. Add a second node that takes over."
-        )
+        yield Advice(f"Add a second node to {service} that can take over.")
     elif _failed_over(result):
         words, setting = remedy(result, kind, "slow-failover")
-        yield Advice(f"Requests failed during the failover of {service}. {words}", setting)
+        yield Advice(f"Speed up the failover of {service}. {words}", setting)
     elif result.leadership:
         yield Advice(
-            f"No other node of {service} took over. Set up automatic failover, or answer without it."
+            f"Set up automatic failover for {service}, or answer without it. No other node took over."
         )
     else:
-        yield Advice(f"Requests to {service} failed. Let its callers retry on another node.")
+        yield Advice(f"Let the callers of {service} retry on another node.")
 
 
 def _recovery(result: Result, kind: str, *, single: bool, alone: bool) -> Iterator[Advice]:
@@ -173,20 +171,22 @@ def _recovery(result: Result, kind: str, *, single: bool, alone: bool) -> Iterat
     is_other = recovery.probe != result.user_recovery.probe  # then the run has another recovery time
     slow = f"Recovery {f'of {subject or result.target} ' if is_other else ''}took {text.seconds(took)}"
     if "recovers" in violated and took is None and recovery.journey:
-        yield Advice(f"Journey {subject} did not recover. Check that its clients replace broken connections.")
+        yield Advice(
+            f"Check that your clients replace broken connections. Journey {subject} did not recover."
+        )
     elif "recovers" in violated and took is None:
         words, setting = remedy(result, kind, "no-recovery")
-        yield Advice(f"The service did not recover on its own. {words}", setting)
+        yield Advice(f"{words} The service did not recover on its own.", setting)
     elif "recovers" in violated and single:
-        yield Advice(f"{slow}. Speed up the restart, or add a node for failover.")
+        yield Advice(f"Speed up the restart, or add a node for failover. {slow}.")
     elif "recovers" in violated and replaced:
         words, setting = remedy(result, kind, "slow-failover")
-        yield Advice(f"{slow}. {words}", setting)
+        yield Advice(f"{words} {slow}.", setting)
     elif "recovers" in violated:
-        yield Advice(f"{slow}, and no other node took over.")
+        yield Advice(f"Set up automatic failover, or restart sooner. {slow}, and no other node took over.")
     elif NEW_LEADER in violated and not alone:
         words, setting = remedy(result, kind, "slow-failover")
-        yield Advice(f"No new leader took over in time. {words}", setting)
+        yield Advice(f"{words} No new leader took over in time.", setting)
     elif replaced and took and detect is not None and took > 4 * max(detect, 0.25) and recovery.broken:
         yield Advice(
             f"Detected after {text.seconds(detect)}, recovered after {text.seconds(took)}. Speed up the failover."

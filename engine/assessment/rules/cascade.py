@@ -21,8 +21,8 @@ class Cascade(Rule):
     title = "Cascading failure"
     harm = 55
     fix = (
-        "Limit how many requests of {service} may wait for {dependency} at once, and shorten their timeout. "
-        "Hold no lock or pooled connection during the call."
+        "Limit how many requests of {service} may wait for {dependency} at once. Shorten their timeout. "
+        "Don't hold a lock or pooled connection during the call."
     )
     category = OUTAGE
     needs = "a journey that calls a hanging dependency, and one that does not"

@@ -30,7 +30,9 @@ class Crash(Rule):
 
     title = "Crash"
     harm = 70
-    fix = "Make {service} handle the errors of its calls and of its idle connections to {dependency}."
+    fix = (
+        "Make {service} catch the errors of its calls to {dependency}. Handle errors on idle connections too."
+    )
     category = RECOVERY
     explains = (
         "no-reconnect",

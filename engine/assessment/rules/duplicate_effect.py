@@ -8,7 +8,7 @@ from engine.assessment.questions import Trait
 from engine.assessment.rules import DATA, Found, History, NotMeasured, Outcome, Rule, _effects
 from engine.judge.journey_result import DUPLICATED
 
-WITHOUT_FAULT = "Find the second write by its mark, and prevent it, as with a unique constraint."
+WITHOUT_FAULT = "Reject the second write, for example with a unique constraint. Search your logs for the marks to find it."
 
 
 class DuplicateEffect(Rule):

@@ -7,7 +7,9 @@ from engine.assessment.rules import OUTAGE, Clear, Found, History, Outcome, Rule
 from engine.assessment.rules._outages import optional_call
 from engine.assessment.sign import failures, key, worst_first
 
-SHORTER_TIMEOUT = "Give the calls from {} to {} a timeout below what users wait, and answer without them."
+SHORTER_TIMEOUT = (
+    "Set a short timeout on the calls from {} to {}. When it expires, answer without the result."
+)
 
 
 class HardDependency(Rule):
@@ -22,7 +24,7 @@ class HardDependency(Rule):
 
     title = "Hard dependency"
     harm = 50
-    fix = "Make {service} catch the errors of {dependency} and answer without it, or remove it from optional."
+    fix = "Make {service} catch the errors of {dependency} and answer without it. If it is required, don't mark it optional."
     category = OUTAGE
     needs = "a dependency that is marked optional"
 

@@ -32,8 +32,8 @@ class Leak(Rule):
     title = "Connection leak"
     harm = 70
     fix = (
-        "Make {service} release each connection and close each response on the error path too, "
-        "as with finally, defer or with."
+        "Make {service} release connections and close responses after errors too. "
+        "Use `finally`, `defer` or `with`."
     )
     identity = ("service",)
     category = RECOVERY

@@ -24,7 +24,7 @@ class LivenessRestart(Rule):
     title = "Liveness restart"
     harm = 65
     fix = (
-        "Keep {dependency} out of the liveness probe of {service}, and let the probe answer while requests wait "
+        "Keep {dependency} out of the liveness probe of {service}. The probe must also answer while requests wait "
         "for {dependency}."
     )
     category = RECOVERY

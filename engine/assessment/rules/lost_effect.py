@@ -26,7 +26,7 @@ class LostEffect(Rule):
     title = "Lost effect"
     harm = 80
     fix = (
-        "Keep each job until it is done, as with an outbox or a late acknowledgment, and report a failed write. "
+        "Keep each job until it is done: use an outbox, or acknowledge it last. Return an error if a write fails. "
         "Pub/sub keeps nothing for a subscriber that is away."
     )
     identity = ("service",)

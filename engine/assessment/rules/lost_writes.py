@@ -1,13 +1,12 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from engine.assessment import kinds, paths
+from engine.assessment import _settings, kinds, paths
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
 from engine.assessment.rules import DATA, History, NotMeasured, Outcome, Rule, _effects, _losses
 from engine.assessment.rules._losses import Cause
 from engine.kinds import Finding
-from engine.kinds import of as facts_of
 from engine.target import WORKER
 
 
@@ -22,7 +21,7 @@ class LostWrites(Rule):
 
     title = "Lost writes"
     harm = 90
-    fix = "Acknowledge a write only when {dependency} has it on disk or on a replica, and report a failed write."
+    fix = "Acknowledge a write only when {dependency} has it on disk or on a replica. Return an error if a write fails."
     identity = ("dependency",)
     category = DATA
     chart = kinds.MARKS
@@ -67,11 +66,5 @@ def _setting(observation: Observation, loss: _losses.Loss) -> str:
     event: Finding = "failover" if observation.has(Trait.HITS_LEADER) else "crash"
     if event == "crash" and store.nodes > 1:
         return ""
-    facts, versions = facts_of(store.kind), observation.result.versions
-    version = " ".join(versions.target.values() if versions else ())
-    special = [advice for word, advice in facts.advice_with.items() if word in version]
-    remedy = next((advice[event] for advice in (*special, facts.advice) if event in advice), None)
-    if remedy is None:
-        return ""
-    setting = f" Use `{remedy.setting}`." if remedy.setting else ""
-    return f"{remedy.words}{setting} Report an unconfirmed write as failed."
+    remedy = _settings.remedy(observation.result, store.kind, event)
+    return f"{_settings.as_fix(remedy)} Report an unconfirmed write as failed."

@@ -24,7 +24,7 @@ class NoTimeout(Rule):
 
     title = "No timeout"
     harm = 40
-    fix = "Give the calls from {service} to {dependency} connect and read timeouts below what users wait."
+    fix = "Set connect and read timeouts on the calls from {service} to {dependency}. A few seconds suit most calls."
     category = OUTAGE
     chart = kinds.WAIT
     needs = "a hang of calls that chaosboard can see"

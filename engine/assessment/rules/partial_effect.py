@@ -23,8 +23,8 @@ class PartialEffect(Rule):
     title = "Partial effect"
     harm = 85
     fix = (
-        "Make {service} store a pending record before it calls the other party, and complete it afterwards. "
-        "Or undo the call when the rest fails, as by a refund."
+        "Make {service} store a pending record before it calls the other service. Complete the record afterwards, "
+        "or undo the call if the rest fails, for example with a refund."
     )
     identity = ("service",)
     category = DATA

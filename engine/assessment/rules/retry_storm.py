@@ -47,7 +47,7 @@ class RetryStorm(Rule):
         if storms:
             first = storms[0]
             instead = f" instead of {first.usual:,g}" if first.usual else ""
-            made = f"{_count(observation, first, history)} calls{instead} for each pass of journey {first.journey.name}"
+            made = f"{_count(observation, first, history)} calls{instead} for each request of journey {first.journey.name}"
         elif not (made := _loop(observation, calls)):
             return Clear()
         haste = ", without backoff" if calls.backs_off is False else ""
@@ -126,7 +126,7 @@ def _uncounted(observation: Observation, history: History) -> NotMeasured | None
     ]
     if not observation.plan.journeys or any(o.calls and o.calls.calls_per_pass is not None for o in others):
         return None
-    reason = "Retries: the calls for each pass could not be counted"
+    reason = "Retries: the calls for each request could not be counted"
     return NotMeasured(reason, f"{observation.more_passes}.", place=(*call, DOWN))
 
 
@@ -136,6 +136,6 @@ def _loop(observation: Observation, calls: CallsUnderFault) -> str:
     rate = calls.calls / max(observation.duration, 1.0)
     in_background = paths.in_background(observation.plan, observation.step.service)
     if not in_background and all(own.calls is None for own in calls.journeys) and now > MAX_ATTEMPTS * usual:
-        return f"{now:,g} calls for each pass"
+        return f"{now:,g} calls for each request"
     is_loop = now >= LOOP_FACTOR * usual and rate >= (WORKER_LOOP_RATE if in_background else LOOP_RATE)
     return f"{rate:,.0f} calls a second" if is_loop else ""

@@ -10,10 +10,8 @@ from engine.assessment.sign import failures, key, worst_first
 from engine.judge.call_result import DeadConnections
 
 FAILURES_EACH = 2  # of one stale connection: some clients notice only at their second error
-DISCARD = "Make {} close a connection to {} when a call on it times out, or set TCP_USER_TIMEOUT on it."
-LISTEN = (
-    "Enable TCP keepalive on the connections from {} to {}, or send pings and reconnect without an answer."
-)
+DISCARD = "Make {} close a connection to {} when a call on it times out, or set `TCP_USER_TIMEOUT` on it."
+LISTEN = "Enable TCP keepalive on the connections from {} to {}, or send pings and reconnect if one gets no answer."
 _HITS = re.compile(r"hit ([\d,]+) connection")
 
 
@@ -30,9 +28,7 @@ class StaleConnection(Rule):
 
     title = "Stale connection"
     harm = 35
-    fix = (
-        "Make {service} check a pooled connection to {dependency} before its use, or retry once on a new one."
-    )
+    fix = "Make {service} check a pooled connection to {dependency} before using it, or retry once on a new one."
     category = OUTAGE
     provoked_by = Trait.BREAKS_CONNECTIONS
     needs = "a fault that breaks the open connections of a caller"

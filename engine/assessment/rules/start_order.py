@@ -32,7 +32,7 @@ class StartOrder(Rule):
 
     title = "Start order"
     harm = 60
-    fix = "Make {service} retry {dependency} at its start or connect on first use, or let a supervisor restart it."
+    fix = "Make {service} retry {dependency} at startup, or connect on first use. Otherwise let a supervisor restart it."
     category = RECOVERY
     explains = ("crash", "no-reconnect", "slow-recovery", "hard-dependency", "retry-storm")
     provoked_by = Trait.STARTS_CALLER

@@ -61,6 +61,7 @@ class Sample:
     stacks: dict[Frames, Stack] = field(default_factory=dict)
     missing: str = ""  # why a process could not be read, and the remedy
     programs: list[str] = field(default_factory=list)
+    is_native: bool = False  # no process has a known runtime
 
     @property
     def has_event_loop(self) -> bool:
@@ -82,6 +83,7 @@ class Sampler:
             return Sample(missing=str(error))
         sample.missing = dump["missing"]
         sample.programs = dump.get("programs", [])  # an older agent sends none
+        sample.is_native = dump.get("native", False)
         for process in dump["processes"]:
             for frames, threads in process["stacks"]:
                 stack = sample.stacks.setdefault(*_stack(tuple(frames), process["root"], process["own"]))
@@ -114,7 +116,8 @@ class Sampler:
                 dump["missing"] = _NO_ANSWER
         if not dump["processes"] and not dump["missing"]:
             reasons = (self._refusals[pid] for pid in pids if pid in self._refusals)
-            dump["missing"] = next(reasons, f"it runs on none of Python, the JVM and Go. {LOG_ERRORS}")
+            dump["missing"] = next(reasons, "chaosboard reads only those of Python, Java and Go.")
+            dump["native"] = self._refusals.keys().isdisjoint(pids)
         return dump
 
     def _read(self, node: Node, pid: int, main: int) -> Json | None:

@@ -57,6 +57,7 @@ def measured(
     found.sort(key=lambda pair: (IMPACTS.index(pair[0].impact), pair[0].slowdown or 0.0), reverse=True)
     worst, latency = found[0][0], max((met for met, _ in found), key=lambda met: met.p99 or 0.0)
     alike = (ERRORS, DOWN) if with_errors else {worst.impact} - {UNAFFECTED}
+    slow = merged([period for met, _ in found for period in met.slow])
     return worst.impact, replace(
         users,
         p99=latency.p99,
@@ -64,6 +65,7 @@ def measured(
         slowdown=worst.slowdown,
         usual_p50=worst.usual_p50,
         slow_share=worst.slow_share,
+        slow_time=round(sum(end - start for start, end in slow) / NS, 6),
         faults=tuple(dict.fromkeys(fault for met, fault in found if met.impact in alike)),
     )
 

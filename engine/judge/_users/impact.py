@@ -4,7 +4,7 @@ The thresholds ignore the noise of a busy host. `docs/verdicts.md` explains them
 """
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 import numpy as np
@@ -35,6 +35,7 @@ class Experience:
     usual_p50: float | None
     slowdown: float | None
     slow_share: float
+    slow: Sequence[Period]  # in each period, from the first slow request to the last slow answer
 
 
 def slow_above(usual: float, margin: float = MIN_SLOWER) -> float:
@@ -48,7 +49,7 @@ def experience(before: Readings, readings: Readings, periods: Sequence[Period]) 
     if not len(met.good):
         return None
     usual, answered = before.good_answers().latency, met.good_answers().latency
-    slowdown, share = _slowdown(usual, answered)
+    slowdown, share, limit = _slowdown(usual, answered)
     if _has_errors(before, met):
         impact = DOWN if _is_down(readings, periods) else ERRORS
     else:
@@ -56,8 +57,9 @@ def experience(before: Readings, readings: Readings, periods: Sequence[Period]) 
     waited = (met.completed - met.scheduled)[~met.good]
     timeouts = waited[waited > slow_above(_p99(usual) or 0.0) * NS]  # a quick failure is no answer
     median = round(float(np.median(usual)) / NS, 6) if len(usual) else None
+    slow = list(_slow_periods(readings, periods, limit))
     return Experience(
-        impact, _p99(np.concatenate((answered, timeouts))), _p99(usual), median, slowdown, share
+        impact, _p99(np.concatenate((answered, timeouts))), _p99(usual), median, slowdown, share, slow
     )
 
 
@@ -101,15 +103,22 @@ def _longest_failure(readings: Readings) -> int:
     return int((readings.scheduled[last] - readings.scheduled[first]).max(initial=0))
 
 
-def _slowdown(usual: Integers, answered: Integers) -> tuple[float | None, float]:
-    """Returns how many times as long the slow requests took, and their share. None where they are noise."""
+def _slowdown(usual: Integers, answered: Integers) -> tuple[float | None, float, float]:
+    """Returns how many times as long the slow requests took (None for noise), their share, and their threshold."""
     for share, margin in SLOW_LEVELS if len(usual) else ():
-        slow = answered[answered > slow_above(float(np.quantile(usual, 1 - share)) / NS, margin) * NS]
+        limit = slow_above(float(np.quantile(usual, 1 - share)) / NS, margin) * NS
+        slow = answered[answered > limit]
         if len(slow) >= MIN_REQUESTS and len(slow) > share * len(answered):
-            return round(float(np.median(slow)) / max(float(np.median(usual)), 1), 2), len(slow) / len(
-                answered
-            )
-    return None, 0.0
+            factor = float(np.median(slow)) / max(float(np.median(usual)), 1)
+            return round(factor, 2), len(slow) / len(answered), limit
+    return None, 0.0, math.inf
+
+
+def _slow_periods(readings: Readings, periods: Sequence[Period], limit: float) -> Iterator[Period]:
+    for period in periods:
+        scheduled, latency = during(readings, [period]).good_answers()
+        if (slow := latency > limit).any():
+            yield int(scheduled[slow].min()), int((scheduled + latency)[slow].max())
 
 
 def _p99(latencies: Integers) -> float | None:

@@ -10,7 +10,7 @@ def key_figures(result: Result) -> list[str]:
     if result.impact and (users := result.users):
         hit = {(fault.service, node) for fault in result.faults for node in fault.nodes}
         lines += [
-            f"Impact on users: {result.impact}",
+            f"Impact on users: {result.slower_for or result.impact}",
             f"Recovery time: {users.recovery.in_words}",
             *(
                 f"Recovery time of {node.node}: {node.in_words}"

@@ -51,7 +51,7 @@ def test_the_table_and_the_chart_count_calls_as_the_finding_does(
     calls = [{"to": to, "calls": 80, "per_pass": 8.0, "wait": None}]
     data = {"t": 4.0, "width": 1.0, "probes": {}, "passes": {"browse": 5, "order": 5}, "calls": calls}
     storm.run.events.create(n=1, at=4, kind="interval", data=data)
-    assert "16 calls instead of 1 for each pass of journey browse" in storm.shown.text
+    assert "16 calls instead of 1 for each request of journey browse" in storm.shown.text
     assert "16<small>journey browse, usually 1<" in admin_client.get(f"/runs/{storm.run_id}/report/").text
     assert contents.context(storm.run)["report_data"]["events"][0]["data"]["calls"][0]["per_pass"] == 16
 

@@ -78,7 +78,8 @@ def test_each_form_of_a_report_begins_with_the_same_figures_and_cause(admin_clie
         ]
         assert part(page, 'id="next-step"', "section").startswith(
             "Why it failed Recovery took 6.00 s (limit 5 s). "
-            "Cause n1 killed → shop → nginx → users got errors First error: status 502 (GET /) Next step "
+            "Cause n1 killed → shop → nginx → users got errors First error: status 502 (GET /) "
+            "Finding High Outage in orders "
         )
         assert page.index('id="details"') < page.index("2.00 s later than planned")
         assert "mail – No outagefailed checks outside the fault" in words(page)
@@ -97,6 +98,12 @@ def test_the_timeline_has_a_strip_for_each_service_and_real_times() -> None:
     assert re.match(r"M450.0 \S+h50.0v", timeline.rollbacks)
     assert timeline.recovered.startswith("M600.0 ")
     assert timeline.top == "5 s"
+
+
+def test_users_who_were_only_slower_are_told_for_how_long() -> None:
+    users = Users("entry", ("nginx",), Recovery(availability=1.0), slow_time=10.2)
+    page = exports.as_html(stored(replace(FAILED, impact="slower", users=users)))
+    assert "No outage requests were slower for 10.2 s" in part(page, 'data-figure="recovery"')
 
 
 def test_the_nodes_of_a_slowed_service_are_not_drawn_as_up() -> None:
@@ -124,7 +131,7 @@ def test_the_nodes_of_a_slowed_service_are_not_drawn_as_up() -> None:
             vars(Result(started=False, ending_reason="n1 is down. Start it.")),
             "Not started No fault was injected. Start it.",
         ),
-        ({"operations": Operations(acknowledged=9, lost=3)}, "writes that it had acknowledged Next step"),
+        ({"operations": Operations(acknowledged=9, lost=3)}, "writes that it had acknowledged Finding"),
         (
             {"measurements": planted.in_result("orders", "prices")["measurements"]},
             "8 of 9 threads of n1 waited at prices.py:41",

@@ -31,7 +31,7 @@ def test_known_findings_pass() -> None:
     found = baseline.compared(example_report(), saved(example_report()))
     assert (found.verdict.exit_status, found.headline) == (
         0,
-        f"No new findings · 9 known · {found.coverage} · 1 question not tested",
+        "No new findings · 9 known · 1 not tested",
     )
 
 
@@ -51,7 +51,7 @@ def test_an_optional_dependency_that_became_hard_fails_and_is_fixed_again() -> N
 def test_a_journey_that_has_begun_to_fail_is_new(before: Changes, now: Changes, key: str) -> None:
     found = compared(before, now)
     assert new(found) == [key]
-    assert found.findings[0].text.startswith("100% of the passes of journey browse failed while")
+    assert found.findings[0].text.startswith("100% of the requests of journey browse failed while")
 
 
 def test_one_failed_pass_or_a_symptom_of_a_known_cause_is_not_new() -> None:

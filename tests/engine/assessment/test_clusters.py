@@ -69,7 +69,7 @@ def test_a_caller_that_exits_before_the_kill_has_crashed():
 def test_a_frozen_node_that_keeps_getting_requests_is_a_defect():
     [finding] = reported("api", "frozen-node", Taken(44, BOTH, share=1 / 3)).defects
     assert finding.key == "single-point:api"
-    assert finding.text.startswith("Freezing one node of api failed 146 of 440 passes")
+    assert finding.text.startswith("Freezing one node of api failed 146 of 440 requests")
     assert finding.fix.startswith("Make shop stop waiting for a node of api")
 
 

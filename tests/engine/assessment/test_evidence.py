@@ -72,6 +72,11 @@ def test_a_proxy_gets_its_own_setting_and_is_not_asked_for_a_stack():
     assert "proxy_read_timeout" in found.fix
 
 
+def test_an_unknown_native_program_is_not_asked_for_a_stack():
+    stacks = [{"service": "api", "node": "n1", "missing": "No stack.", "programs": ["envoy"], "native": True}]
+    assert finding_of(HANG, stacks=stacks).missing == ""
+
+
 def test_a_service_that_stays_broken_is_located_by_the_error_that_outlasts_the_fault():
     logs = [row(traceback(3), count=500), row(traceback(9, "OSError: closed"), count=40, last_at=60.0)]
     assert finding_of(DOWN, logs=logs).cause.startswith(
@@ -86,7 +91,7 @@ def test_an_exit_is_located_by_its_last_traceback_and_not_by_errors_that_the_pro
     assert (found.location, found.evidence[0].text) == ("shop/prices.py:9", "n1 exited with status 1")
     foreign = traceback(9).replace("/srv/shop", "/usr/lib/python3.11")
     found = finding_of(DOWN, exits=exits, logs=[survived, row(foreign, at=5.2, last_at=5.2)])
-    assert (found.location, found.missing) == (None, "The traceback of api has no frame in its own code.")
+    assert (found.location, found.missing) == (None, "")
 
 
 def test_a_risk_has_no_location():

@@ -91,7 +91,7 @@ def test_clogged_threads_are_a_cascade_and_no_hard_dependency():
     assert list(found) == ["cascade", "no-timeout"]
     assert (
         found["cascade"]
-        == "165 of 165 passes of journey order failed while recommendations hung, which it never calls."
+        == "165 of 165 requests of journey order failed while recommendations hung, which it never calls."
     )
 
 

@@ -70,19 +70,19 @@ def test_the_weak_shop_has_one_finding_for_each_cause_and_the_most_harmful_first
         pytest.param(
             {HANG: Taken(12, BROWSE, timeout=10.0)},
             "hard-dependency:api:recommendations",
-            "60 of 60 passes of journey browse failed while recommendations hung, although",
+            "60 of 60 requests of journey browse failed while recommendations hung, although",
             id="a finite timeout that users don't wait for",
         ),
         pytest.param(
             {"api -> recommendations#down": STORM, HANG: Taken(failing=BROWSE, timeout=0.4, calls=16)},
             "retry-storm:api:recommendations",
-            "api made 16 calls instead of 1 for each pass of journey browse while recommendations was down, without",
+            "api made 16 calls instead of 1 for each request of journey browse while recommendations was down, without",
             id="retries that outlast the user's patience",
         ),
         pytest.param(
             {"api -> cache#down": Taken(failing=BOTH, blind=True), "cache": Taken(failing=BOTH, blind=True)},
             "hard-dependency:api:cache",
-            "60 of 60 passes of journeys browse and order failed while cache was down",
+            "60 of 60 requests of journeys browse and order failed while cache was down",
             id="an optional node is no single point, and no concern of the health page",
         ),
         pytest.param(
@@ -100,7 +100,7 @@ def test_the_weak_shop_has_one_finding_for_each_cause_and_the_most_harmful_first
         pytest.param(
             {"api": Taken(30, BOTH, share=1 / 3)},
             "single-point:api",
-            "Killing one node of api failed 100 of 300 passes of journeys browse and order, with no failover in 30.0 s.",
+            "Killing one node of api failed 100 of 300 requests of journeys browse and order, with no failover in 30.0 s.",
             id="a balancer without checks",
         ),
         pytest.param(
@@ -153,8 +153,8 @@ def test_what_only_looks_like_a_weakness_is_no_finding(changes: Changes) -> None
             {"api -> db#hanging": Taken(33, BOTH, timeout=2.0, waiting=32.8, users_wait=False)},
             "Timeout: calls to db stayed open, but users waited at most 2.00 s",
         ),
-        ({"api -> payments#lost-response": Taken(2)}, "Duplicates: the fault met 10 of the 20 passes"),
-        ({"api -> db#lost-response": Taken(6)}, "Duplicates: the fault met 30 of the 50 passes"),
+        ({"api -> payments#lost-response": Taken(2)}, "Duplicates: the fault met 10 of the 20 requests"),
+        ({"api -> db#lost-response": Taken(6)}, "Duplicates: the fault met 30 of the 50 requests"),
         ({"queue": Taken(5, ORDER)}, "Journeys failed until the node was back after 5.00 s"),
         ({"api -> cache#down": Taken(failing=BOTH, untested="hit 0 calls")}, "The fault had no effect"),
     ],

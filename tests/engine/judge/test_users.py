@@ -88,6 +88,12 @@ def test_each_limit_for_users_decides_the_verdict(
     assert result.headline.endswith(ends)
 
 
+def test_slower_users_get_the_time_from_the_first_slow_request_to_the_last_slow_answer(
+    tmp_path: Path,
+) -> None:
+    assert judged(tmp_path, between(6, 10, SLOW)).slower_for == "slower for 4.30 s"
+
+
 def test_users_who_never_recover_come_first(tmp_path: Path) -> None:
     result = judged(tmp_path, between(20, 99), expect=LIMITS)
     assert result.headline.startswith("Users were still affected 15 s after the rollback")
