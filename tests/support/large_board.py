@@ -5,9 +5,14 @@ from datetime import timedelta
 from itertools import islice, pairwise
 from typing import Any
 
-from django.db.models import Model
+from django.contrib.auth.models import User
+from django.db.models import F, Model
 from django.utils import timezone
 
+from apps.accounts import teams
+from apps.accounts.models import Team
+from apps.accounts.roles import Role
+from apps.assessments.models import FindingEvent
 from apps.experiments.models import Experiment, ExperimentVersion
 from apps.histories.models import History
 from apps.monitors.models import Bucket, Incident, Watch
@@ -21,7 +26,7 @@ from apps.status.models import ShownService, StatusPage
 from apps.targets.models import Environment, Node, Target
 from engine.document import dump
 from engine.judge.result import Result
-from tests.support import factories, results, stored_assessments
+from tests.support import factories, results, stored_assessments, stored_defects
 
 CHAIN = 5  # services that depend on one another
 MAX_ASSESSED = 50  # services
@@ -74,6 +79,31 @@ def fill(services: int, runs: int, *, live: int = 0, minutes: int = 60, hours: i
         stored_assessments.finished(target, target.runs.first())
     for experiment in experiments[:live]:
         _start(experiment)
+
+
+def add_trouble() -> None:
+    """Gives each service two new defects. Every tenth gets worse in a new run, and every twentieth is down."""
+    now = timezone.now()
+    calm = Experiment.objects.exclude(target__in=FindingEvent.objects.values("finding__target"))
+    for i, experiment in enumerate(calm.select_related("target").order_by("pk")):
+        target = experiment.target
+        for kind in ("no-timeout", "crash"):
+            stored_defects.defect(target, kind, harm=i % 100)
+        if i % 10 == 0:
+            recovery = {"time_to_recover_from_injected": 90.0, "availability": 0.5, "broken": True}
+            factories.run(experiment, state="done", verdict="violated", result={"recovery": recovery})
+        if i % 20 == 0:
+            target.nodes.filter(name="n1").update(up=False, answer="connection refused")
+            Incident.objects.create(target=target, status="part", began_at=now, seen_at=now)
+
+
+def member() -> User:
+    """Returns an owner in a team that has four fifths of the services."""
+    team, _ = Team.objects.get_or_create(name="most")
+    Target.objects.alias(fifth=F("pk") % 5).exclude(fifth=0).update(team=team)
+    user, _ = User.objects.get_or_create(username="member")
+    teams.set_role(user, Role.OWNER, team)
+    return user
 
 
 def _node(target: Target, i: int) -> Node:

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import NamedTuple
 
+from django.db.models import Q
 from django.urls import reverse
 
 from apps.assessments import _findings
@@ -44,17 +45,16 @@ class DefectEvent(NamedTuple):
     finding: int
     kind: str
     at: datetime
-    run: int | None
     experiment: int | None
     harm: int
 
 
 def defect_events(start: datetime, end: datetime) -> list[DefectEvent]:
-    """Returns the last event of each defect, the most harmful first."""
-    columns = ("finding", "kind", "at", "run", "finding__experiment", "finding__harm")
-    latest = {
-        row[0]: DefectEvent(*row) for row in _findings.events(start, end).reverse().values_list(*columns)
-    }
+    """Returns the last event of each open or fixed defect, the most harmful first."""
+    columns = ("finding", "kind", "at", "finding__experiment", "finding__harm")
+    events = _findings.events(start, end).filter(Q(kind="fixed") | Q(finding__state=Finding.State.OPEN))
+    events = events.exclude(finding__state=Finding.State.ACCEPTED).reverse()
+    latest = {row[0]: DefectEvent(*row) for row in events.values_list(*columns)}
     return sorted(latest.values(), key=lambda event: (event.harm, event.at), reverse=True)
 
 
@@ -82,7 +82,7 @@ def rows_of(items: Sequence[Change | DefectEvent], *, is_public: bool) -> list[C
             rows.append(ChangeRow(kind, item.name, item.text, item.at, item.version, url))
         elif finding := findings.get(item.finding):
             defect = defects.describe(finding, is_public=is_public)
-            text = "a later run verified the fix" if item.kind == "fixed" else defect.text.removesuffix(".")
+            text = "a later run verified the fix" if item.kind == "fixed" else defect.text
             rows.append(ChangeRow(item.kind, f"{defect.title} {defect.where}", text, item.at, "", defect.url))
     return rows
 

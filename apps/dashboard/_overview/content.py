@@ -27,6 +27,7 @@ from apps.dashboard._overview.changes import (
 from apps.dashboard._overview.defects import DefectRow, describe
 from apps.dashboard._overview.figures import KeyFigures, Tile, of_runs, tiles
 from apps.dashboard.models import Period
+from apps.monitors import _story
 from apps.runs import _changes
 from apps.targets.models import Target
 from engine.assessment import kinds
@@ -97,12 +98,17 @@ class Overview:
 
     @cached_property
     def incidents(self) -> Excerpt[IncidentRow]:
-        return Excerpt([], 0)
+        found, rows = _story.open_incidents(), []
+        for summary in found[:MAX_INCIDENTS]:
+            by = summary.incident.acknowledged_by
+            detail = f"{summary.text} Acknowledged by {by}." if by else summary.text
+            rows.append(IncidentRow(f"{summary.headline}.", detail, summary.incident.get_absolute_url()))
+        return Excerpt(rows, len(found) - len(rows))
 
     @cached_property
     def figures(self) -> KeyFigures:
         fixed = sum(event.kind == "fixed" for event in self._events)
-        uptime, incidents = None, 0
+        uptime, incidents = _story.period(self.start, self.end)
         return KeyFigures(
             open_defects=len(self._open_defects),
             critical_defects=sum(kinds.severity(harm) == kinds.CRITICAL for _, harm in self._open_defects),

@@ -3,12 +3,13 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from django.core import mail
 
-from apps.runs.models import Figures
 from apps.weekly import services
 from apps.weekly.models import Delivery, Subscription
 from apps.weekly.summary import week
+from tests.apps.runs.test_changes import ran
 from tests.support import factories
 from tests.support.mail_server import sink
+from tests.support.stored_defects import defect
 
 pytestmark = pytest.mark.django_db
 MONDAY = datetime(2026, 11, 23, 8, tzinfo=UTC)
@@ -18,20 +19,6 @@ MONDAY = datetime(2026, 11, 23, 8, tzinfo=UTC)
 def subscription(django_user_model) -> Subscription:
     user = factories.user("ada", "viewer", email="ada@example.org")
     return Subscription.objects.create(user=user, wanted=True, address=user.email)
-
-
-def ran(experiment, at: datetime, **row) -> Figures:
-    run = factories.run(experiment, state="done")
-    values = {
-        "verdict": "held",
-        "ending": "finished",
-        "recover": 2.0,
-        "uncertainty": 0.1,
-        "availability": 0.99,
-        **row,
-    }
-    Figures.objects.filter(run=run).update(at=at, **values)
-    return run.figures
 
 
 @pytest.mark.parametrize(
@@ -79,30 +66,37 @@ def test_what_could_not_be_sent_says_why_and_is_not_tried_twice(subscription: Su
     assert "refused" in Delivery.objects.get().error
 
 
-def test_the_mail_tells_what_was_tested_got_worse_and_is_untested(subscription: Subscription) -> None:
-    experiment = factories.experiment()
+def test_the_mail_tells_what_got_worse_what_to_fix_and_what_is_untested(subscription: Subscription) -> None:
+    experiment = factories.experiment(name="Kill\n<one>")
     factories.target("billing")
-    for days in (10, 20):
-        ran(experiment, MONDAY - timedelta(days=days))
-    bad = ran(experiment, MONDAY - timedelta(days=1), verdict="violated", recover=4.0, availability=0.9)
-    ran(experiment, MONDAY, verdict="violated")
+    ran(experiment, 2, 2, started_at=MONDAY - timedelta(days=10))
+    bad = ran(experiment, 11, started_at=MONDAY - timedelta(days=1), target_version="2.8")
+    defect(experiment.target, text="orders lost 1,169 writes.")
+    Subscription.objects.update(timezone="Europe/Berlin", hour=9)
     services.tick(MONDAY)
     (sent,) = mail.outbox
-    assert sent.subject == "[chaosboard] 1 run: 1 failed; 1 regression"
+    assert sent.subject == "[chaosboard] Worse: Kill <one>"
     html, kind = sent.alternatives[0]
     assert kind == "text/html"
+    assert "<one>" not in html
     for text in (sent.body, html):
-        assert "Failed for the first time in 4 weeks" in text
-        assert "Recovery time 4.00 s, previously 2.00 s" in text
-        assert f"/runs/{bad.run_id}/report/" in text
-        assert "billing" in text
-        assert "not tested" in text
+        assert "recovery time rose from 2.00 s to 11.0 s" in text
+        assert "since Sun 22 Nov 09:00 CET, version 2.8" in text
+        assert f"http://localhost:8000/runs/{bad.pk}/report/" in text
+        assert "orders lost 1,169 writes." in text
+        assert "not tested" in text.partition("billing")[2].lower()
+    released = week(MONDAY)
+    assert [(one.run, one.text) for one in released.worse] == [
+        (bad.pk, "Recovery time rose from 2.00 s to 11.0 s")
+    ]
+    assert released.subject == "1 run: 1 passed; 1 regression"
+    assert services.render(Subscription.objects.get(), released)[0] == sent.body
 
 
 def test_a_mail_arrives_with_text_and_with_html_that_loads_nothing(
     subscription: Subscription, settings
 ) -> None:
-    ran(factories.experiment(), MONDAY - timedelta(days=1), verdict="unknown", recover=None)
+    ran(factories.experiment(), 0, started_at=MONDAY - timedelta(days=1), verdict="unknown")
     settings.EMAIL_BACKEND = "django.core.mail.backends.smtp.EmailBackend"
     with sink() as server:
         settings.EMAIL_HOST, settings.EMAIL_PORT = "127.0.0.1", server.port
@@ -110,7 +104,7 @@ def test_a_mail_arrives_with_text_and_with_html_that_loads_nothing(
     (letter,) = server.letters
     assert (letter["To"], letter["Subject"]) == (
         "ada@example.org",
-        "[chaosboard] 1 run: 1 inconclusive",
+        "[chaosboard] 0 of 1 run passed",
     )
     text, html = (letter.get_body((kind,)) for kind in ("plain", "html"))
     assert text
@@ -144,8 +138,8 @@ def test_the_wish_is_kept_by_its_page_and_the_mail_can_be_seen(client, django_us
     assert client.post("/weekly/", {**form, "address": ""}).status_code == 400
     assert client.post("/weekly/", form).status_code == 302
     assert str(Subscription.objects.get()) == "ada: Friday 17:00 Europe/Paris"
-    assert "UNTESTED SERVICES" in client.get("/weekly/preview/?as=text").content.decode()
+    assert "FIX FIRST" in client.get("/weekly/preview/?as=text").content.decode()
     seen = client.get("/weekly/preview/")
-    assert "Regressions" in seen.content.decode()
+    assert "Changes" in seen.content.decode()
     assert "<style" not in seen.content.decode()  # which the policy of the board would not let the page use
-    assert "No runs this week" in client.get("/weekly/").content.decode()
+    assert "No runs" in seen.text

@@ -1,0 +1,69 @@
+"""The processor time of the Overview with 500 services and 50,000 runs: `python -m bench.overview [SERVICES RUNS]`.
+
+Each service has two defects, an incident and 30 days of monitoring, and runs nightly. One in 20 is down, and one in 10 got worse.
+The member is in a team with four fifths of the services. No rendered part is reused. The figure is the median of five requests.
+"""
+
+import os
+import shutil
+import sys
+import tempfile
+from datetime import timedelta
+from pathlib import Path
+from statistics import median_low
+
+import django
+
+from bench._many_rows import MAX_SECONDS, measure
+from tests.support.board import tables
+
+
+def main(services: int = 500, runs: int = 50_000) -> int:
+    with tempfile.TemporaryDirectory(prefix="chaosboard-overview-") as state:
+        shutil.copy(tables(), Path(state, "db.sqlite3"))
+        os.environ.pop("DATABASE_URL", None)
+        os.environ.update(CHAOSBOARD_STATE=state, DJANGO_SETTINGS_MODULE="chaosboard.settings")
+        django.setup()
+        fill(services, runs)
+        return int(slowest() > MAX_SECONDS)
+
+
+def fill(services: int, runs: int) -> None:
+    from django.contrib.auth.models import User
+    from django.db import transaction
+
+    from tests.support import large_board
+
+    large_board.RUN_INTERVAL = timedelta(days=1) / services
+    with transaction.atomic():
+        large_board.fill(services, runs, live=3, hours=720)
+        large_board.add_trouble()
+        User.objects.create_superuser("administrator")
+        large_board.member()
+
+
+def slowest() -> float:
+    from django.contrib.auth.models import User
+    from django.test import Client
+
+    from apps.dashboard import latest
+
+    latest.KEPT = 0
+    times = []
+    for user in User.objects.all():
+        client = Client(headers={"Host": "localhost"})
+        client.force_login(user, "django.contrib.auth.backends.ModelBackend")
+        for period in (7, 30):
+            first, *later = (measure(client, f"/?period={period}") for _ in range(6))
+            cost = median_low(later)
+            print(
+                f"overview of {period} days, {user}: ours {cost.seconds * 1e3:.0f} ms of processor "
+                f"(first {first.seconds * 1e3:.0f} ms, budget {MAX_SECONDS * 1e3:.0f} ms), "
+                f"{cost.queries} queries, {cost.size / 1000:.0f} kB"
+            )
+            times.append(cost.seconds)
+    return max(times)
+
+
+if __name__ == "__main__":
+    sys.exit(main(*map(int, sys.argv[1:])))
