@@ -1,9 +1,11 @@
 """The processor time of the Overview with 500 services and 50,000 runs: `python -m bench.overview [SERVICES RUNS]`.
 
 Each service has two defects, an incident and 30 days of monitoring, and runs nightly. One in 20 is down, and one in 10 got worse.
-The member is in a team with four fifths of the services. No rendered part is reused. The figure is the median of five requests.
+The member is in a team with four fifths of the services.
+The periodic task has taken its snapshots, and five runs have ended since. No rendered part is reused. The figure is the median of five requests.
 """
 
+import gc
 import os
 import shutil
 import sys
@@ -31,7 +33,10 @@ def main(services: int = 500, runs: int = 50_000) -> int:
 def fill(services: int, runs: int) -> None:
     from django.contrib.auth.models import User
     from django.db import transaction
+    from django.utils import timezone
 
+    from apps.dashboard import tasks
+    from apps.runs.models import Run
     from tests.support import large_board
 
     large_board.RUN_INTERVAL = timedelta(days=1) / services
@@ -40,6 +45,8 @@ def fill(services: int, runs: int) -> None:
         large_board.add_trouble()
         User.objects.create_superuser("administrator")
         large_board.member()
+    tasks.snapshot()
+    Run.objects.filter(pk__gt=runs - 5, pk__lte=runs).update(finished_at=timezone.now())
 
 
 def slowest() -> float:
@@ -49,6 +56,7 @@ def slowest() -> float:
     from apps.dashboard import latest
 
     latest.KEPT = 0
+    gc.freeze()  # as the web process does
     times = []
     for user in User.objects.all():
         client = Client(headers={"Host": "localhost"})

@@ -287,6 +287,7 @@ CELERY_BEAT_SCHEDULE = {
     "board": {"task": "board.tick", "schedule": CHAOSBOARD_TICK, "options": {"expires": CHAOSBOARD_TICK}},
     "retention": {"task": "runs.sweep", "schedule": crontab(hour=3, minute=30), "options": {"expires": 3600}},
     "setups": {"task": "dashboard.sweep", "schedule": 3600.0, "options": {"expires": 3600}},
+    "snapshot": {"task": "dashboard.snapshot", "schedule": 600.0, "options": {"expires": 600}},
     "weekly": {"task": "weekly.tick", "schedule": 300.0, "options": {"expires": 300}},
     "calendars": {"task": "schedules.read_calendars", "schedule": 60.0, "options": {"expires": 60}},
 }

@@ -1,11 +1,13 @@
 """Everything that needs attention, the worst first, each with a link to the page where it can be resolved."""
 
-from datetime import timedelta
+from collections.abc import Iterable
+from datetime import datetime, timedelta
 
 from django.db.models import OuterRef, Subquery
 from django.urls import reverse
 from django.utils import timezone
 
+from apps.accounts.visibility import once
 from apps.assessments.models import Assessment
 from apps.dashboard.latest import Latest
 from apps.experiments.models import Experiment
@@ -24,7 +26,6 @@ MAX_PER_KIND = 10
 MAX_SLOTS = 200  # that are looked at for the schedules that did not start
 
 # text, note, url, and tone: bad, warn or quiet. `at` is a time that ends the note.
-# `shown_as` marks what the Overview has elsewhere, as an incident or a finding.
 Item = dict[str, str]
 
 
@@ -36,9 +37,16 @@ def items() -> list[Item]:
         *_unreachable(),
         *_certificates(),
         *_violated(),
-        *_outdated(),
+        *_outdated((target, target.tested) for target in Target.objects.annotate(tested=last_tested())),
         *_not_started(),
     ]
+
+
+def for_overview(tested: Iterable[tuple[Target, datetime | None]]) -> list[Item]:
+    """Leaves out what the Overview shows as incidents and findings. `tested` has the last test of each service."""
+    with_incident = Incident.objects.filter(ended_at=None, hurt=False).values("target")
+    urgent = [*_failed_rollbacks(), *_waiting(), *_approvals(), *_unreachable(with_incident)]
+    return [*urgent, *_certificates(), *_not_started(), *_outdated(tested)]
 
 
 def _failed_rollbacks() -> list[Item]:
@@ -85,9 +93,13 @@ def _approvals() -> list[Item]:
     ]
 
 
-def _unreachable() -> list[Item]:
+def _unreachable(left_out: Iterable[object] = ()) -> list[Item]:
     """Services with nodes that are down or degraded, except those under experiment or in maintenance."""
-    unreachable = Target.objects.filter(nodes__up=False).exclude(pk__in=disturbed())
+    unreachable = (
+        Target.objects.filter(nodes__up=False)
+        .exclude(pk__in=once(disturbed, disturbed))
+        .exclude(pk__in=left_out)
+    )
     unreachable = unreachable.exclude(maintenance_until__gt=timezone.now()).distinct()
     items = []
     targets = list(unreachable.prefetch_related("nodes")[:MAX_PER_KIND])
@@ -106,7 +118,6 @@ def _unreachable() -> list[Item]:
                 if incident
                 else reverse("targets:detail", args=[target.pk]),
                 "tone": "quiet" if by else "bad",
-                "shown_as": "incident" if incident and not incident.hurt else "",
             }
         )
     return items
@@ -139,25 +150,24 @@ def _violated() -> list[Item]:
             "note": f"{run.target.name} · {run.name} · run {run.pk}",
             "url": reverse("runs:report", args=[run.pk]),
             "tone": "bad",
-            "shown_as": "finding",
         }
         for run in runs.order_by("-pk")[:MAX_PER_KIND]
     ]
 
 
-def _outdated() -> list[Item]:
+def _outdated(tested: Iterable[tuple[Target, datetime | None]]) -> list[Item]:
     """Services whose newest result has lost so much of its worth that it should be renewed."""
     now = timezone.now()
-    targets = Target.objects.annotate(tested=last_tested())
-    outdated = targets.filter(tested__lt=now - timedelta(days=STALE_AFTER)).order_by("tested")
+    limit = now - timedelta(days=STALE_AFTER)
+    outdated = sorted(((target, at) for target, at in tested if at and at < limit), key=lambda pair: pair[1])
     return [
         {
-            "text": f"{target.name}: last tested {(now - target.tested).days} days ago",
-            "note": "Resilience score outdated. Run its experiments again.",
+            "text": f"{target.name}: last tested {(now - at).days} days ago",
+            "note": "Its results are outdated. Test it again.",
             "url": reverse("targets:detail", args=[target.pk]),
             "tone": "warn",
         }
-        for target in outdated[:MAX_PER_KIND]
+        for target, at in outdated[:MAX_PER_KIND]
     ]
 
 

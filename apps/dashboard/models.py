@@ -53,6 +53,23 @@ class Period(models.IntegerChoices):
     MONTH = 30, "Last 30 days"
 
 
+class Snapshot(models.Model):
+    """A recent copy of a service's figures for the Overview. Any row may be deleted."""
+
+    MIN_SERVICES = 25  # fewer are computed on each request
+
+    target = models.OneToOneField("targets.Target", models.CASCADE, primary_key=True, related_name="+")
+    at = models.DateTimeField()
+    score = models.PositiveSmallIntegerField(null=True)
+    tested_at = models.DateTimeField(null=True)
+    checks = models.JSONField(help_text="good and bad ones, by the days of each period")
+
+    objects = VisibleManager()
+
+    def __str__(self) -> str:
+        return f"snapshot of service {self.pk}"
+
+
 class OverviewShare(Link):
     """A link to the Overview. It shows the services that its maker may share at the time of reading."""
 

@@ -15,7 +15,7 @@ from django.shortcuts import get_object_or_404
 from django.template.loader import render_to_string
 
 from apps.accounts import visibility
-from apps.dashboard import _overview, attention, board_state, home, service_map
+from apps.dashboard import _overview, board_state, home, service_map
 from apps.runs import active_faults
 from apps.runs.filters import number
 from apps.runs.injections import ActiveRow
@@ -86,11 +86,6 @@ def _service(asked: QueryDict) -> dict[str, Any]:
     return {"health": _health.context(get_object_or_404(targets, pk=number(asked.get("service", ""))))}
 
 
-def _activity(asked: QueryDict) -> dict[str, Any]:
-    needs = [item for item in attention.latest.get() if not item.get("shown_as")]
-    return {**home.running(), **_overview.of_page(asked), "needs": needs}
-
-
 PARTS: dict[str, tuple[str, Callable[[QueryDict], dict[str, Any]]]] = {
     "banners": ("parts/banners.html", status),
     "indicator": ("parts/fault_indicator.html", status),
@@ -100,7 +95,7 @@ PARTS: dict[str, tuple[str, Callable[[QueryDict], dict[str, Any]]]] = {
     "changed": ("dashboard/overview/changes.html", _overview.of_page),
     "services": ("dashboard/overview/applications.html", _overview.of_page),
     "findings": ("dashboard/overview/fix_first.html", _overview.of_page),
-    "activity": ("dashboard/_activity.html", _activity),
+    "activity": ("dashboard/_activity.html", lambda asked: home.running() | _overview.of_page(asked)),
     "map": ("dashboard/_map.html", service_map.context),
     "health": ("targets/_health.html", _service),
     "faults": ("runs/_active_faults.html", lambda _: active_faults.context()),

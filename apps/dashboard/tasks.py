@@ -1,7 +1,8 @@
 from celery import shared_task
 from django.utils import timezone
 
-from apps.dashboard.models import KEPT, Setup
+from apps.dashboard.models import KEPT, Setup, Snapshot
+from apps.targets.models import Target
 
 
 @shared_task(name="dashboard.set_up")  # type: ignore[untyped-decorator]  # Celery has no types
@@ -15,3 +16,11 @@ def set_up(pk: int) -> None:
 def sweep() -> None:
     """Also deletes the recordings that never became a journey."""
     Setup.objects.filter(heard_at__lt=timezone.now() - KEPT).delete()
+
+
+@shared_task(name="dashboard.snapshot")  # type: ignore[untyped-decorator]  # Celery has no types
+def snapshot() -> None:
+    if Target.objects.count() >= Snapshot.MIN_SERVICES:
+        from apps.dashboard._overview import snapshots
+
+        snapshots.take()

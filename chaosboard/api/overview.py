@@ -32,6 +32,7 @@ class Overview(Schema):
     applications: list[_overview.ApplicationRow] = Field(alias="applications.rows")
     more_applications: int = Field(alias="applications.more")
     fix_first: list[_overview.DefectRow]
+    needs_attention: list[dict[str, str]] = Field(alias="needs")
     upcoming: list[_overview.UpcomingRun]
 
 

@@ -42,6 +42,8 @@ OPEN = {
     "/hurt/x",  # leads to the address of today, which asks who calls
     "/shared/x/",
     "/shared/x/x",
+    "/shared/overview/x/",
+    "/shared/overview/x/x",
     "/status/x/",
     "/status/x/wall/",
     f"{API}openapi.json",
@@ -85,7 +87,7 @@ STRANGERS = (
 TASKS = {  # each names rows, faults or uploads; only agents take what names a program
     "board.telemetry", "board.tick", "histories.judge", "notifications.send", "runs.execute", "runs.far",
     "runs.logs", "runs.heal_remote",
-    "monitors.tick", "dashboard.set_up", "dashboard.sweep",
+    "monitors.tick", "dashboard.set_up", "dashboard.sweep", "dashboard.snapshot",
     "runs.annotate", "runs.judge_again", "runs.look_after", "runs.remove_files", "runs.sweep",
     "schedules.read_calendars", "weekly.tick", "sites.answer", "targets.footprints",
     "reports.latencies", "uploads.read", "uploads.remove",

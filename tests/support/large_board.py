@@ -16,8 +16,9 @@ from apps.assessments.models import FindingEvent
 from apps.experiments.models import Experiment, ExperimentVersion
 from apps.histories.models import History
 from apps.monitors.models import Bucket, Incident, Watch
-from apps.monitors.rollup import floor
+from apps.monitors.rollup import COUNTS, floor
 from apps.notifications.models import Delivery, Route
+from apps.rows import upsert
 from apps.runs import _changes, metrics
 from apps.runs.models import Event, Figures, Injection, Label, Run
 from apps.schedules.models import Schedule, Slot
@@ -156,11 +157,9 @@ def _monitor(targets: list[Target], minutes: int, hours: int) -> None:
     )
     for span, count in ((Bucket.Span.MINUTE, minutes), (Bucket.Span.HOUR, hours)):
         starts = [floor(now, span) - timedelta(seconds=span * i) for i in range(count)]
-        store(
-            Bucket(target=target, span=span, start=start, up=12, seconds=span)
-            for target in targets
-            for start in starts
-        )
+        for start in reversed(starts):  # in the order in which the monitor stores them
+            checks = [(target.pk, span, start, 12, 0, 0, 0, 0, span, {}) for target in targets]
+            upsert(Bucket, ("target", "span", "start"), COUNTS, checks)
 
 
 def _runs(experiments: list[Experiment], count: int) -> None:

@@ -9,8 +9,9 @@ from typing import NamedTuple
 from django.db.models import prefetch_related_objects
 from django.urls import reverse
 
-from apps.assessments._findings import Standing
+from apps.accounts.visibility import once
 from apps.dashboard._overview import health
+from apps.dashboard._overview.snapshots import Standing
 from apps.monitors.rollup import disturbed
 from apps.monitors.uptime import bars_in_words
 from apps.reports import resilience, trials
@@ -21,7 +22,7 @@ from engine.text import count, join
 
 MAX_NOTABLE = 8  # services of one application that get a row
 MAX_NAMED = 5  # services in the line below these
-MAX_POINTS = 12  # of a sparkline
+MAX_POINTS = 10  # of a sparkline
 
 
 @dataclass(frozen=True)
@@ -108,13 +109,13 @@ class Table:
         return not defects, min(map(self._score, services)), -defects
 
     def _score(self, service: Target) -> float:
-        total = self.standings[service.pk].score.total
+        total = self.standings[service.pk].score
         return math.inf if total is None else total
 
     def rows(self, applications: Sequence[Application], now: datetime) -> list[ApplicationRow]:
         services = {service.pk: service for one in applications for service in one.services}
         prefetch_related_objects(list(services.values()), "nodes")
-        strips, under_test = health.strips(services, now), disturbed()
+        strips, under_test = health.strips(services, now), once(disturbed, disturbed)
         own = {key: self._row(service, strips[key], under_test) for key, service in services.items()}
         weakest = [min(one.services, key=self._score) for one in applications]
         earlier = _earlier_scores(weakest)
@@ -128,7 +129,7 @@ class Table:
 
     def _row(self, service: Target, strip: list[str], under_test: Collection[int]) -> ServiceRow:
         key, standing = service.pk, self.standings[service.pk]
-        results = self.defects[key], standing.tested_at, standing.score.total
+        results = self.defects[key], standing.tested_at, standing.score
         return ServiceRow(key, service.name, service.kind, *_status(service, under_test), strip, *results)
 
 
@@ -169,7 +170,13 @@ def _earlier_scores(services: Sequence[Target]) -> dict[int, list[int]]:
     for service in services:
         own = found.get(service.pk, [])
         ages = sorted({trial.age for trial in own})[1:MAX_POINTS]
-        then = ([replace(t, age=t.age - age) for t in own if t.age >= age] for age in reversed(ages))
+        then = (_as_of(own, age) for age in reversed(ages))
         totals = (resilience.score(known, trials.area, trials.possible(service)).total for known in then)
         earlier[service.pk] = [total for total in totals if total is not None]
     return earlier
+
+
+def _as_of(newest_first: Sequence[resilience.Trial], age: float) -> list[resilience.Trial]:
+    """Returns the trials that counted so many days ago, with the age that they had then."""
+    latest = {(t.faults, t.data is None): t for t in reversed(newest_first) if t.age >= age}
+    return [replace(trial, age=trial.age - age) for trial in latest.values()]

@@ -14,7 +14,7 @@ from django.utils import timezone
 from apps import paging
 from apps.accounts.visibility import once
 from apps.assessments import _findings
-from apps.dashboard import home
+from apps.dashboard import attention, home
 from apps.dashboard._overview.applications import ApplicationRow, Table
 from apps.dashboard._overview.changes import (
     ChangeRow,
@@ -26,6 +26,7 @@ from apps.dashboard._overview.changes import (
 )
 from apps.dashboard._overview.defects import DefectRow, describe
 from apps.dashboard._overview.figures import KeyFigures, Tile, of_runs, tiles
+from apps.dashboard._overview.snapshots import Snapshots, Standing
 from apps.dashboard.models import Period
 from apps.monitors import _story
 from apps.runs import _changes
@@ -76,16 +77,21 @@ class Overview:
 
     @cached_property
     def services(self) -> dict[int, Target]:
-        return {service.pk: service for service in Target.objects.all()}
+        rows = Target.objects.only("name", "kind", "paused", "maintenance_until", "entry_error", "updated_at")
+        return {service.pk: service for service in rows}
 
     @cached_property
-    def _standings(self) -> dict[int, _findings.Standing]:
-        return _findings.standings(self.services.values())
+    def _snapshots(self) -> Snapshots:
+        return Snapshots(self.services)
+
+    @cached_property
+    def _standings(self) -> dict[int, Standing]:
+        return self._snapshots.standings()
 
     @cached_property
     def _open_defects(self) -> list[tuple[int, int]]:
         """The service and the harm of each. The tested service stands in for one of another team."""
-        rows = _findings.open_defects().values_list("service", "target", "harm")
+        rows = _findings.open_defects().order_by().values_list("service", "target", "harm")
         return [(service if service in self.services else tested, harm) for service, tested, harm in rows]
 
     @cached_property
@@ -108,7 +114,7 @@ class Overview:
     @cached_property
     def figures(self) -> KeyFigures:
         fixed = sum(event.kind == "fixed" for event in self._events)
-        uptime, incidents = _story.period(self.start, self.end)
+        uptime, incidents = _story.period(self.start, self.end, self._snapshots.checks(self.period, self.end))
         return KeyFigures(
             open_defects=len(self._open_defects),
             critical_defects=sum(kinds.severity(harm) == kinds.CRITICAL for _, harm in self._open_defects),
@@ -175,6 +181,14 @@ class Overview:
         if not self._tested:
             return "Nothing was tested yet. Assess an application to find its defects."
         return f"No open defects. Tested so far: {self._tested:,} of {count(len(self.services), 'service')}."
+
+    @cached_property
+    def needs(self) -> list[attention.Item]:
+        """These may quote errors, so only the page and the API have them."""
+        tested = [
+            (self.services[key], one.tested_at) for key, one in self._standings.items() if one.tested_at
+        ]
+        return attention.for_overview(tested)
 
     @cached_property
     def upcoming(self) -> list[UpcomingRun]:

@@ -139,10 +139,16 @@ class Period(NamedTuple):
     incidents: int  # real ones that were open at any time in it
 
 
-def period(start: datetime, end: datetime) -> Period:
-    """Two queries. The uptime is of the hours that overlap the period."""
+def checks(start: datetime, end: datetime) -> dict[int, tuple[int, int]]:
+    """The good and the bad checks of each service, in the hours that overlap the period."""
     hours = Bucket.objects.filter(span=Bucket.Span.HOUR, start__gt=start - timedelta(hours=1), start__lt=end)
-    sums = hours.aggregate(good=Sum(F("up") + F("part"), default=0), bad=SUMS["downs"])
-    total = sums["good"] + (sums["bad"] or 0)
+    sums = hours.order_by().values_list("target").annotate(good=Sum(F("up") + F("part")), bad=SUMS["downs"])
+    return {key: (good, bad) for key, good, bad in sums}
+
+
+def period(start: datetime, end: datetime, counted: Iterable[tuple[int, int]] | None = None) -> Period:
+    """Two queries. `counted` are the `checks` of the period, if the caller has them."""
+    sums = list(counted or checks(start, end).values())
+    good, total = sum(good for good, _ in sums), sum(map(sum, sums))
     real = Incident.objects.filter(CAUSES["real"], began_at__lt=end).exclude(ended_at__lt=start)
-    return Period(sums["good"] / total if total else None, real.count())
+    return Period(good / total if total else None, real.count())

@@ -1,0 +1,84 @@
+"""Keeps what is too slow to compute for hundreds of services on each request: their scores and their sums of checks.
+
+A service that had a run or a finding since its snapshot is scored again on reading. Small dashboards have no snapshots.
+"""
+
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from datetime import datetime, timedelta
+from typing import NamedTuple
+
+from django.db import DatabaseError
+from django.utils import timezone
+
+from apps.accounts.visibility import everything
+from apps.assessments import _findings
+from apps.assessments.models import FindingEvent
+from apps.dashboard.models import Period, Snapshot
+from apps.monitors import _story
+from apps.runs.models import Run
+from apps.targets.models import Target
+
+MAX_AGE = timedelta(minutes=15)  # a task takes them every 10 minutes
+USUAL_RUN = timedelta(days=1)  # the result of a longer run shows with the next snapshot
+
+
+class Standing(NamedTuple):
+    score: int | None
+    tested_at: datetime | None
+
+
+class Snapshots:
+    """Of the given services, by their keys."""
+
+    def __init__(self, services: Mapping[int, Target]) -> None:
+        self._services = services
+        self._rows = _recent()
+        if len(services.keys() - self._rows.keys()) >= Snapshot.MIN_SERVICES:
+            with suppress(DatabaseError), everything():  # the page is only slower without them
+                take()
+            self._rows = _recent()
+
+    def standings(self) -> dict[int, Standing]:
+        changed = _changed_since(min(row.at for row in self._rows.values())) if self._rows else set()
+        known = {key: self._rows[key] for key in self._services.keys() & self._rows.keys() - changed}
+        others = [service for key, service in self._services.items() if key not in known]
+        return {key: Standing(row.score, row.tested_at) for key, row in known.items()} | _standings(others)
+
+    def checks(self, period: Period, end: datetime) -> list[tuple[int, int]] | None:
+        """Returns None unless the snapshots were taken at about that time."""
+        rows = (row for row in self._rows.values() if abs(row.at - end) < MAX_AGE)
+        return [row.checks[str(period)] for row in rows] or None
+
+
+def take() -> None:
+    now = timezone.now()
+    checks = {str(period): _story.checks(now - timedelta(days=period), now) for period in Period}
+    rows = [
+        Snapshot(key, now, *standing, {period: sums.get(key, (0, 0)) for period, sums in checks.items()})
+        for key, standing in _standings(Target.objects.all()).items()
+    ]
+    columns = ["at", "score", "tested_at", "checks"]
+    Snapshot.objects.bulk_create(rows, update_conflicts=True, unique_fields=["target"], update_fields=columns)
+
+
+def _recent() -> dict[int, Snapshot]:
+    now = timezone.now()
+    return {row.pk: row for row in Snapshot.objects.filter(at__range=(now - MAX_AGE, now))}
+
+
+def _standings(services: Iterable[Target]) -> dict[int, Standing]:
+    return {
+        key: Standing(one.score.total, one.tested_at) for key, one in _findings.standings(services).items()
+    }
+
+
+def _changed_since(at: datetime) -> set[int]:
+    with everything():  # a run of another team may change a score
+        runs = Run.objects.filter(created_at__gt=at - USUAL_RUN, finished_at__gte=at).order_by()
+        events = FindingEvent.objects.filter(at__gte=at).order_by()
+        rows = (
+            *runs.values_list("target", "outcomes__target"),
+            *events.values_list("finding__target", "finding__service", "finding__affected"),
+        )
+    return {key for row in rows for key in row}
