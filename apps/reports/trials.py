@@ -100,9 +100,8 @@ def possible(target: Any) -> frozenset[str]:
 def _possible(target: Any, updated_at: datetime, now: int) -> frozenset[str]:
     nodes = [node.to_engine() for node in target.nodes.all()]
     by_need = {fault.needs: name for name, fault in FAULTS}  # many faults need the same
-    areas = {
-        area(name)
-        for needs, name in by_need.items()
-        if any(not drivers.why_not_supported(n, needs) for n in nodes)
-    }
+    areas = {"others"}
+    for needs, name in by_need.items():
+        if area(name) not in areas and any(not drivers.why_not_supported(n, needs) for n in nodes):
+            areas.add(area(name))
     return frozenset(areas - {"others"})
