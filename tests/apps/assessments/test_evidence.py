@@ -6,7 +6,7 @@ import re
 import pytest
 from django.test import Client
 
-from apps.assessments import _excerpts, services
+from apps.assessments import _excerpts, _findings, services
 from apps.assessments.models import Assessment, Finding
 from apps.targets.models import Target
 from engine.assessment import Options, formats
@@ -101,16 +101,9 @@ def test_own_frames_stand_out_and_no_line_is_lost(text: str, own: list[int]) -> 
 def test_no_service_that_was_assessed_is_called_not_tested(admin_client: Client, shop: Target) -> None:
     other = factories.target("other")
     perform(services.begin(shop, Options(only=("down",)), by="ada"), HARD)
-
-    def rows() -> dict[str, str]:
-        return dict(
-            re.findall(r'<th scope="row"><a .*?>(\w+)</a>(.*?)</tr>', admin_client.get("/").text, re.DOTALL)
-        )
-
-    shown = rows()
-    assert [name for name, cells in shown.items() if "Not tested" in cells] == ["other"]
-    assert (">1 finding<" in shown["cache"], ">No findings<" in shown["db"]) == (True, True)
-    for service in Target.objects.exclude(pk=shop.pk):
-        assert ("Not tested" in admin_client.get(f"/services/{service.pk}/").text) is (service == other)
-    services.accept(Finding.objects.get(), "Known.", "ada")
-    assert ">1 accepted<" in rows()["cache"]
+    standings = _findings.standings(Target.objects.all())
+    assert [key for key, standing in standings.items() if not standing.tested_at] == [other.pk]
+    pages = {s.name: admin_client.get(f"/services/{s.pk}/").text for s in Target.objects.all()}
+    assert [name for name in ("cache", "db", "other") if "Not tested" in pages[name]] == ["other"]
+    assert "1 open finding in shop" in pages["shop"]
+    assert "No open findings in cache" in pages["cache"]

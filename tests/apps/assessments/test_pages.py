@@ -157,8 +157,10 @@ def test_open_findings_are_on_the_overview_until_they_are_accepted(admin_client,
 @pytest.mark.parametrize(("changes", "heading"), [({}, "Fixed"), (HARD, "Found again")])
 def test_run_again_says_whether_the_finding_is_fixed(admin_client, finding, changes, heading) -> None:
     page = admin_client.post(f"/findings/{finding.pk}/again/").url
-    perform(finding.checks.get(), changes)
-    assert f"<h1>{heading}: Hard dependency</h1>" in text(admin_client, page)
+    assert ">Verifying<" in text(admin_client, page)
+    check = perform(finding.checks.get(), changes)
+    assert f"<h1>{heading}: Hard dependency</h1>" in text(admin_client, check.get_absolute_url())
+    assert (">Not fixed<" if changes else "<h2>After</h2>") in text(admin_client, page)
 
 
 def test_run_again_is_not_fixed_by_closing_another_finding(admin_client, finding) -> None:
