@@ -14,7 +14,7 @@ from engine.run.live_calls import AVERAGED
 
 
 def of_calling_journeys(intervals: Iterable[Interval], result: Result) -> Iterator[Interval]:
-    """The same intervals. Their `per_pass` leaves out the journeys that don't call a destination, during the fault or else before it."""
+    """The same intervals. Their `per_pass` leaves out the journeys that were seen not to call a destination."""
     counted = [(calls.to, own) for calls in result.calls for own in calls.journeys]
     callers = {(to, own.journey) for to, own in counted if own.calls or own.usual}
     called = {to for to, _ in callers}

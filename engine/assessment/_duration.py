@@ -1,5 +1,6 @@
 """How long an assessment takes. Faults end when they have their answer, so that depends on the application."""
 
+import math
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -33,8 +34,8 @@ def left(ahead: float, behind: float, spent: float) -> float:
 
 
 def rounded(seconds: float) -> str:
-    """47 -> `50 s`, 380 -> `6 min`."""
-    return f"{round(seconds / 60)} min" if seconds >= 95 else f"{round(seconds, -1):.0f} s"
+    """47 -> `50 s`, 380 -> `7 min`. Runs are late more often than early, so minutes round up."""
+    return f"{math.ceil(seconds / 60)} min" if seconds >= 95 else f"{round(seconds, -1):.0f} s"
 
 
 def in_words(steps: Sequence[Step]) -> str:

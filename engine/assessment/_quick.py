@@ -3,16 +3,16 @@
 from collections.abc import Sequence
 
 from engine.assessment import questions
-from engine.assessment.plan_parts import CONTINUE, NotTested, Plan, Step
+from engine.assessment.plan_parts import CONTINUE, NotTested, Step
 
 TIME_LIMIT = 180.0  # seconds
 PLANNED = 150.0  # seconds; the rest is for faults that take longer than usual
-LEFT_OUT = "A quick assessment leaves these faults out."
+LEFT_OUT = "A quick assessment leaves out the less important faults."
 REMEDY = "Run the full assessment."
 
 
 def chosen(
-    steps: Sequence[Step], not_tested: Sequence[NotTested], entry: str
+    steps: Sequence[Step], not_tested: Sequence[NotTested]
 ) -> tuple[tuple[Step, ...], tuple[NotTested, ...]]:
     """Asks the most telling question of each step, then the next one, as far as the time allows."""
     ranks = {name: question.quick for name, question in questions.in_order().items() if question.quick}
@@ -23,25 +23,10 @@ def chosen(
             if not kept or sum(part.duration for part in more.values()) <= PLANNED:
                 kept = more
     left = [
-        name
+        NotTested(step.service, step.dependency, name, LEFT_OUT, REMEDY, CONTINUE)
         for step in steps
         for name in step.asked
         if step.key not in kept or name not in kept[step.key].asked
     ]
     gaps = [gap for gap in not_tested if gap.question in ("", *ranks)]
-    if left:
-        reason = f"A quick assessment leaves out faults of these types: {', '.join(dict.fromkeys(left))}."
-        gaps.append(NotTested(entry, entry, "", reason, REMEDY, CONTINUE))
-    return tuple(kept[step.key] for step in steps if step.key in kept), tuple(gaps)
-
-
-def left_out(plan: Plan) -> list[NotTested]:
-    """Returns one row for each fault that a quick plan only sums up."""
-    known = {(step.service, step.dependency, name) for step in plan.steps for name in step.asked}
-    known |= {(gap.service, gap.dependency, gap.question) for gap in plan.not_tested}
-    return [
-        NotTested(step.service, step.dependency, name, LEFT_OUT, REMEDY, CONTINUE)
-        for step in (plan.full.steps if plan.full and plan.time_limit else ())
-        for name in step.asked
-        if (step.service, step.dependency, name) not in known
-    ]
+    return tuple(kept[step.key] for step in steps if step.key in kept), (*gaps, *left)

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from engine.assessment import _checking, _quick, call_signs, kinds, paths, questions, rules
+from engine.assessment import _checking, call_signs, kinds, paths, questions, rules
 from engine.assessment._checking import Checked
 from engine.assessment.observations import CHECKS, Observation, Seen
 from engine.assessment.plan_parts import Plan
@@ -63,7 +63,7 @@ def _of_data(checked: Checked) -> list[Finding]:
 
 def _columns(plan: Plan) -> list[paths.Call]:
     planned = {(caller, step.dependency) for step in plan.steps for caller in (step.service, *step.callers)}
-    left_out = {(gap.service, gap.dependency) for gap in (*plan.not_tested, *_quick.left_out(plan))}
+    left_out = {(gap.service, gap.dependency) for gap in plan.not_tested}
     return [call for call in paths.calls(plan) if call in planned | left_out]
 
 

@@ -84,7 +84,7 @@ def plan(
     chosen, not_tested = plan_choice.chosen(steps, gaps, options.only)
     if options.quick:
         steps, gaps = list(chosen), list(not_tested)
-        chosen, not_tested = _quick.chosen(chosen, not_tested, entry.name)
+        chosen, not_tested = _quick.chosen(chosen, not_tested)
     full = tuple(step for step in steps if step in chosen or not questions.is_search(step))
     return Plan(
         entry.name,

@@ -8,7 +8,6 @@ from engine.assessment import (
     _coverage,
     _evidence,
     _pace,
-    _quick,
     _wording,
     course,
     gaps,
@@ -33,9 +32,8 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
     pacing = _pace.Pacing(plan, tries)
     left_out = course.left_out(plan, tries)
     not_tested = [
-        *(gap for gap in plan.not_tested if gap.action != CONTINUE),
+        *plan.not_tested,
         *left_out,
-        *_quick.left_out(plan),
         *gaps.unproven(plan, every, left_out),
         *gaps.of_measurements(plan, every),
         *(gap for search in questions.searches() for gap in search.not_tested(pacing.plan, pacing.tries)),
@@ -67,7 +65,8 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
 
 def _misses_all_calls(plan: Plan) -> bool:
     """Whether calls were to be tested, and only the nodes of the entry service can be."""
-    has_calls = any(gap.service != gap.dependency for gap in plan.not_tested if gap not in plan.unlisted)
+    impossible = (gap for gap in plan.not_tested if gap not in plan.unlisted and gap.action != CONTINUE)
+    has_calls = any(gap.service != gap.dependency for gap in impossible)
     return has_calls and all(step.dependency == plan.entry for step in plan.steps)
 
 

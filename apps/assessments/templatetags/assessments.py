@@ -82,7 +82,7 @@ def risk_line(report: result.Report) -> str:
 
 @register.filter
 def roughly(seconds: float) -> str:
-    """A planned duration: 47 -> "50 s", 380 -> "6 min"."""
+    """A planned duration: 47 -> "50 s", 380 -> "7 min"."""
     return _duration.rounded(seconds).replace(" ", "\u00a0")
 
 

@@ -13,11 +13,7 @@ def extended(plan: Plan) -> Plan:
     """Returns the full plan, without a time limit. A plan of release 0.2.0 only loses its limit."""
     full = plan.full or FullPlan(plan.steps, plan.not_tested, plan.repairs)
     planned = {(step.service, step.dependency, name) for step in full.steps for name in step.asked}
-    gaps = [
-        gap
-        for gap in plan.not_tested
-        if gap.action != CONTINUE and (gap.service, gap.dependency, gap.question) not in planned
-    ]
+    gaps = [gap for gap in plan.not_tested if (gap.service, gap.dependency, gap.question) not in planned]
     return replace(
         _duration.with_steps(plan, full.steps),
         not_tested=tuple(dict.fromkeys([*gaps, *full.not_tested])),

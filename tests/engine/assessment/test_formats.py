@@ -61,7 +61,7 @@ def test_markdown_that_is_too_long_for_a_comment_keeps_its_findings() -> None:
 def test_the_terminal_gets_no_control_characters_and_the_verdict_last() -> None:
     lines = formats.text(example_report()).splitlines()
     assert (
-        "    browse  No timeout, hard dependency, retry storm: "
+        "    browse  Hard dependency, no timeout, retry storm: "
         "waited > 32.8 s, 16 calls, recovery time 33.4 s, errors until 300 ms after the fault"
     ) in lines
     assert lines[-1] == "FAILED (violated): 7 defects (4 critical), 2 risks · 1 not tested"
