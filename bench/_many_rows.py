@@ -16,12 +16,11 @@ class Cost(NamedTuple):
     queries: int
     size: int
 
-    @property
-    def excess(self) -> list[str]:
+    def excess(self, max_queries: int) -> list[str]:
         """What is over its budget."""
         over = {
             f"{self.seconds:.2f} s": self.seconds > MAX_SECONDS,
-            f"{self.queries} queries": self.queries > MAX_QUERIES,
+            f"{self.queries} queries": self.queries > max_queries,
             f"{self.size / 1000:.0f} kB": self.size > MAX_BYTES,
         }
         return [what for what, is_over in over.items() if is_over]
@@ -34,7 +33,7 @@ def main(services: int = SERVICES, runs: int = RUNS) -> list[str]:
     from django.test import Client
 
     from tests.support import large_board
-    from tests.support.pages import of_first_rows
+    from tests.support.pages import MAX_OVERVIEW_QUERIES, OVERVIEWS, of_first_rows
 
     began = time.monotonic()
     large_board.fill(services, runs, live=min(LIVE, services), **MONITORED)
@@ -49,7 +48,8 @@ def main(services: int = SERVICES, runs: int = RUNS) -> list[str]:
             f"{again.queries} queries, {again.size / 1000:.0f} kB",
             flush=True,
         )
-        over += [f"{name} takes {', '.join(again.excess)}"] if again.excess else []
+        excess = again.excess(MAX_OVERVIEW_QUERIES if name in OVERVIEWS else MAX_QUERIES)
+        over += [f"{name} takes {', '.join(excess)}"] if excess else []
     return over
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from datetime import datetime, timedelta
 
-from django.db.models import OuterRef, Subquery
+from django.db.models import OuterRef, Q, QuerySet, Subquery
 from django.urls import reverse
 from django.utils import timezone
 
@@ -44,9 +44,21 @@ def items() -> list[Item]:
 
 def for_overview(tested: Iterable[tuple[Target, datetime | None]]) -> list[Item]:
     """Leaves out what the Overview shows as incidents and findings. `tested` has the last test of each service."""
-    with_incident = Incident.objects.filter(ended_at=None, hurt=False).values("target")
-    urgent = [*_failed_rollbacks(), *_waiting(), *_approvals(), *_unreachable(with_incident)]
+    urgent = [*_failed_rollbacks(), *_waiting(), *_approvals(), *_unreachable(_with_incident())]
     return [*urgent, *_certificates(), *_not_started(), *_outdated(tested)]
+
+
+def failing_under_test() -> set[int]:
+    """The keys of the services that fail checks because of a run."""
+    failing = Target.objects.filter(Q(nodes__up=False) | Q(entry_error__gt="")).exclude(
+        pk__in=_with_incident()
+    )
+    keys = set(failing.order_by().values_list("pk", flat=True))
+    return keys and keys & disturbed().keys()
+
+
+def _with_incident() -> QuerySet:
+    return Incident.objects.filter(ended_at=None, hurt=False).values("target")
 
 
 def _failed_rollbacks() -> list[Item]:
@@ -97,7 +109,7 @@ def _unreachable(left_out: Iterable[object] = ()) -> list[Item]:
     """Services with nodes that are down or degraded, except those under experiment or in maintenance."""
     unreachable = (
         Target.objects.filter(nodes__up=False)
-        .exclude(pk__in=once(disturbed, disturbed))
+        .exclude(pk__in=once(failing_under_test, failing_under_test))
         .exclude(pk__in=left_out)
     )
     unreachable = unreachable.exclude(maintenance_until__gt=timezone.now()).distinct()

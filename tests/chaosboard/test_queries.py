@@ -8,7 +8,7 @@ from django.test.utils import CaptureQueriesContext
 from apps.dashboard import attention, board_state, latest
 from tests.support import large_board
 from tests.support.addresses import state
-from tests.support.pages import of_first_rows
+from tests.support.pages import MAX_OVERVIEW_QUERIES, OVERVIEWS, of_first_rows
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db
@@ -16,6 +16,7 @@ pytestmark = pytest.mark.django_db
 MAX_QUERIES = 15
 # Its journeys, findings and assessment, and for its templates the arrows, its neighbors and their journeys
 MORE = {"targets:detail": 6}
+MORE |= dict.fromkeys(OVERVIEWS, MAX_OVERVIEW_QUERIES - MAX_QUERIES)
 
 
 def queries(client: Client) -> dict[str, int]:

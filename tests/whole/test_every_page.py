@@ -21,7 +21,7 @@ DESKTOP: ViewportSize = {"width": 1440, "height": 900}
 TELEPHONE: ViewportSize = {"width": 390, "height": 844}
 NO_PAGES = {
     # answered by another page
-    "start_demo", "undo", "experiments:delete", "schedules:delete",
+    "share_overview", "revoke_overview", "start_demo", "undo", "experiments:delete", "schedules:delete",
     "logout", "revoke_token", "histories:again", "histories:describe", "runs:act", "runs:judge_again", "runs:refuse_approval",
     "runs:abort", "runs:note", "runs:extend", "runs:start", "runs:heal", "runs:acknowledge", "runs:resume", "runs:share",
     "runs:report_note", "runs:take_back", "runs:attach", "runs:detach", "monitors:change", "targets:add_discovered",
@@ -47,7 +47,7 @@ NO_PAGES = {
     "targets:calls", "targets:collisions", "assessments:watch", "experiments:start_summary",
     # files, streams and words for machines
     "runs:export", "runs:export_many", "runs:report_json", "runs:attachment", "runs:stream", "shared:file",
-    "docs_picture", "audit:export", "assessments:export",
+    "overview_file", "shared_overview_file", "docs_picture", "audit:export", "assessments:export",
     "experiments:document", "experiments:chaos_toolkit", "histories:file", "histories:result", "healthz", "readyz", "favicon",
     "moved", "metrics", "runs:dashboard",
 }  # fmt: skip
@@ -125,6 +125,7 @@ def tested(board: Board, server: Server) -> dict[str, str]:
         "change_password": "/account/password/",
         "choose_password": "/password/x/x/",
         "account_reauthenticate": "/account/confirm/",
+        "shared_overview": board.api("POST", "overview/shares", {"days": 1})["url"].removeprefix(board.url),
         "teams": "/people/teams/",
         "roles": "/people/1/roles/",
         "mfa_index": "/account/two-factor/",

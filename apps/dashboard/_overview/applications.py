@@ -12,7 +12,7 @@ from django.urls import reverse
 from apps.accounts.visibility import once
 from apps.dashboard._overview import health
 from apps.dashboard._overview.snapshots import Standing
-from apps.monitors.rollup import disturbed
+from apps.dashboard.attention import failing_under_test
 from apps.monitors.uptime import bars_in_words
 from apps.reports import resilience, trials
 from apps.targets._applications import ServiceMap
@@ -115,7 +115,7 @@ class Table:
     def rows(self, applications: Sequence[Application], now: datetime) -> list[ApplicationRow]:
         services = {service.pk: service for one in applications for service in one.services}
         prefetch_related_objects(list(services.values()), "nodes")
-        strips, under_test = health.strips(services, now), once(disturbed, disturbed)
+        strips, under_test = health.strips(services, now), once(failing_under_test, failing_under_test)
         own = {key: self._row(service, strips[key], under_test) for key, service in services.items()}
         weakest = [min(one.services, key=self._score) for one in applications]
         earlier = _earlier_scores(weakest)

@@ -9,6 +9,7 @@ from datetime import datetime, timedelta
 from typing import NamedTuple
 
 from django.db import DatabaseError
+from django.db.models import Min
 from django.utils import timezone
 
 from apps.accounts.visibility import everything
@@ -29,26 +30,30 @@ class Standing(NamedTuple):
 
 
 class Snapshots:
-    """Of the given services, by their keys."""
+    """The latest ones of the given services, if they are recent."""
 
     def __init__(self, services: Mapping[int, Target]) -> None:
         self._services = services
-        self._rows = _recent()
-        if len(services.keys() - self._rows.keys()) >= Snapshot.MIN_SERVICES:
+        self._at = _taken_at()
+        if not self._at and len(services) >= Snapshot.MIN_SERVICES:
             with suppress(DatabaseError), everything():  # the page is only slower without them
                 take()
-            self._rows = _recent()
+            self._at = _taken_at()
 
     def standings(self) -> dict[int, Standing]:
-        changed = _changed_since(min(row.at for row in self._rows.values())) if self._rows else set()
-        known = {key: self._rows[key] for key in self._services.keys() & self._rows.keys() - changed}
+        known = {}
+        if self._at:
+            unchanged = self._services.keys() - _changed_since(self._at)
+            rows = Snapshot.objects.values_list("pk", *Standing._fields)
+            known = {key: Standing(*values) for key, *values in rows if key in unchanged}
         others = [service for key, service in self._services.items() if key not in known]
-        return {key: Standing(row.score, row.tested_at) for key, row in known.items()} | _standings(others)
+        return known | _standings(others) if others else known
 
     def checks(self, period: Period, end: datetime) -> list[tuple[int, int]] | None:
         """Returns None unless the snapshots were taken at about that time."""
-        rows = (row for row in self._rows.values() if abs(row.at - end) < MAX_AGE)
-        return [row.checks[str(period)] for row in rows] or None
+        if not self._at or abs(self._at - end) > MAX_AGE:
+            return None
+        return [checks[str(period)] for checks in Snapshot.objects.values_list("checks", flat=True)]
 
 
 def take() -> None:
@@ -62,9 +67,9 @@ def take() -> None:
     Snapshot.objects.bulk_create(rows, update_conflicts=True, unique_fields=["target"], update_fields=columns)
 
 
-def _recent() -> dict[int, Snapshot]:
-    now = timezone.now()
-    return {row.pk: row for row in Snapshot.objects.filter(at__range=(now - MAX_AGE, now))}
+def _taken_at() -> datetime | None:
+    at: datetime | None = Snapshot.objects.aggregate(oldest=Min("at"))["oldest"]
+    return at if at and timedelta(0) <= timezone.now() - at < MAX_AGE else None
 
 
 def _standings(services: Iterable[Target]) -> dict[int, Standing]:
