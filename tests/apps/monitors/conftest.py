@@ -1,3 +1,11 @@
+import pytest
+
+from tests.apps.monitors.stack import Stack
 from tests.support.addresses import answering, gone, silent, state, victim
 
 __all__ = ["answering", "gone", "silent", "state", "victim"]
+
+
+@pytest.fixture
+def stack(db: None, monkeypatch: pytest.MonkeyPatch) -> Stack:
+    return Stack(monkeypatch)
