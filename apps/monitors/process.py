@@ -50,7 +50,7 @@ async def run(ready: Callable[[], None] = lambda: None) -> None:
                 if encrypted:
                     reader.begin()
                 collector.begin()
-                monitor.check_again(recorder.unsettled)
+                monitor.check_again(recorder.urgent)
                 ready()
                 with suppress(TimeoutError):
                     await asyncio.wait_for(stop.wait(), POLL_INTERVAL)

@@ -64,6 +64,11 @@ class Recorder:
         self._holder = f"{socket.gethostname()} {state_id(settings.CHAOSBOARD_STATE)}"
         self._holds_until: datetime | None = None
 
+    @property
+    def urgent(self) -> set[int]:
+        """The services that are checked each second. Read it between two calls of `exchange`."""
+        return self.unsettled | self._attribution.recovering(timezone.now())
+
     def take(self, target: int, check: Check, planned: bool) -> None:
         self._taken.append((target, timezone.now(), check, planned))
 

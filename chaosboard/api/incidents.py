@@ -36,7 +36,7 @@ class IncidentInfo(Schema):
 
 class IncidentDependent(Schema):
     name: str
-    failed_checks: int | None
+    failed_checks: int | None = Field(description="since the incident opened; null until it was checked")
     incident: int | None = Field(None, alias="incident.pk")
 
 

@@ -56,6 +56,7 @@ OPERATES = {  # changes that operators make
     "/assessments/700000/stop/", "/assessments/700000/resume/", "/assessments/700000/restart/", "/findings/700000/again/",
     *(API + call for call in (
         "experiments/700000/start", "runs/700000/abort", "halt", "resume", "alerts", "hurt/x/heal", "hurt/x/acknowledge",
+        "incidents/700000/acknowledge", "incidents/700000/note",
         "approvals/700000/approve", "approvals/700000/refuse", "services/700000/assess", "assessments/700000/stop",
         "assessments/700000/resume", "assessments/700000/restart", "findings/700000/again", "findings/700000/verify",
     )),

@@ -30,8 +30,13 @@ class Attribution:
         if self._faults is None:
             self._resume(now)
         if (faults := current_faults()) != self._faults:
-            self._past |= {key: (reach, now) for key, reach in self._current.items()}
+            past = self._past | {key: (reach, now) for key, reach in self._current.items()}
             self._current, self._faults = reach_of(faults, self._pids_of), faults
+            self._past = {key: ended for key, ended in past.items() if key not in self._current}
+
+    def recovering(self, now: datetime) -> set[int]:
+        """The services whose run has just ended. They need checks now, whatever their interval."""
+        return {key for key, (_, end) in self._past.items() if end <= now < end + GRACE + LATE}
 
     def attributed(self, check: ServiceCheck, service: Target, last_pass: datetime | None) -> ServiceCheck:
         """`last_pass` is when a journey last failed, which may be long before the check."""

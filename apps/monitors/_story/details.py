@@ -16,7 +16,7 @@ from apps.notifications.services import KEPT, told_of
 from apps.runs._results import result_of
 from apps.runs.models import Run
 from engine.json_object import Json
-from engine.text import count, join, recovery_time
+from engine.text import join, recovery_time
 
 LEAD = 30.0  # seconds that the strips show before the incident, at least
 NEAR = timedelta(seconds=30)  # by which monitoring may notice a dependency's incident later
@@ -104,7 +104,7 @@ class Details(Summary):
         """What the statement about users rests on."""
         rows = [row for row in self.audience if row["service"] in self.services]
         if failed := [row for row in rows if row["failed"]]:
-            return f"{count(sum(row['failed'] for row in failed), 'check')} of {self._names(failed)} failed"
+            return f"checks of {self._names(failed)} failed"
         if not (rows := list(filter(self.was_checked, rows))):
             return "no check stands for users"
         if any(row["has_journeys"] for row in rows):

@@ -22,6 +22,7 @@ from engine.target import Node, Target
 
 __all__ = ["Claims", "NodeSecrets", "Postmortem", "revealed"]
 
+RESTART = 10.0  # seconds after an exit in which a supervisor may start the node again
 MAX_MESSAGES, MAX_SOURCES = 20, 3  # of one log, and logs of one node; a traceback is one message
 
 
@@ -47,7 +48,9 @@ class Postmortem:
 
     @property
     def has_just_ended(self) -> bool:
-        return self._was_running and not self._exits.lineage.main
+        """Whether a poll is due, to take an exit or to find the next process."""
+        is_recent = self._was_running or 0 < time.time() - self.exit.get("at", 0) < RESTART
+        return is_recent and not self._exits.lineage.main
 
     def poll(self) -> None:
         """Finds the node's present process and its log files, and reads no log. Raises EngineError."""

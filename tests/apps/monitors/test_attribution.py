@@ -98,7 +98,7 @@ def test_an_outage_that_outlasts_its_run_alerts(stack: Stack, rollback):
     stack.finish(rollback)
     stack.restart()
     stack.check(cache1="down", every=5)
-    assert alerts() == []
+    assert (alerts(), stack.recorder.urgent) == ([], {run.target_id})
     stack.check(cache1="down", every=5)
     assert causes() == [("cache", run.pk, False)]
     assert (alerts(), lost_uptime()) == (["cache is still down after an experiment"], {"cache"})
