@@ -236,13 +236,13 @@ def _group(route: Route, now: datetime, quiet: list[int]) -> None:
     """Puts the notices of a route into one message. A pager gets those one by one whose alert can be resolved."""
     loose = list(route.notices.select_for_update().filter(delivery=None))
     unmuted = set(_unmuted(quiet).filter(route=route).values_list("pk", flat=True))
-    singly = _takes_single_events(route)
-    pager = singly or alerts.is_pager(route)
+    webhook = _takes_single_events(route)
+    apart = webhook or alerts.is_pager(route)
     # What quiet hours held back goes first. Sent later, it would open the alert again.
-    paged = {notice.incident for notice in loose if pager and notice.incident and notice.pk in unmuted}
+    paged = {notice.incident for notice in loose if apart and notice.incident and notice.pk in unmuted}
     rest = []
     for notice in loose:
-        if notice.incident in paged or (pager and (singly or notice.key) and notice.pk in unmuted):
+        if notice.incident in paged or (apart and (webhook or notice.key) and notice.pk in unmuted):
             _deliver(route, [notice], now, notice.incident)
         elif notice.pk in unmuted:
             rest.append(notice)

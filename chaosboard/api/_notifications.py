@@ -76,9 +76,7 @@ def create(request: HttpRequest) -> Any:
     return Status(201, _save(route, {"provider": Provider.OTHER, **body(request)}))
 
 
-@router.patch(
-    "/{int:pk}", response=DestinationInfo, summary="Change a destination", openapi_extra=DESTINATION
-)
+@router.put("/{int:pk}", response=DestinationInfo, summary="Change a destination", openapi_extra=DESTINATION)
 def change(request: HttpRequest, pk: int) -> Any:
     return _save(get_object_or_404(Route, pk=pk), body(request))
 

@@ -87,7 +87,7 @@ def create(request: HttpRequest) -> Any:
     return Status(201, services.save_schedule(body(request), by=request.user.get_username()))
 
 
-@router.patch(
+@router.put(
     "/{int:pk}",
     response=ScheduleInfo,
     summary="Change a schedule",

@@ -9,6 +9,7 @@ from django.utils import timezone
 from apps.accounts.models import Team
 from apps.assessments import services
 from apps.assessments.models import Assessment
+from apps.notifications.models import Route
 from apps.runs import services as runs
 from apps.runs.models import Approval
 from apps.schedules import services as schedules
@@ -16,6 +17,7 @@ from apps.schedules.models import Freeze, Schedule, Slot
 from apps.targets.models import Environment, Target
 from apps.targets.services import delete_target
 from engine.errors import BadInput, Refused
+from tests.support.stored_assessments import CACHE_DOWN, HARD, perform
 
 pytestmark = pytest.mark.systems
 
@@ -28,6 +30,15 @@ def fire(hours: int = 2) -> Slot:
     schedules.tick(time)
     slot: Slot = Slot.objects.get(fire_time=time)
     return slot
+
+
+def test_a_change_of_an_assessment_is_a_new_or_a_fixed_finding(shop: Target) -> None:
+    route = Route.objects.create(name="nightly", events=[])
+    schedule = schedules.save_schedule({**HOURLY, "notify": [route], "notify_when": "change"}, by="ada")
+    for changes in (HARD, HARD, {}):
+        perform(services.begin(shop, CACHE_DOWN, by="ada", trigger=f"schedule {schedule.pk}"), changes)
+    told = [(notice.about["verdict"], notice.about["change"]["text"]) for notice in route.notices.all()]
+    assert told == [("violated", "1 new finding"), ("held", "1 fixed finding")]
 
 
 def test_the_api_and_the_form_schedule_an_assessment(shop: Target, admin_client: Client) -> None:

@@ -99,10 +99,10 @@ def test_a_mail_password_is_kept_only_for_its_server(admin_client: Client) -> No
         assert admin_client.post(f"{path}/test").json()["sent"]
     assert {letter["to"] for letter in server.letters} == {"a+x@example.com", "b@example.com"}
     for change in ({"username": "c@example.com", "password": password}, {"recipients": "d@example.com"}):
-        assert admin_client.patch(path, change, JSON).status_code == 200
+        assert admin_client.put(path, change, JSON).status_code == 200
     (service,) = addresses.services(Route.objects.get().revealed_url())
     assert (service.user, service.password, service.port) == ("c@example.com", password, server.port)
-    assert "Enter the password" in admin_client.patch(path, {"server": "localhost:2525"}, JSON).text
+    assert "Enter the password" in admin_client.put(path, {"server": "localhost:2525"}, JSON).text
 
 
 def test_passed_runs_come_without_the_outages_that_runs_cause(admin_client: Client) -> None:
@@ -110,7 +110,7 @@ def test_passed_runs_come_without_the_outages_that_runs_cause(admin_client: Clie
     for name, more in (("default", {}), ("passed", {"events": ["run_passed"], "services": ["orders"]})):
         given = {"name": name, "url": "https://hooks.example/", **more}
         made = admin_client.post("/api/v1/notifications", given, JSON).json()
-        assert admin_client.patch(f"/api/v1/notifications/{made['id']}", {}, JSON).json() == made
+        assert admin_client.put(f"/api/v1/notifications/{made['id']}", {}, JSON).json() == made
     route_to("https://hooks.example/", name="outages", events=["run_outage"])
     services.notify(Severity.INFO, "down", target=orders.pk, incident=1)
     services.notify(Severity.INFO, "Passed", target=orders.pk, about=About(Event.RUN_PASSED))

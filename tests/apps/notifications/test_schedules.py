@@ -147,7 +147,7 @@ def test_results_stay_within_the_team(schedule: Schedule, admin_client: Client, 
     for path in ("/schedules/", f"/schedules/{schedule.pk}/edit/", "/api/v1/schedules"):
         assert "of another team" not in client.get(path).text
     for who, said in ((client, "Unknown destination"), (admin_client, "different teams")):
-        answer = who.patch(
+        answer = who.put(
             f"/api/v1/schedules/{schedule.pk}", {"notify": ["of another team"]}, "application/json"
         )
         assert said in answer.json()["error"]
