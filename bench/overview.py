@@ -2,7 +2,8 @@
 
 Each service has two defects, an incident and 30 days of monitoring, and runs nightly. One in 20 is down, and one in 10 got worse.
 The member is in a team with four fifths of the services.
-The periodic task has taken its snapshots, and five runs have ended since. No rendered part is reused. The figure is the median of five requests.
+The periodic task has taken its snapshots, and five runs have ended since. No rendered part is reused.
+The figure is the median of five requests.
 """
 
 import gc

@@ -86,7 +86,7 @@ def _tell_if_stuck(injection: Injection) -> None:
 
 def in_sight() -> QuerySet[Injection]:
     """Those of the reader's runs, and those that runs of other teams have on the reader's services."""
-    own = Q(pk__in=Injection.objects.filter(state__in=Injection.UNFINISHED))
+    own = Q(run__target__in=Target.objects.all())
     reached = own | Q(service__in=Target.objects.all())
     return Injection._base_manager.filter(reached, state__in=Injection.UNFINISHED)
 

@@ -389,6 +389,10 @@ class Figures(models.Model):
             models.Index(fields=["experiment", "run"], name="figures_of_experiment"),
             models.Index(fields=["target", "run"], name="figures_of_target"),
             models.Index(fields=["at"], name="figures_by_time"),
+            models.Index(  # has all that the Overview of a team reads
+                fields=["target", "at", "verdict", "recover", "broken", "availability", "run"],
+                name="figures_of_period",
+            ),
             models.Index(fields=["run"], condition=Q(comparison__isnull=True), name="figures_to_compare"),
         ]
 

@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 from typing import NamedTuple
 
 from django.db import DatabaseError
-from django.db.models import Min
+from django.db.models import Min, prefetch_related_objects
 from django.utils import timezone
 
 from apps.accounts.visibility import everything
@@ -47,6 +47,7 @@ class Snapshots:
             rows = Snapshot.objects.values_list("pk", *Standing._fields)
             known = {key: Standing(*values) for key, *values in rows if key in unchanged}
         others = [service for key, service in self._services.items() if key not in known]
+        prefetch_related_objects(others, "nodes")  # once, for their scores and their health
         return known | _standings(others) if others else known
 
     def checks(self, period: Period, end: datetime) -> list[tuple[int, int]] | None:
@@ -73,9 +74,9 @@ def _taken_at() -> datetime | None:
 
 
 def _standings(services: Iterable[Target]) -> dict[int, Standing]:
-    return {
-        key: Standing(one.score.total, one.tested_at) for key, one in _findings.standings(services).items()
-    }
+    with everything():  # a score is the same for each reader
+        found = _findings.standings(services)
+    return {key: Standing(one.score.total, one.tested_at) for key, one in found.items()}
 
 
 def _changed_since(at: datetime) -> set[int]:

@@ -9,9 +9,11 @@ from typing import Any
 from django.db import DatabaseError
 from django.db.models import Max, Q
 
+from apps.accounts.visibility import everything
 from apps.runs._changes.figures import FIGURES
 from apps.runs._changes.storing import CONCLUSIVE, Comparison, compare_pending
 from apps.runs.models import Figures, Run
+from apps.targets.models import Target
 from engine.judge._shifts import Shift
 
 COLUMNS = ("comparison", "experiment", "experiment__name", "target", "run")
@@ -45,9 +47,11 @@ class Changes:
 
 def between(start: datetime, end: datetime) -> Changes:
     """Returns the changes of the period that still stood at its end: one of each experiment, the worst first."""
-    period = Figures.objects.filter(CONCLUSIVE, at__gte=start, at__lt=end).exclude(NOT_COUNTED)
-    latest = period.values("experiment").annotate(last=Max("run")).values("last")
-    rows = _rows(run__in=latest)
+    visible = set(Target.objects.order_by().values_list("pk", flat=True))
+    with everything():  # with a team's condition, SQLite would try each pair of a service and a run
+        period = Figures.objects.filter(CONCLUSIVE, at__gte=start, at__lt=end).exclude(NOT_COUNTED)
+        latest = period.values("experiment").annotate(last=Max("run")).values("last")
+        rows = [row for row in _rows(run__in=latest) if row[COLUMNS.index("target")] in visible]
     recent = (_main(change for change in _changes(*row) if change.at >= start) for row in rows)
     earlier = [row[0]["earlier"] for row in rows if row[0]]
     return Changes(
