@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from engine.assessment import _duration
 from engine.assessment.course import OPEN
-from engine.assessment.plan_parts import CONTINUE, FullPlan, NotTested, Plan, Step
+from engine.assessment.plan_parts import FullPlan, NotTested, Plan, Step
 from engine.assessment.questions import is_search
 
 
