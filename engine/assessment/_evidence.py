@@ -112,6 +112,8 @@ def _telling(
     if is_recovery:
         lasting = [log for log in logs if log.row["last_at"] > observation.end + STILL_FAILING]
         return lasting or (logs if observation.has_recovered else [])  # as of a thread that the error ended
+    # A single warning may have come by chance.
+    logs = [log for log in logs if log.trace or log.row["level"] == "error" or log.row["count"] > 1]
     return [*stacks, *logs] if finding.service != finding.dependency else []
 
 

@@ -616,7 +616,7 @@
       http: >-
         Set `timeout connect 1s` and `timeout server 3s` in the `backend`. WebSockets then need `timeout tunnel 1h`.
     single-point: >-
-      Set `option redispatch 1` and `retries 2` in the `backend`. To take a failed node out, add `option httpchk` there,
+      Set `option redispatch 1` and `retries 2` in the `backend`. To take a failed node out, add `option httpchk GET /health` with your own health page,
       and `check inter 1s rise 2` to each `server`.
     retry-storm: Set `retries 2` in the `backend`.
     slow-recovery: Add `check inter 1s rise 2` to each `server` of the `backend`.

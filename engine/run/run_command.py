@@ -5,7 +5,7 @@ import json
 import os
 import sys
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -13,6 +13,8 @@ from typing import Any
 from engine import _tracing, document, drivers, exchange, experiment, inspection, units
 from engine import state as files
 from engine.assessment._runs import RunRecord, findings_of, not_measured
+from engine.assessment.result import Finding
+from engine.assessment.rules import NotMeasured
 from engine.errors import BadInput, EngineError, Problem
 from engine.events import Event
 from engine.experiment import Experiment, destinations, journeys, plan, sizes
@@ -49,7 +51,9 @@ def run(arguments: Any) -> int:
     if result.started:
         watched = map(Target.from_dict, files.read(directory / "watched.json") or ())
         services = list({each.name: each for each in (*definition.targets, *watched, target)}.values())
-        _print_findings(RunRecord(directory.name, result, definition, services, definition.name))
+        record = RunRecord(directory.name, result, definition, services, definition.name)
+        gaps = not_measured(record) if result.verdict is Verdict.VIOLATED else []
+        _print_findings(result, findings_of(record), gaps)
     print(verdict_line(result.verdict, with_reason(result.headline, result.ending_reason)))
     print(f"Files: {directory}")
     if arguments.json:
@@ -57,10 +61,10 @@ def run(arguments: Any) -> int:
     return result.verdict.exit_status
 
 
-def _print_findings(record: RunRecord) -> None:
-    result = record.result
+def _print_findings(
+    result: Result, findings: Sequence[Finding] = (), gaps: Sequence[NotMeasured] = ()
+) -> None:
     causes = result.causes if result.verdict is not Verdict.HELD else ()
-    gaps = not_measured(record) if result.verdict is Verdict.VIOLATED else []
     parts = {
         "Expectations": [_row(judgement) for judgement in (*result.expectations, *result.checks)],
         "Evidence": [_row(judgement) for judgement in result.evidence],
@@ -76,7 +80,7 @@ def _print_findings(record: RunRecord) -> None:
             for service in result.health_only
         ]
         + [f"{gap.reason}. {gap.remedy}".strip() for gap in gaps],
-        "Findings": [line for finding in findings_of(record) for line in finding.lines],
+        "Findings": [line for finding in findings for line in finding.lines],
         "Result": key_figures(result),
     }
     for title, lines in parts.items():

@@ -10,7 +10,7 @@ from apps.runs._logs import rows_of
 from engine import text
 from engine.json_object import Json
 from engine.judge.headline import details
-from engine.judge.result import Cause, Fault, Result
+from engine.judge.result import Cause, Fault, Recovery, Result
 from engine.verdict import Verdict
 
 MAX_FAULTS = 2  # that are named
@@ -75,12 +75,22 @@ def _chain(result: Result, summary: Json) -> list[str]:
         how = "users waited longer" if result.impact == "slower" else "users got errors"
         return [*chain, *_callers(result, summary, (blamed or result.faults)[0]), how]
     hit = {fault.service for fault in result.faults}
-    failed = [
-        own.service or result.target for own in result.services if own.broken and own.service not in hit
-    ]
     chain += failover
-    chain += [f"health checks of {text.join(failed)} failed"] if failed else []
+    if failed := [own for own in result.services if own.broken and own.service not in hit]:
+        chain.append(_failed_checks(result, failed))
     return [*chain, "the requests of users still succeeded"] if result.impact else chain
+
+
+def _failed_checks(result: Result, failed: list[Recovery]) -> str:
+    """`health checks of nginx failed for 319 ms after the fault`."""
+    outages = [outage for own in failed for outage in own.outages]
+    words = f"health checks of {text.join([own.service or result.target for own in failed])} failed"
+    if outages and all(outage.end is not None for outage in outages):
+        longest = text.seconds(max(own.out_of_tolerance for own in failed))
+        words += f" for up to {longest}" if len(failed) > 1 else f" for {longest}"
+    ended = result.faults[-1].healing_at
+    is_late = ended and outages and all(outage.start >= ended for outage in outages)
+    return f"{words} after the fault" if is_late else words
 
 
 def _wrong_data(result: Result) -> str:

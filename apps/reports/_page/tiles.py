@@ -32,6 +32,10 @@ def tiles(result: Result, last_recovery: str) -> dict[str, Tile]:
     return {"recovery": _recovery(result, last_recovery), **measured, "lost": _lost(result)}
 
 
+def _why_missing(result: Result) -> str:
+    return "the run ended too early" if result.started else "the run did not start"
+
+
 def _limit(result: Result, *names: str) -> Judgement | None:
     """A missed one, or else the first."""
     found = [judgement for name in names for judgement in result.expectations if judgement.name == name]
@@ -61,17 +65,19 @@ def _line(*parts: str) -> str:
 def _recovery(result: Result, last: str) -> Tile:
     recovery = result.user_recovery
     if not result.started or recovery.availability is None:
-        return Tile(NOT_MEASURED, "unknown", ["the run ended too early: run it again"])
+        return Tile(NOT_MEASURED, "unknown", [_why_missing(result)])
     limit = _limit(result, "users recover", AFTER_ROLLBACK, _of_users(result, "recovers"))
     hit = {(fault.service, node) for fault in result.faults for node in fault.nodes}
     nodes = [node for node in result.nodes if node.broken and (node.service, node.node) in hit and node.node]
     slowest = max(nodes, key=severity, default=None)
     bound = _in_words(limit)
     if limit and limit.name == AFTER_ROLLBACK:  # it applies to another figure than the large one
-        bound = f"after the rollback: {text.seconds(recovery.time_to_recover_from_healed)}, {bound}"
+        took = text.seconds(recovery.time_to_recover_from_healed)
+        bound = f"after the rollback: {took}, {bound}" if recovery.broken else ""
+    whose = "for users" if result.users and not (recovery.broken or result.slower_for) else ""
     notes = [
-        result.slower_for and f"requests were {result.slower_for}",
-        _line(bound, last and f"last run: {text.uncapitalize(last)}"),
+        result.slower_for and f"but requests were {result.slower_for}",
+        _line(whose, bound, last and f"last run: {text.uncapitalize(last)}"),
         f"node {slowest.node} {recovery_note(slowest)}" if slowest else "",
     ]
     return Tile(recovery.in_words, _tone(limit, affected=recovery.broken), list(filter(None, notes)))
@@ -125,5 +131,5 @@ def _lost(result: Result) -> Tile:
         failed = worst.lost and result.verdict is Verdict.VIOLATED
         return Tile(f"{worst.lost:,}", "bad" if failed else "warn" if worst.lost else "ok", notes)
     if result.ending != "finished":
-        return Tile(NOT_MEASURED, "unknown", ["the run ended too early"])
+        return Tile(NOT_MEASURED, "unknown", [_why_missing(result)])
     return Tile(NOT_MEASURED, "unknown", ["see the Data tab"] if operations else [])

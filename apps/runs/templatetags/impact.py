@@ -15,4 +15,6 @@ def impact_pill(verdict: str, impact: str | None) -> str:
         return ""
     tone = {"unaffected": "ok", "slower": "warn"}.get(impact, "bad" if verdict == "violated" else "warn")
     words = "Users unaffected" if impact == "unaffected" else f"{shown(impact)} for users"
+    if impact == "unaffected" and verdict == "violated":  # users may still have lost data
+        tone, words = "unknown", "No failed requests"
     return format_html('<span class="pill {}" data-impact="{}">{}</span>', tone, impact, words)

@@ -10,6 +10,7 @@ from engine import text
 from engine.assessment import _evidence, kinds, rules, sign
 from engine.assessment._runs import remedies
 from engine.assessment._runs.record import RunRecord
+from engine.assessment.call_signs import read_timeout
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
 from engine.assessment.result import Finding
@@ -31,6 +32,7 @@ STATED = (
     "p99",
     "p99 during faults",
 )
+UNANSWERED = Trait.SILENT | Trait.FREEZES_NODE
 INCONSISTENT = 75  # harm
 SLOW = "Slow requests", 25
 BY_RANK = {  # the title and the harm of a missed limit
@@ -115,6 +117,8 @@ def why_not_gone(record: RunRecord, finding: Finding) -> str:
         return OTHER_FAULT
     if _longest_fault(record) < finding.fault_duration:
         return SHORTER_FAULT
+    if any(no_longer_waits(observation, finding) for observation in record.observations):
+        return ""
     if finding.kind == kinds.LOST_WRITES:
         lost = result.operations.lost if result.operations and result.operations.acknowledged else None
         if lost is None:
@@ -129,6 +133,16 @@ def why_not_gone(record: RunRecord, finding: Finding) -> str:
     if finding.limit and not (_meets(result, finding.limit) or is_unnoticed):
         return "The run passed, but the limit has changed. Restore the limit, or accept the finding."
     return ""
+
+
+def no_longer_waits(observation: Observation, finding: Finding) -> bool:
+    """Whether the finding is about a timeout, and its journey now gets an answer while the same calls hang."""
+    return bool(observation.traits & UNANSWERED) and any(
+        finding.key == sign.key(kinds.NO_TIMEOUT, observation.caller(journey), observation.dependency)
+        and not (journey.under.timed_out or _kept_waiting(observation, journey))
+        for journey in observation.journeys
+        if journey.name == finding.journey and (journey.whole.passes or read_timeout(observation))
+    )
 
 
 def _limit(judgement: Judgement) -> str:
@@ -194,9 +208,13 @@ def _traced(finding: Finding, observation: Observation) -> Finding:
         return found if found.service == name else replace(found, label="Failed calls")
     if caller == name or not observation.has_recovered:
         return _explained(finding, observation)
-    if kept_waiting(observation, journey):
+    if _kept_waiting(observation, journey):
         fix = rules.named(kinds.NO_TIMEOUT).fix.format(service=caller, dependency=name)
-        return _explained(replace(finding, label="Hanging calls", fix=fix), observation, kinds.NO_TIMEOUT)
+        # Only a longer fault proves that there is no timeout at all. The same change fixes both, so they share a key.
+        finding = replace(
+            finding, label="Hanging calls", fix=fix, key=sign.key(kinds.NO_TIMEOUT, caller, name)
+        )
+        return _explained(finding, observation, kinds.NO_TIMEOUT)
     if observation.result.impact == "slower" or observation.traits == Trait.WAITS:
         return _explained(replace(finding, label="Slow calls"), observation)
     fix = f"Make {caller} answer without {name}, or use another node. If neither is possible, accept the finding."
@@ -210,9 +228,9 @@ def _explained(finding: Finding, observation: Observation, like: str = "") -> Fi
     return replace(found, kind=finding.kind, missing=found.missing if like else "")
 
 
-def kept_waiting(observation: Observation, journey: Seen) -> bool:
+def _kept_waiting(observation: Observation, journey: Seen) -> bool:
     """Whether calls got no answer, and the caller was more patient than its users or than half the fault."""
-    if not observation.traits & (Trait.SILENT | Trait.FREEZES_NODE):
+    if not observation.traits & UNANSWERED:
         return False
     if calls := observation.calls:
         return not calls.gave_up and 2 * (calls.waiting_for or 0.0) > observation.duration

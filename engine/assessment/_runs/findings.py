@@ -6,10 +6,10 @@ from engine import text
 from engine.assessment import _checking, _evidence, kinds, reading, rules
 from engine.assessment._runs import failures
 from engine.assessment._runs.record import RunRecord
-from engine.assessment.observations import Observation
 from engine.assessment.plan_parts import PART, SLOW
 from engine.assessment.plan_scope import RECOVERY_TIMEOUT
 from engine.assessment.result import Finding
+from engine.verdict import Verdict
 
 SIDE_EFFECTS = (kinds.RETRY_STORM, kinds.WRONG_ANSWER)  # they don't explain an outage
 
@@ -17,8 +17,10 @@ SIDE_EFFECTS = (kinds.RETRY_STORM, kinds.WRONG_ANSWER)  # they don't explain an 
 def findings_of(record: RunRecord) -> list[Finding]:
     """Returns the most harmful first. A failed run has at least one, unless chaosboard or a rollback failed.
 
-    Any other run has only the defects that a busy host can't cause.
+    A passed run has only the defects that a busy host can't cause.
     """
+    if record.result.verdict is Verdict.UNKNOWN:
+        return []
     certain, likely = reading.read(record.observations)
     has_failed = bool(failures.missed_by_service(record.result))
     shown = [*certain, *likely] if has_failed else [each for each in certain if not each.is_risk]
@@ -52,18 +54,9 @@ def why_not_cleared(record: RunRecord, finding: Finding) -> str:
     for observation, _, cleared, _ in checks:
         if any(each.closes(replace(finding, step=each.step)) for each in cleared):
             return ""
-        if is_repeat and _no_longer_waits(observation, finding):
+        if is_repeat and failures.no_longer_waits(observation, finding):  # as when no calls can be seen
             return ""
     return "The run did not measure what this finding is about."
-
-
-def _no_longer_waits(observation: Observation, finding: Finding) -> bool:
-    """A fault on the dependency's own nodes shows no calls, so only the journey's answers can prove a timeout."""
-    return finding.kind == kinds.NO_TIMEOUT and any(
-        journey.name == finding.journey and not failures.kept_waiting(observation, journey)
-        for journey in observation.journeys
-        if observation.on_nodes
-    )
 
 
 def not_measured(record: RunRecord) -> list[rules.NotMeasured]:

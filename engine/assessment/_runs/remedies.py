@@ -19,6 +19,7 @@ from engine.kinds import Finding, Remedy
 from engine.verdict import Verdict
 from engine.workloads import REGISTRY as WORKLOADS
 
+WITHOUT_ANSWER = ("hang", "isolate", "kill", "partition", "pause", "reset", "stop")  # kinds of faults
 LONG_WAIT = 0.9  # seconds: just below the usual timeout of a check
 
 
@@ -135,10 +136,13 @@ def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
     is_behind = bool(called or users.recovery.service)
     if users.recovery.broken and users.recovery.time_to_recover_from_injected is None:
         return
-    if result.impact == "slower" and is_behind:
+    if result.impact == "slower" and is_behind and fault.name in WITHOUT_ANSWER:
+        if result.verdict is Verdict.VIOLATED:
+            yield Advice(f"Set a shorter timeout on the calls to {service}, or add a circuit breaker.")
+    elif result.impact == "slower" and is_behind:
         yield Advice(
             f"To wait less for {service}, give its callers a timeout and a fallback. "
-            "That can be another node or a cached answer."
+            "That can be another node or an earlier answer."
         )
     elif result.impact == "slower":
         yield Advice(f"Put a balancer that avoids slow nodes in front of {service}.")

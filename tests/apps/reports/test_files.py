@@ -273,7 +273,7 @@ def test_a_single_node_gets_no_advice_about_others() -> None:
         operations={"attempted": 0, "acknowledged": 0, "lost": None},
     )
     words = [tip.words for tip in advice(slow, "postgres", (), nodes=["db"])]
-    assert words[0].startswith("Recovery took 9.00 s. Speed up the restart")
+    assert words[0] == "Speed up the restart, or add a node for failover. Recovery took 9.00 s."
     assert not [tip for tip in words if "another node" in tip or "partition" in tip or "writes" in tip]
 
 

@@ -103,7 +103,14 @@ def test_the_timeline_has_a_strip_for_each_service_and_real_times() -> None:
 def test_users_who_were_only_slower_are_told_for_how_long() -> None:
     users = Users("entry", ("nginx",), Recovery(availability=1.0), slow_time=10.2)
     page = exports.as_html(stored(replace(FAILED, impact="slower", users=users)))
-    assert "No outage requests were slower for 10.2 s" in part(page, 'data-figure="recovery"')
+    assert "No outage but requests were slower for 10.2 s" in part(page, 'data-figure="recovery"')
+
+
+def test_a_failed_run_never_calls_users_unaffected() -> None:
+    users = Users("entry", ("nginx",), Recovery(availability=1.0))
+    page = exports.as_html(stored(replace(FAILED, impact="unaffected", users=users)))
+    assert 'class="pill unknown" data-impact="unaffected">No failed requests' in page
+    assert "No outage for users" in part(page, 'data-figure="recovery"')
 
 
 def test_the_nodes_of_a_slowed_service_are_not_drawn_as_up() -> None:
@@ -131,6 +138,7 @@ def test_the_nodes_of_a_slowed_service_are_not_drawn_as_up() -> None:
             vars(Result(started=False, ending_reason="n1 is down. Start it.")),
             "Not started No fault was injected. Start it.",
         ),
+        ({"impact": "unaffected"}, "health checks of shop and nginx failed for up to 8.00 s → the requests"),
         ({"operations": Operations(acknowledged=9, lost=3)}, "writes that it had acknowledged Finding"),
         (
             {"measurements": planted.in_result("orders", "prices")["measurements"]},
