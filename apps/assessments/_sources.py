@@ -10,10 +10,10 @@ from apps.assessments.models import Assessment, Finding, FindingEvent, Source
 from apps.runs.involved import Involved, of_services
 from apps.runs.models import Run
 from apps.targets.models import Target
+from engine.assessment.kinds import NO_TIMEOUT
 from engine.assessment.result import Finding as Found
 
 State, Kind = Finding.State, FindingEvent.Kind
-SAME_TEST = ("question", "dependency", "journey", "effect")
 
 
 def began(run: Run) -> datetime:
@@ -79,8 +79,14 @@ def _covers(passed: Source, other: Source) -> bool:
     """Whether the other one needs no run of its own: it is the same test, or it can't run any more."""
     if not other.is_assessment and (other.experiment is None or other.experiment.archived):
         return True
-    is_same = all(passed.data.get(name) == other.data.get(name) for name in SAME_TEST)
-    return is_same and passed.is_assessment != other.is_assessment
+    one, two = Found.from_dict(passed.data), Found.from_dict(other.data)
+    if passed.is_assessment == other.is_assessment or two.is_risk:
+        return False
+    is_same_fault = (
+        one.question == two.question if one.question and two.question else passed.fault == other.fault
+    )
+    is_same_work = one.effect == two.effect and len({one.journey, two.journey} - {""}) < 2
+    return is_same_work and (is_same_fault or NO_TIMEOUT in (one.kind, two.kind))  # any hang proves a timeout
 
 
 def _close_or_show_next(row: Finding, kind: str, run: Run, assessment: Assessment | None = None) -> None:

@@ -11,12 +11,13 @@ from django.db.models.functions import Coalesce
 from apps.accounts.visibility import everything
 from apps.assessments import _sources, findings
 from apps.assessments.models import Finding, Source, UnreadRun
-from apps.runs._results import MAX_DELAY, record_of
+from apps.runs._results import MAX_DELAY, record_of, result_of
 from apps.runs.involved import Involved, of_services
 from apps.runs.models import ASSESSMENT, Run
 from apps.targets.models import Target
 from engine.assessment._runs import RunRecord, findings_of, why_not_cleared
 from engine.assessment.result import Finding as Found
+from engine.judge.result import Result
 
 ORDINARY = ~Q(trigger__startswith="search ") & ~Q(trigger__startswith=ASSESSMENT)
 log = logging.getLogger(__name__)
@@ -57,7 +58,16 @@ def why_not(run: Run, record: RunRecord | None, source: Source | Finding) -> str
         return "The run ended early."
     if run.verdict == "unknown":
         return "The run was inconclusive."
+    failed = Run.objects.filter(pk=source.run_id, version=run.version_id, verdict="violated")
+    if run.verdict == "held" and any(_tested(result_of(old)) <= _tested(record.result) for old in failed):
+        return ""  # the very test that failed has passed
     return why_not_cleared(record, findings.as_named(source, findings.by_key(involved_in(run))))
+
+
+def _tested(result: Result) -> set[tuple[str, str]]:
+    """Its faults and limits. Journeys can change while the experiment stays the same."""
+    limits = {(each.name, each.expected) for each in (*result.expectations, *result.checks)}
+    return limits | {(fault.id, fault.name) for fault in result.faults}
 
 
 def _ordinary() -> QuerySet[Run]:

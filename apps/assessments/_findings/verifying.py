@@ -73,7 +73,10 @@ def verify(row: Finding, by: By, confirmation: str = "", trigger: str = "hand") 
 def verification(row: Finding) -> Verification | None:
     """Returns None until the finding's test is repeated, by the button or in any other way."""
     if row.state == Finding.State.CLOSED:
-        text, run = "The same fault no longer causes this.", Run.objects.filter(pk=row.closed_by_id).first()
+        text, run = (
+            "The same fault was tested again, and the problem is gone.",
+            Run.objects.filter(pk=row.closed_by_id).first(),
+        )
         return None if row.is_withdrawn else Verification(FIXED, text, run, row.closed_in)
     check = row.checks.filter(created_at__gt=row.opened_at).first()
     if check and check.active:

@@ -102,6 +102,17 @@ def test_failures_share_one_row_that_a_pass_closes(kill, row, lost, sound) -> No
     assert (finding().pk, finding().state, history()) == (row.pk, "open", ["new", "fixed", "back"])
 
 
+def test_a_pass_of_the_unchanged_experiment_leaves_nothing_open(kill, row, sound) -> None:
+    unmeasured = {**row.data, "kind": "leak", "key": "leak:cache", "step": "cache#errors"}
+    Finding.objects.update(key="leak:cache", data=unmeasured)
+    row.sources.update(data=unmeasured)
+    looser = tuple(replace(each, expected="≤ 90 s") for each in sound.expectations)
+    ran(kill, replace(sound, expectations=looser))
+    assert finding().state == "open"
+    ran(kill, sound)
+    assert finding().state == "closed"
+
+
 def test_a_run_that_proves_nothing_closes_nothing(admin_client, kill, row, lost, sound) -> None:
     reasons = {
         "ended early": replace(sound, ending="aborted"),
