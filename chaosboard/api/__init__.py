@@ -9,6 +9,7 @@ from ninja.openapi.schema import OpenAPISchema
 
 from chaosboard.api import (
     _notifications,
+    _overview,
     active_faults,
     alerts,
     approvals,
@@ -19,7 +20,6 @@ from chaosboard.api import (
     histories,
     incidents,
     journeys,
-    overview,
     reports,
     retention,
     runs,
@@ -51,7 +51,7 @@ api = Api(
     auth=CALLERS,
     urls_namespace="api",
 )
-api.add_router("/overview", overview.router, tags=["overview"])
+api.add_router("/overview", _overview.router, tags=["overview"])
 api.add_router("/services", services.router, tags=["services"])
 api.add_router("/services", journeys.router, tags=["journeys"])
 api.add_router("/discovery", discovery.router, tags=["services"])

@@ -15,6 +15,7 @@ from apps.dashboard._overview.snapshots import Standing
 from apps.dashboard.attention import failing_under_test
 from apps.monitors.uptime import bars_in_words
 from apps.reports import resilience, trials
+from apps.runs.models import Outcome
 from apps.targets._applications import ServiceMap
 from apps.targets.dependencies import needed_by
 from apps.targets.models import Target
@@ -94,6 +95,7 @@ class Table:
     services: Mapping[int, Target]
     standings: Mapping[int, Standing]
     defects: Mapping[int, int]
+    critical: Collection[int]  # the services with a critical defect
 
     def ranked(self) -> list[Application]:
         kinds = {key: service.kind for key, service in self.services.items()}
@@ -103,10 +105,11 @@ class Table:
         ]
         return sorted(found, key=lambda one: (self._rank(one.services), one.entry.name))
 
-    def _rank(self, services: Sequence[Target]) -> tuple[bool, float, int]:
-        """Those with defects come first, and then the lower scores."""
+    def _rank(self, services: Sequence[Target]) -> tuple[bool, bool, float, int]:
+        """Critical defects come first, then other defects, and then the lower scores."""
         defects = sum(self.defects[service.pk] for service in services)
-        return not defects, min(map(self._score, services)), -defects
+        is_critical = any(service.pk in self.critical for service in services)
+        return not is_critical, not defects, min(map(self._score, services)), -defects
 
     def _score(self, service: Target) -> float:
         total = self.standings[service.pk].score
@@ -166,10 +169,12 @@ def _earlier_scores(services: Sequence[Target]) -> dict[int, list[int]]:
     """Returns the score of each service after each of its recent runs but the last, the oldest first."""
     rows = Target.objects.filter(pk__in=[service.pk for service in services]).order_by()
     found = trials.trials_of(dict(rows.values_list("pk", trials.oldest())))
+    assessed = set(Outcome.objects.filter(target__in=rows).exclude(assessed="").values_list("run", flat=True))
     earlier = {}
     for service in services:
         own = found.get(service.pk, [])
-        ages = sorted({trial.age for trial in own})[1:MAX_POINTS]
+        steps = sorted(trial.age for trial in own if trial.run in assessed)  # an assessment is one point
+        ages = sorted({*steps[:1], *(t.age for t in own if t.run not in assessed)})[1:MAX_POINTS]
         then = (_as_of(own, age) for age in reversed(ages))
         totals = (resilience.score(known, trials.area, trials.possible(service)).total for known in then)
         earlier[service.pk] = [total for total in totals if total is not None]

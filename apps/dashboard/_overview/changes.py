@@ -1,6 +1,6 @@
 """One list of what changed: experiments that got worse or better, and defects that are new, fixed or back again."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import NamedTuple
@@ -12,6 +12,7 @@ from apps.assessments import _findings
 from apps.assessments.models import Finding
 from apps.dashboard._overview import defects
 from apps.runs._changes import Change, Changes
+from apps.targets.models import Target
 from engine.text import count
 
 LABELS = {"worse": "Worse", "back": "Back again", "new": "New", "fixed": "Fixed", "better": "Better"}
@@ -73,17 +74,22 @@ def merged(changes: Sequence[Change], events: Sequence[DefectEvent]) -> list[Cha
     return [*worse.values(), *opened, *fixed, *better]
 
 
-def rows_of(items: Sequence[Change | DefectEvent], *, is_public: bool) -> list[ChangeRow]:
+def rows_of(
+    items: Sequence[Change | DefectEvent], services: Mapping[int, Target], *, is_public: bool
+) -> list[ChangeRow]:
     findings = Finding.objects.in_bulk([item.finding for item in items if isinstance(item, DefectEvent)])
     rows = []
     for item in items:
         if isinstance(item, Change):
             kind, url = "worse" if item.worse else "better", reverse("runs:report", args=[item.run])
-            rows.append(ChangeRow(kind, item.name, item.text, item.at, item.version, url))
+            service = str(services.get(item.target, ""))
+            subject = item.name if service in item.name else f"{item.name} ({service})"
+            rows.append(ChangeRow(kind, subject, item.text, item.at, item.version, url))
         elif finding := findings.get(item.finding):
             defect = defects.describe(finding, is_public=is_public)
             text = "a later run verified the fix" if item.kind == "fixed" else defect.text
-            rows.append(ChangeRow(item.kind, f"{defect.title} {defect.where}", text, item.at, "", defect.url))
+            subject = defect.title if finding.shown.service in text else f"{defect.title} {defect.where}"
+            rows.append(ChangeRow(item.kind, subject, text, item.at, "", defect.url))
     return rows
 
 
@@ -94,7 +100,8 @@ def comparison(found: Changes) -> str:
         result = "" if any(change.worse for change in found.changes) else ", and found none worse"
         sentences.append(f"Compared {count(found.compared, 'experiment')} with earlier runs{result}.")
     if found.without_history:
-        sentences.append(f"No earlier runs to compare with for {count(found.without_history, 'experiment')}.")
+        verb = "has" if found.without_history == 1 else "have"
+        sentences.append(f"{count(found.without_history, 'experiment')} {verb} no earlier run.")
     if found.pending:
         sentences.append(f"Still comparing {count(found.pending, 'experiment')}.")
     return " ".join(sentences) or "No experiment has a result in this period, so none was compared."

@@ -26,6 +26,7 @@ from apps.dashboard._overview.changes import (
 )
 from apps.dashboard._overview.defects import DefectRow, describe
 from apps.dashboard._overview.figures import KeyFigures, Tile, of_runs, tiles
+from apps.dashboard._overview.health import status_line
 from apps.dashboard._overview.snapshots import Snapshots, Standing
 from apps.dashboard.models import Period
 from apps.monitors import _story
@@ -89,10 +90,13 @@ class Overview:
         return self._snapshots.standings()
 
     @cached_property
-    def _open_defects(self) -> list[tuple[int, int]]:
-        """The service and the harm of each. The tested service stands in for one of another team."""
+    def _open_defects(self) -> list[tuple[int, bool]]:
+        """The service of each, and whether it is critical. The tested service stands in for one of another team."""
         rows = _findings.open_defects().order_by().values_list("service", "target", "harm")
-        return [(service if service in self.services else tested, harm) for service, tested, harm in rows]
+        return [
+            (service if service in self.services else tested, kinds.severity(harm) == kinds.CRITICAL)
+            for service, tested, harm in rows
+        ]
 
     @cached_property
     def _compared(self) -> _changes.Changes:
@@ -112,12 +116,16 @@ class Overview:
         return Excerpt(rows, len(found) - len(rows))
 
     @cached_property
+    def status(self) -> str:
+        return status_line(timezone.now())
+
+    @cached_property
     def figures(self) -> KeyFigures:
         fixed = sum(event.kind == "fixed" for event in self._events)
         uptime, incidents = _story.period(self.start, self.end, self._snapshots.checks(self.period, self.end))
         return KeyFigures(
             open_defects=len(self._open_defects),
-            critical_defects=sum(kinds.severity(harm) == kinds.CRITICAL for _, harm in self._open_defects),
+            critical_defects=sum(is_critical for _, is_critical in self._open_defects),
             new_defects=len(self._events) - fixed,
             fixed_defects=fixed,
             tested_services=self._tested,
@@ -138,7 +146,7 @@ class Overview:
     def changes(self) -> Excerpt[ChangeRow]:
         items = merged(self._compared.changes, self._events)
         limit = MAX_CHANGES if self.has_all_changes else FIRST_CHANGES
-        return Excerpt(rows_of(items[:limit], is_public=self.is_public), len(items[limit:]))
+        return Excerpt(rows_of(items[:limit], self.services, is_public=self.is_public), len(items[limit:]))
 
     @property
     def all_changes_url(self) -> str:
@@ -154,7 +162,8 @@ class Overview:
 
     @cached_property
     def _table(self) -> Table:
-        return Table(self.services, self._standings, Counter(service for service, _ in self._open_defects))
+        critical = {service for service, is_critical in self._open_defects if is_critical}
+        return Table(self.services, self._standings, Counter(key for key, _ in self._open_defects), critical)
 
     @cached_property
     def listing(self) -> paging.Listing:

@@ -1,5 +1,6 @@
 """Small elements of the Overview."""
 
+import re
 from collections.abc import Sequence
 from datetime import datetime
 
@@ -18,6 +19,12 @@ WIDTH, HEIGHT = 64, 24  # of a sparkline, in pixels
 def link(context: template.Context, url: str, text: str) -> str:
     """Leaves out the link for a PDF and for readers without a login."""
     return text if context.get("paper") or not url else format_html('<a href="{}">{}</a>', url, text)
+
+
+@register.filter
+def unbroken(text: str) -> str:
+    """Keeps each number on one line with its unit."""
+    return re.sub(r"(?<=\d) (?=(?:[mµ]?s|min|h)\b)", "\N{NO-BREAK SPACE}", text)
 
 
 @register.filter

@@ -79,7 +79,9 @@ def test_the_page_answers_the_three_questions(admin_client, shop):
     defect(shop, harm=90, dependency="cache", location="shop.py:14", fix="Set `timeout`.")
     page = words(admin_client)
     assert page.index("shop-n2 has been down for 4 min.") < page.index("Open defects 2 1 critical · 2 new")
-    assert re.search("Worse Cut <b>off: recovery time rose from 1.20 s to 11.0 s since .*, version 2.8", page)
+    assert re.search(
+        "Worse Cut <b>off .shop.: recovery time rose from 1.20 s to 11.0 s since .*, version 2.8", page
+    )
     assert "Fix first Critical No timeout from shop to cache shop.py:14 Set timeout" in page
     assert "shop 2 of 3 up" in page
     assert "Needs attention" not in page  # the banner has said it
@@ -98,6 +100,24 @@ def test_a_node_that_a_run_took_down_is_no_outage_but_a_real_incident_beside_it_
     assert state() == ("1 of 3 up", True, 0)
 
 
+def test_only_services_that_are_checked_count_as_up(shop):
+    assert Overview().status == "All 3 services are up."
+    factories.target("new")
+    Target.objects.filter(name="db").update(paused=True)
+    take_down(shop)
+    assert Overview().status == "4 services: 1 up, 1 unhealthy, 1 not checked yet, 1 not monitored."
+
+
+def test_the_steps_of_one_assessment_are_no_trend(shop):
+    experiment = factories.experiment(shop)
+    for fault in ("kill", "latency"):
+        run = factories.run(experiment, state="done", trigger="assessment 1")
+        run.outcomes.create(
+            target=shop, at=run.created_at, verdict="held", evidence={"faults": [fault]}, assessed=fault
+        )
+    assert len(Overview().applications.rows[0].scores) == 1
+
+
 def test_nothing_is_called_good_without_a_test(admin_client, shop):
     page = words(admin_client)
     assert "Open defects Unknown" in page
@@ -105,7 +125,7 @@ def test_nothing_is_called_good_without_a_test(admin_client, shop):
     assert "No open defects" not in page
     experiment = factories.experiment(shop)
     ran(experiment, 2)
-    assert Overview().comparison == "No earlier runs to compare with for 1 experiment."
+    assert Overview().comparison == "1 experiment has no earlier run."
     assert Overview().nothing_to_fix == "No open defects. Tested so far: 1 of 3 services."
     ran(experiment, 2)
     assert Overview().comparison == "Compared 1 experiment with earlier runs, and found none worse."
@@ -158,9 +178,12 @@ def test_applications_are_ranked_and_a_defect_counts_for_the_service_that_must_c
     assert weak.scores == [sound.score, weak.score]
     assert (untested.score, untested.tested_at) == (None, None)
     assert [row.name for row in Overview(q="cache").applications.rows] == ["shop"]
+    defect(Target.objects.get(name="weak"))
+    defect(Target.objects.get(name="sound"), harm=90)
+    assert [row.name for row in Overview().applications.rows][:2] == ["sound", "weak"]
 
 
-@pytest.mark.parametrize("minute", [0, 1])
+@pytest.mark.parametrize("minute", [0, 37])
 def test_a_strip_is_that_of_the_services_page(shop, minute):
     now, dice = floor(timezone.now(), 3600) + timedelta(minutes=minute), Random(1)
     Bucket.objects.bulk_create(

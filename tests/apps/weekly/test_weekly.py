@@ -75,7 +75,7 @@ def test_the_mail_tells_what_got_worse_what_to_fix_and_what_is_untested(subscrip
     Subscription.objects.update(timezone="Europe/Berlin", hour=9)
     services.tick(MONDAY)
     (sent,) = mail.outbox
-    assert sent.subject == "[chaosboard] Worse: Kill <one>"
+    assert sent.subject == "[chaosboard] Worse: Kill <one> (orders)"
     html, kind = sent.alternatives[0]
     assert kind == "text/html"
     assert "<one>" not in html

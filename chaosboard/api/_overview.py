@@ -23,6 +23,7 @@ class Overview(Schema):
     start: datetime
     end: datetime
     headline: str
+    status: str
     incidents: list[_overview.IncidentRow] = Field(alias="incidents.rows")
     more_incidents: int = Field(alias="incidents.more")
     figures: _overview.KeyFigures
