@@ -119,7 +119,11 @@ class Table:
         services = {service.pk: service for one in applications for service in one.services}
         prefetch_related_objects(list(services.values()), "nodes")
         strips, under_test = health.strips(services, now), once(failing_under_test, failing_under_test)
-        own = {key: self._row(service, strips[key], under_test) for key, service in services.items()}
+        stale = set(Target.objects.filter(health.is_stale(now)).values_list("pk", flat=True))
+        own = {
+            key: self._row(service, strips[key], _status(service, under_test, stale))
+            for key, service in services.items()
+        }
         weakest = [min(one.services, key=self._score) for one in applications]
         earlier = _earlier_scores(weakest)
         rows = []
@@ -130,19 +134,19 @@ class Table:
             rows.append(_summed(own[entry.pk], [own[s.pk] for s in ordered], scores))
         return rows
 
-    def _row(self, service: Target, strip: list[str], under_test: Collection[int]) -> ServiceRow:
+    def _row(self, service: Target, strip: list[str], status: tuple[str, bool]) -> ServiceRow:
         key, standing = service.pk, self.standings[service.pk]
         results = self.defects[key], standing.tested_at, standing.score
-        return ServiceRow(key, service.name, service.kind, *_status(service, under_test), strip, *results)
+        return ServiceRow(key, service.name, service.kind, *status, strip, *results)
 
 
-def _status(service: Target, under_test: Collection[int]) -> tuple[str, bool]:
+def _status(service: Target, under_test: Collection[int], stale: Collection[int]) -> tuple[str, bool]:
     """Returns a few words, and whether they mean a real outage."""
     if service.paused or service.in_maintenance:
         return "not monitored" if service.paused else "in maintenance", False
-    state = service.state
+    state = "unknown" if service.pk in stale else service.state
     if state in ("ok", "unknown"):
-        return "" if state == "ok" else "not checked yet", False
+        return "" if state == "ok" else "no recent checks", False
     up, nodes = service.up, len(service.nodes.all())
     words = "down" if state == "bad" else f"{up} of {nodes} up" if 0 < up < nodes else "degraded"
     return (f"{words} during a run", False) if service.pk in under_test else (words, True)

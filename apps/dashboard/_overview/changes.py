@@ -87,8 +87,10 @@ def rows_of(
             rows.append(ChangeRow(kind, subject, item.text, item.at, item.version, url))
         elif finding := findings.get(item.finding):
             defect = defects.describe(finding, is_public=is_public)
-            text = "a later run verified the fix" if item.kind == "fixed" else defect.text
-            subject = defect.title if finding.shown.service in text else f"{defect.title} {defect.where}"
+            service, text = finding.shown.service, defect.text
+            subject = defect.title if service in text else f"{defect.title} in {service}"
+            if item.kind == "fixed":
+                subject, text = f"{defect.title} {defect.where}", "a later run verified the fix"
             rows.append(ChangeRow(item.kind, subject, text, item.at, "", defect.url))
     return rows
 

@@ -1,7 +1,7 @@
 """The health of many services: in one line, and as strips with the bars of `apps.monitors.uptime`."""
 
 from collections.abc import Collection, Iterable
-from datetime import datetime
+from datetime import datetime, timedelta
 
 from django.db.models import Case, Count, Exists, IntegerField, Max, OuterRef, Q, TextField, Value, When
 from django.db.models.functions import Cast, Substr
@@ -13,6 +13,13 @@ from apps.targets.models import Node, Target
 from engine.text import count
 
 STATES = ("none", "up", "hurt", "part", "failing", "down")  # the worst last
+MAX_SILENCE = timedelta(minutes=5)
+
+
+def is_stale(now: datetime) -> Q:
+    """For services whose monitoring has stopped. The longest check interval is an hour."""
+    is_frequent = Q(look_every__lte=MAX_SILENCE.seconds / 2)
+    return is_frequent & Q(watch__looked_at__lt=now - MAX_SILENCE) | Q(watch__looked_at__lt=now - 2 * HOUR)
 
 
 def status_line(now: datetime) -> str:
@@ -21,7 +28,7 @@ def status_line(now: datetime) -> str:
     conditions = {
         "not monitored": Q(paused=True),
         "in maintenance": Q(maintenance_until__gt=now),
-        "not checked yet": ~Exists(nodes) | Exists(nodes.filter(up=None)),
+        "without recent checks": ~Exists(nodes) | Exists(nodes.filter(up=None)) | is_stale(now),
         "unhealthy": Q(entry_error__gt="") | Exists(nodes.filter(up=False)),
     }
     state = Case(*(When(holds, then=Value(word)) for word, holds in conditions.items()), default=Value("up"))

@@ -23,7 +23,7 @@ from apps.dashboard._overview import Overview, health
 from apps.dashboard.models import OverviewShare, Period, Snapshot
 from apps.experiments.models import Experiment
 from apps.monitors import uptime
-from apps.monitors.models import Bucket, Incident
+from apps.monitors.models import Bucket, Incident, Watch
 from apps.monitors.rollup import floor
 from apps.reports.models import SIGNER
 from apps.schedules.models import Schedule, Slot
@@ -105,7 +105,10 @@ def test_only_services_that_are_checked_count_as_up(shop):
     factories.target("new")
     Target.objects.filter(name="db").update(paused=True)
     take_down(shop)
-    assert Overview().status == "4 services: 1 up, 1 unhealthy, 1 not checked yet, 1 not monitored."
+    assert Overview().status == "4 services: 1 up, 1 unhealthy, 1 without recent checks, 1 not monitored."
+    Watch.objects.create(target=Target.objects.get(name="cache"), looked_at=timezone.now() - DAY / 100)
+    assert Overview().status == "4 services: 1 unhealthy, 2 without recent checks, 1 not monitored."
+    assert all(service.status for row in Overview().applications.rows for service in row.services)
 
 
 def test_the_steps_of_one_assessment_are_no_trend(shop):
