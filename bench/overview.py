@@ -53,13 +53,16 @@ def fill(services: int, runs: int) -> None:
 def slowest() -> float:
     from django.contrib.auth.models import User
     from django.test import Client
+    from django.utils import timezone
 
     from apps.dashboard import latest
+    from apps.monitors.models import Watch
 
     latest.KEPT = 0
     gc.freeze()  # as the web process does
     times = []
     for user in User.objects.all():
+        Watch.objects.update(looked_at=timezone.now())  # as the monitor does
         client = Client(headers={"Host": "localhost"})
         client.force_login(user, "django.contrib.auth.backends.ModelBackend")
         for period in (7, 30):

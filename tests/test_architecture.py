@@ -42,6 +42,7 @@ APPS = {  # what each app may import of the other apps
         "schedules",
         "monitors",
         "reports",
+        "status",
         "live",
     },
     "reports": {"runs", "histories", "targets"},

@@ -119,7 +119,7 @@ class Table:
         services = {service.pk: service for one in applications for service in one.services}
         prefetch_related_objects(list(services.values()), "nodes")
         strips, under_test = health.strips(services, now), once(failing_under_test, failing_under_test)
-        stale = set(Target.objects.filter(health.is_stale(now)).values_list("pk", flat=True))
+        stale = health.stale(now)
         own = {
             key: self._row(service, strips[key], _status(service, under_test, stale))
             for key, service in services.items()

@@ -6,20 +6,21 @@ from datetime import datetime, timedelta
 from django.db.models import Case, Count, Exists, IntegerField, Max, OuterRef, Q, TextField, Value, When
 from django.db.models.functions import Cast, Substr
 
-from apps.monitors.models import Bucket
+from apps.monitors.models import Bucket, Watch
 from apps.monitors.rollup import between, floor
 from apps.monitors.uptime import BARS, HOUR
+from apps.status.contents import MAX_SILENCE
 from apps.targets.models import Node, Target
 from engine.text import count
 
 STATES = ("none", "up", "hurt", "part", "failing", "down")  # the worst last
-MAX_SILENCE = timedelta(minutes=5)
 
 
-def is_stale(now: datetime) -> Q:
-    """For services whose monitoring has stopped. The longest check interval is an hour."""
-    is_frequent = Q(look_every__lte=MAX_SILENCE.seconds / 2)
-    return is_frequent & Q(watch__looked_at__lt=now - MAX_SILENCE) | Q(watch__looked_at__lt=now - 2 * HOUR)
+def stale(now: datetime) -> set[int]:
+    """Returns the services whose monitoring has stopped, by the rule of status pages."""
+    late = Watch.objects.filter(looked_at__lt=now - MAX_SILENCE)
+    rows = late.values_list("target", "looked_at", "target__look_every")
+    return {key for key, at, every in rows if now - at > MAX_SILENCE + timedelta(seconds=every)}
 
 
 def status_line(now: datetime) -> str:
@@ -28,7 +29,7 @@ def status_line(now: datetime) -> str:
     conditions = {
         "not monitored": Q(paused=True),
         "in maintenance": Q(maintenance_until__gt=now),
-        "without recent checks": ~Exists(nodes) | Exists(nodes.filter(up=None)) | is_stale(now),
+        "without recent checks": ~Exists(nodes) | Exists(nodes.filter(up=None)) | Q(pk__in=stale(now)),
         "unhealthy": Q(entry_error__gt="") | Exists(nodes.filter(up=False)),
     }
     state = Case(*(When(holds, then=Value(word)) for word, holds in conditions.items()), default=Value("up"))
