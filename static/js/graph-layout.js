@@ -3,7 +3,7 @@ import { Graph, graphlib, layout } from '../vendor/dagre/dagre.esm.js'
 
 const MARGIN = 8 // pixels around each group of connected boxes
 const STUB = 14 // pixels that an arrow runs straight before and after a rank
-const GAP = { box: 28, arrow: 28, rank: 76, widestRank: 130 }
+const GAP = { box: 28, arrow: 28, tightestRank: 56, rank: 76, widestRank: 130 }
 
 /**
  * `boxes` have id, width and height, and `arrows` have from and to. Gives each box its center as x and y, and each arrow
@@ -15,7 +15,7 @@ export function arrange(boxes, arrows, width) {
   for (const ids of graphlib.alg.components(graphOf(boxes, arrows)).sort((a, b) => b.length - a.length)) {
     const group = { boxes: boxes.filter(({ id }) => ids.includes(id)), arrows: arrows.filter(({ from }) => ids.includes(from)) }
     let extent
-    for (const [direction, gap] of [['LR', GAP.widestRank], ['LR', GAP.rank], ['TB', GAP.rank]]) {
+    for (const [direction, gap] of [['LR', GAP.widestRank], ['LR', GAP.rank], ['LR', GAP.tightestRank], ['TB', GAP.rank]]) {
       extent = rank(group, direction, gap)
       if (extent.width <= width) break
     }

@@ -1,4 +1,4 @@
-// Draws the radio buttons for services and calls as a map.
+// Draws the radio buttons for services and calls as a map, or lists them where the map would not fit.
 import { arrange } from './graph-layout.js'
 
 const HEAD = 6 // pixels, of an arrow
@@ -22,6 +22,7 @@ function curve({ points, axis }) {
 }
 
 export function drawPicker(picker) {
+  picker.classList.remove('listed')
   const boxes = [...picker.querySelectorAll('.service')].map((label) => (
     { label, id: label.dataset.key, width: label.offsetWidth, height: label.offsetHeight }))
   const arrows = [...picker.querySelectorAll('.call')].map((label) => {
@@ -29,6 +30,10 @@ export function drawPicker(picker) {
     return { label, from, to }
   })
   const { width, height } = arrange(boxes, arrows, picker.parentElement.clientWidth)
+  if (picker.classList.toggle('listed', width > picker.parentElement.clientWidth)) {
+    Object.assign(picker.style, { width: '100%', height: 'auto' })
+    return
+  }
   Object.assign(picker.style, { width: `${width}px`, height: `${height}px` })
   const place = (label, { x, y }) => Object.assign(label.style, { left: `${x}px`, top: `${y}px` })
   for (const box of boxes) place(box.label, box)
