@@ -1,3 +1,4 @@
+from contextlib import suppress
 from copy import copy
 from typing import Any
 from zoneinfo import ZoneInfo
@@ -12,6 +13,7 @@ from django.utils import timezone
 from django.views.decorators.http import require_http_methods, require_POST, require_safe
 
 from apps import deletions, hours, paging
+from apps.experiments import _risk, outgoing
 from apps.experiments.models import Experiment
 from apps.notifications._providers import AddressForm
 from apps.schedules import _consent, _destinations, calendars, cron, permitted, services
@@ -20,7 +22,7 @@ from apps.schedules.models import Freeze, FreezeCalendar, Schedule, Slot
 from apps.targets.models import Target
 from engine import units
 from engine.assessment import Options
-from engine.errors import BadInput, Problem
+from engine.errors import BadInput, EngineError, Problem
 from engine.text import count
 
 MAX_FREEZES = 10  # shown, besides those that can be deleted here
@@ -142,7 +144,15 @@ def _preview(data: Any) -> dict[str, object]:
         "zone": zone,
         "delay": delay,
         "environment": environment,
+        "risks": _risks(chosen),
     }
+
+
+def _risks(experiment: Experiment | None) -> list[_risk.Risk]:
+    if experiment and experiment.pk and experiment.current and not experiment.archived:
+        with suppress(EngineError):  # its runs are refused, and say why
+            return _risk.risks(outgoing.bound(experiment.current.to_engine()), experiment.target)
+    return []
 
 
 @page

@@ -71,3 +71,14 @@ def test_slots_show_what_became_of_them(ada: Client, dies: Experiment) -> None:
 
 def test_an_empty_page_teaches(ada: Client, db) -> None:
     assert "Create an experiment first" in ada.get("/schedules/").content.decode()
+
+
+def test_the_preview_warns_of_an_experiment_that_puts_data_at_risk(admin_client: Client) -> None:
+    cache = factories.target("cache")
+    cache.kind = "redis"
+    cache.save()
+    for fault in ("kill", "pause"):
+        steps = [{"at": "0s", "for": "1s", fault: {"nodes": ["all"]}}]
+        made = factories.experiment(cache, name=fault, faults=steps)
+        page = admin_client.get("/schedules/add/", {"experiment": made.pk}).text
+        assert ("cache loses all data" in page) == (fault == "kill")
