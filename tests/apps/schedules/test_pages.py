@@ -3,6 +3,7 @@ from django.test import Client
 
 from apps.experiments.models import Experiment
 from apps.schedules.models import Schedule, Slot
+from tests.support import factories
 
 FIELDS = {"cron": "30 2 * * 1-5", "timezone": "Europe/Berlin", "catch_up": "skip", "enabled": "on"}
 
