@@ -44,6 +44,7 @@ class ExitWatch:
             seeks_successors=not is_light and node.control != "docker",  # its engine remembers every life
             stores=stores,
         )
+        self.lineage.is_light = is_light
         self._id = secrets.token_hex(8)
         self._latest = Life("")
         self._lives: dict[str, str] = {}  # their ids by pid

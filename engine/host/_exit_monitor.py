@@ -15,6 +15,7 @@ from engine.host._lineage import Lineage, Member, read
 from engine.host.under_exec import parent_of
 
 INTERVAL = 0.1  # seconds between two rounds
+LIGHT_INTERVAL = 1.0  # the same if all watches are light; an exit still begins a round at once
 SEEK_INTERVAL = 0.02  # the same while a node is down, or a worker is being replaced
 MAX_LOAD = 0.05  # the share of a core that the rounds may take
 START_TIME = 2.0  # seconds in which a new process may still get its command line
@@ -114,11 +115,12 @@ class Monitor:
                     self._epoll = self._connector = None
                     return
                 is_seeking = self._seek()
+                interval = LIGHT_INTERVAL if all(one.is_light for one in self._lineages) else INTERVAL
             events, is_rested = select.poll(), debt < 1.0
             events.register(epoll, select.POLLIN)
             if is_seeking and is_rested and self._connector:
                 events.register(self._connector.socket, select.POLLIN)  # an exec may be that of a successor
-            events.poll(1000 * (SEEK_INTERVAL if is_seeking and is_rested else INTERVAL))
+            events.poll(1000 * (SEEK_INTERVAL if is_seeking and is_rested else interval))
             debt = max(0.0, debt + (time.thread_time() - used) / MAX_LOAD - (time.monotonic() - began))
 
     def _collect(self) -> None:

@@ -58,6 +58,7 @@ class Lineage:
         self.oom_kills = OomKills()
         self.asked_at = time.monotonic()
         self.worker_ended_at = 0
+        self.is_light = False  # only the exit of its main process matters
         self._has_workers, self._seeks_successors = has_workers, seeks_successors
         self._no_workers = HELPERS | set(stores)
         self._began = now_ns()

@@ -1,10 +1,11 @@
 """The logs collector on real nodes, polled by the test instead of a run."""
 
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 
 from engine.clock import now_ns
 from engine.collectors import Entry, NodeRecording, WatchedNode
+from engine.collectors._postmortem import Claims, NodeSecrets, Postmortem
 from engine.collectors.logs import Logs
 from engine.json_object import Json
 from engine.target import Target
@@ -58,6 +59,13 @@ class Collected:
 def collecting(*services: Target) -> Iterator[Collected]:
     with ExitStack() as cleanup:
         yield Collected(services, cleanup)
+
+
+def postmortem(target: Target) -> closing[Postmortem]:
+    """Watches the first node, as the monitor does."""
+    watch = Postmortem(target, target.nodes[0], Claims(), NodeSecrets(), lambda: None)
+    watch.poll()
+    return closing(watch)
 
 
 def service(name: str = "web", logs: object = None, **driver: Json) -> Target:

@@ -30,15 +30,15 @@ class PastLogs(NodeLogs):
         if self._source:
             self._stream = LogStream(self._source, history=LAST_LINES)
             with closing(self._stream) as stream:
-                deadline = time.monotonic() + TIMEOUT
+                deadline, has_text = time.monotonic() + TIMEOUT, False
                 while time.monotonic() < deadline and not stream.problem:
-                    was_open = stream.has_connected
                     time.sleep(QUIET)  # a stream does not mark the end of its history
                     chunks = stream.read()
                     self._learn(stream.environment)
                     yield from chunks
-                    if was_open and not chunks:
+                    if has_text and not chunks:
                         break
+                    has_text = bool(chunks)
         yield from self._files.read()
 
     def close(self) -> None:

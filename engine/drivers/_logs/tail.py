@@ -74,7 +74,7 @@ class Tail:
         for start in range(0, len(data), BLOCK):
             text = self._decoder.decode(data[start : start + BLOCK]) if self._decoder else ""
             if self._is_within_line:  # the rest of a line may be the rest of a secret
-                _, ended, text = text.partition("\n")
+                _, ended, text = text.partition("\n" if "\n" in text else "\r")
                 self._is_within_line = not ended
             yield Chunk(self.path, text, at, 0 if start else skipped)
 

@@ -16,9 +16,9 @@ from engine.collectors import logs
 from engine.collectors._log_patterns import MAX_LINE, MAX_PATTERNS
 from engine.errors import BadInput
 from engine.run.node_watch import NodeWatch
-from engine.target import Target
+from engine.target import Node, Target
 from tests.support.deadline import until
-from tests.support.logs import collecting, service
+from tests.support.logs import collecting, postmortem, service
 
 APP = """
 import os, socket, sys
@@ -247,3 +247,11 @@ def test_a_service_turns_its_logs_off(start: Start, log: Path) -> None:
 def test_a_wrong_value_of_logs_is_refused(value: object) -> None:
     with pytest.raises(BadInput, match=r"target\.logs"):
         service(logs=value)
+
+
+@pytest.mark.parametrize(("end", "encoding"), [("\r\n", "utf-16"), ("\r", "cp1252")])
+def test_the_end_of_a_long_log_is_read_afterwards(tmp_path: Path, end: str, encoding: str) -> None:
+    lines = [f"café order {i}" for i in range(9000)]
+    (path := tmp_path / "shop.log").write_bytes(end.join(lines).encode(encoding))
+    with postmortem(Target("shop", (Node("n1", "127.0.0.1:1"),), logs=(str(path),))) as watch:
+        assert watch.last_lines()[0]["text"].split("\n") == lines[-20:]

@@ -33,7 +33,7 @@ from tests.support.deadline import until
 from tests.support.docker_engine import IMAGE, DockerEngine
 from tests.support.exits import watching
 from tests.support.heartbeat import heartbeat
-from tests.support.logs import collecting, service
+from tests.support.logs import collecting, postmortem, service
 from tests.support.wardens import end_warden
 from tests.support.windows import performed
 
@@ -674,6 +674,18 @@ def test_the_log_is_followed_through_a_restart_and_a_replacement(engine: DockerE
         logs.wait_for("replaced")
         assert logs.counts() == {"bye …": 1, "began": 1, "replaced": 1}
     until(lambda: set(threading.enumerate()) <= before)
+
+
+def test_a_stopped_container_leaves_its_exit_and_its_last_lines(engine: DockerEngine) -> None:
+    script = "trap 'echo bye $DB_PASSWORD; exit 3' TERM; echo began; sleep 600 & wait"
+    how = {"environment": {"DB_PASSWORD": "rhubarb7"}, "network_mode": "none"}
+    container = engine.client.containers.run(IMAGE, ["sh", "-c", script], name="web", detach=True, **how)
+    until(container.logs)
+    with postmortem(service(docker={"container": "web", "base_url": engine.url})) as watch:
+        container.stop()
+        watch.poll()
+        assert watch.exit["how"] == "exited with status 3"
+        assert watch.last_lines() == [{"source": "container web", "text": "began\nbye …"}]
 
 
 def test_each_exit_under_a_restart_policy_has_its_status(engine: DockerEngine) -> None:

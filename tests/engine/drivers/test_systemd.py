@@ -404,11 +404,13 @@ def listening(service: dict[str, Any]) -> dict[str, bool]:
 
 READS_JOURNAL = """
 import sys
-from tests.support.logs import collecting, service
+from tests.support.logs import collecting, postmortem, service
 for driver in ({"systemd": {"unit": "loud"}}, {"process": {"pid": int(sys.argv[1])}}):
     with collecting(service(**driver)) as logs:
         logs.wait_for("Error: …\\n    at rate (/app.js:1:2)")
         print(logs.rows()[0]["source"])
+    with postmortem(service(**driver)) as watch:
+        assert "Error: …" in watch.last_lines()[0]["text"]
 """
 
 
