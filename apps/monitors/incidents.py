@@ -82,7 +82,9 @@ class ServiceCheck:
 
     @cached_property
     def status(self) -> Status:
-        seen = {Health.UP if node["name"] in self.excused else node["health"] for node in self.nodes}
+        # A fault does not worsen an earlier outage. An outage that strikes during the fault counts in full.
+        ignored = () if self.is_unrelated else self.excused
+        seen = {Health.UP if node["name"] in ignored else node["health"] for node in self.nodes}
         if Health.UP in seen and not self.errors_of_clients:
             return Status.UP if len(seen) == 1 else Status.PART
         return Status.FAILING if seen & {Health.UP, Health.FAILING} else Status.DOWN
@@ -296,7 +298,7 @@ def _opened(check: ServiceCheck, since: datetime, run: int | None, name: str, ch
     )
     changes.incidents.append(incident)
     changes.add_checks(incident, check)
-    changes.log(incident, since, Kind.OPENED, f"{shown(check.status)}: {incident.answer}")
+    changes.log(incident, since, Kind.OPENED, incident.answer)
     changes.tell(incident, name, shown(check.status).lower())
     return incident
 

@@ -1,7 +1,7 @@
 """Rolling checks up into buckets of minutes and hours, and deleting old ones."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from operator import attrgetter
 
@@ -76,9 +76,7 @@ class _Tally:
 
     def take(self, check: ServiceCheck, span: int) -> None:
         """Counts a check, which stands for the time until the next one."""
-        # With the node that a real outage took, the service would have survived the fault.
-        status = replace(check, excused=frozenset()).status if check.is_unrelated else check.status
-        kind = status.value if check.run is None else "hurt"
+        kind = check.status.value if check.run is None else "hurt"
         setattr(self, kind, getattr(self, kind) + 1)
         self.seconds = min(self.seconds + check.every, float(span))
         for bin in check.bins if check.run is None else ():

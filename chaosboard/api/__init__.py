@@ -8,6 +8,7 @@ from ninja import NinjaAPI
 from ninja.openapi.schema import OpenAPISchema
 
 from chaosboard.api import (
+    _incidents,
     _notifications,
     _overview,
     active_faults,
@@ -18,7 +19,6 @@ from chaosboard.api import (
     experiments,
     findings,
     histories,
-    incidents,
     journeys,
     reports,
     retention,
@@ -55,7 +55,7 @@ api.add_router("/overview", _overview.router, tags=["overview"])
 api.add_router("/services", services.router, tags=["services"])
 api.add_router("/services", journeys.router, tags=["journeys"])
 api.add_router("/discovery", discovery.router, tags=["services"])
-api.add_router("/incidents", incidents.router, tags=["incidents"])
+api.add_router("/incidents", _incidents.router, tags=["incidents"])
 api.add_router("/experiments", experiments.router, tags=["experiments"])
 api.add_router("/runs", runs.router, tags=["runs"])
 api.add_router("/approvals", approvals.router, tags=["runs"])

@@ -60,7 +60,7 @@ class Attribution:
         }
         if real or foreign:
             excused = frozenset(failed.keys() - real - foreign)
-            return replace(check, excused=excused, is_unrelated=bool(foreign))
+            return replace(check, excused=excused, is_unrelated=bool(foreign - real))
         return replace(check, run=reach.run)
 
     def _is_foreign(

@@ -109,8 +109,7 @@ class Details(Summary):
             return "no check stands for users"
         if any(row["has_journeys"] for row in rows):
             return f"checks and journeys of {self._names(rows)} passed"
-        is_own = rows[0]["service"] == self.incident.target_id
-        return f"{'other nodes answered' if is_own else f'health checks of {self._names(rows)} passed'}, no journey is monitored"
+        return self.remaining or f"health checks of {self._names(rows)} passed, no journey is monitored"
 
     def _names(self, rows: list[Json]) -> str:
         return join([self.services[row["service"]].name for row in rows])
@@ -180,10 +179,11 @@ class Details(Summary):
         incident, target, action = self.incident, self.incident.target, "kill"
         failed, nodes = incident.nodes or [], list(target.nodes.values_list("name", flat=True))
         if self.failure == State.TIMEOUT and not incident.exits:
-            was_slow = any("partly" in strip.paths for strip in self.strips if strip.name in failed)
-            action = (
-                "slow" if was_slow or (not failed and any(s.name == JOURNEYS for s in self.strips)) else "cut"
-            )
+            # Answers are also slow as a partition ends, so only those before the first timeout count.
+            before = [states for at, states in incident.checks or () if at < incident.began_at.timestamp()]
+            was_slow = any(states.get(node) == State.SLOW for states in before[-1:] for node in failed)
+            only_journeys = not failed and any(strip.name == JOURNEYS for strip in self.strips)
+            action = "slow" if was_slow or only_journeys else "cut"
         query, name = {"action": action, "target": target.pk}, target.name
         if len(nodes) > 1 and set(failed) >= set(nodes):
             query["nodes"] = "all"

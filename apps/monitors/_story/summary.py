@@ -62,7 +62,8 @@ class Summary:
         incident, nodes = self.incident, self.nodes
         subject, is_plural = incident.target.name, False
         condition = {Status.DOWN: "down", Status.FAILING: "failing"}.get(Status(incident.status), "degraded")
-        if nodes and (incident.status == Status.PART or nodes != incident.nodes):
+        others = incident.checks and incident.checks[-1][1].keys() - {*nodes, ENTRY, JOURNEYS}
+        if nodes and (incident.status == Status.PART or others):
             named = join(nodes) if len(nodes) <= MAX_NAMED else count(len(nodes), "node")
             subject, is_plural = (
                 named if named.startswith(subject) else f"{named} of {subject}",
@@ -92,11 +93,20 @@ class Summary:
             return "errors"
         if not rows or not all(map(self.was_checked, rows)):
             return ""
-        if any(row["has_journeys"] for row in rows):
-            return "unaffected"
-        # A health page may pass without the service, and clients may call a node directly.
-        has_front = incident.target.entry or rows[0]["service"] != incident.target_id
-        return "unaffected" if incident.status == Status.PART and has_front else ""
+        # A health page may pass although a whole service behind it is down.
+        is_known = incident.status == Status.PART or any(row["has_journeys"] for row in rows)
+        return "unaffected" if is_known else ""
+
+    @property
+    def remaining(self) -> str:
+        """`2 of 3 nodes still answer`, if the service's own nodes stand for its users."""
+        incident = self.incident
+        if not incident.checks or [row["service"] for row in self.audience] != [incident.target_id]:
+            return ""
+        nodes = incident.checks[-1][1].keys() - {ENTRY, JOURNEYS}
+        up = len(nodes - set(self.nodes))
+        verb = "answered" if incident.ended_at else "answers" if up == 1 else "answer"
+        return f"{up} of {len(nodes)} nodes still {verb}" if up else ""
 
     def was_checked(self, row: Json) -> bool:
         service = self.services.get(row["service"])
@@ -107,6 +117,8 @@ class Summary:
         is_over = self.incident.ended_at is not None
         if self.impact == "errors":
             return "Users got errors."
+        if self.impact and self.remaining:
+            return f"{self.remaining}."
         if self.impact:
             return f"Users {'were' if is_over else 'are'} not affected."
         return "The effect on users is unknown." if self.incident.noticed else ""

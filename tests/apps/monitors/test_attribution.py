@@ -71,7 +71,14 @@ def test_a_node_that_the_fault_did_not_touch_gets_its_own_incident(stack: Stack)
     stack.check(shop1="down", shop2="down")
     assert causes() == [("shop", run.pk, True), ("shop", None, False)]
     assert [one.headline for one in _story.open_incidents()] == ["shop2 has been down for 2 s"]
-    assert (alerts(), lost_uptime()) == (["shop is degraded"], {"shop"})
+    assert (alerts(), lost_uptime()) == (["shop is down"], {"shop"})
+
+
+def test_a_fault_does_not_escalate_an_earlier_incident(stack: Stack):
+    stack.check(shop2="down")
+    stack.inject("shop", {"kill": {}})
+    stack.check(shop1="down", shop2="down")
+    assert (alerts(), lost_uptime()) == (["shop is degraded"], set())
 
 
 @pytest.mark.parametrize("restarts", [False, True])

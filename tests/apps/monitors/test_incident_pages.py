@@ -40,6 +40,12 @@ def test_a_passing_health_page_does_not_prove_that_users_are_unaffected(stack: S
     assert "health checks of nginx passed, no journey is monitored" in page(admin_client, "cache")
 
 
+def test_without_a_service_in_front_the_remaining_nodes_stand_for_users(stack: Stack, admin_client: Client):
+    stack.services["nginx"].depends_on.clear()
+    stack.check(shop2="down")
+    assert details(admin_client)["text"] == "1 of 2 nodes still answers."
+
+
 def test_the_browser_can_convert_each_time_on_the_page(stack: Stack, admin_client: Client):
     Route.objects.all().delete()
     stack.check(shop2="down")
@@ -62,6 +68,7 @@ def test_reproduce_opens_the_matching_experiment(
 ):
     stack.check(1, shop2=before)
     stack.check(**failing)
+    stack.check(1, shop2="slow")
     expected = f"/experiments/start/?action={action}&target={stack.services[service].pk}&nodes={nodes}"
     assert details(admin_client)["reproduce"] == expected
 

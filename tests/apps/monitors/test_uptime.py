@@ -211,7 +211,7 @@ def test_a_person_acknowledges_an_incident_and_adds_a_note(admin_client: Client)
         address, {"do": "note", "text": "The disk is full."}, follow=True
     ).content.decode()
     assert "The disk is full." in page
-    assert "orders has been down for" in page
+    assert "Not caused by an experiment" in page
     assert attention.items()[0]["note"] == "Acknowledged by admin"
     assert "Acknowledged by" in admin_client.get(reverse("monitors:incidents")).content.decode()
 
