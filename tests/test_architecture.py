@@ -67,20 +67,20 @@ APPS = {  # what each app may import of the other apps
     "axis": set(),
     "paging": set(),
     "hours": set(),
-    "links": set(),
+    "_links": set(),
     "rows": set(),
     "sites": {"live"},
     "uploads": set(),
     "spreadsheet": set(),
     "unlisted": set(),
 }
-# single files that every app may use
+# modules that every app may use
 SHARED = {
     "parameters",
     "axis",
     "deletions",
     "hours",
-    "links",
+    "_links",
     "paging",
     "rights",
     "rows",
@@ -218,4 +218,4 @@ def test_every_app_is_known() -> None:
     folders = {
         path.name for path in (ROOT / "apps").iterdir() if path.is_dir() and path.name != "__pycache__"
     }
-    assert folders == set(APPS) - SHARED
+    assert folders - SHARED == set(APPS) - SHARED

@@ -14,7 +14,7 @@ from apps import rows
 from apps.monitors import _dependents
 from apps.monitors.models import ENTRY, JOURNEYS, Bucket, Incident, IncidentEvent, State, Status, Watch
 from apps.notifications import alerts
-from apps.notifications.events import About
+from apps.notifications._events import About
 from apps.notifications.models import Severity
 from apps.notifications.services import forget_target, has_routes, has_told, notify
 from apps.targets import results

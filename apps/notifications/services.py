@@ -13,7 +13,7 @@ from django.utils import timezone
 
 from apps import sites
 from apps.notifications import _routing, alerts, message, sender
-from apps.notifications.events import About, Event
+from apps.notifications._events import About, Event
 from apps.notifications.message import MAX_LISTED as MAX_LISTED
 from apps.notifications.message import MAX_UNTIMED as MAX_UNTIMED
 from apps.notifications.models import Closing, Delivery, Notice, Route, Severity

@@ -4,7 +4,7 @@ from django.db import models
 from django.utils.timezone import now
 
 from apps.accounts.visibility import VisibleManager
-from apps.notifications.events import When
+from apps.notifications._events import When
 from apps.schedules.cron import Delay
 
 

@@ -17,7 +17,7 @@ from apps.audit.origin import acting
 from apps.experiments import _fault_services
 from apps.experiments.models import Experiment
 from apps.monitors.models import Incident
-from apps.notifications.events import About, Event, When
+from apps.notifications._events import About, Event, When
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
 from apps.runs.approvals import ApprovalNeeded

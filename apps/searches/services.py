@@ -12,7 +12,7 @@ from apps.audit.origin import acting
 from apps.experiments import _fault_services, outgoing
 from apps.experiments.models import Experiment
 from apps.experiments.services import free_name, save_experiment
-from apps.notifications.events import About, Event
+from apps.notifications._events import About, Event
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
 from apps.rights import By

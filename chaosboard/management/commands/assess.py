@@ -12,7 +12,7 @@ from typing import Any
 from django.core.management.base import CommandParser
 from django.db import DatabaseError
 
-from apps import links
+from apps import _links
 from apps.assessments import course, services
 from apps.assessments.models import Assessment
 from apps.live import presence
@@ -72,7 +72,7 @@ def _assess(arguments: Namespace) -> int:
         assess_progress.print_plan(services.plan_of(assessment))
     if assessment.state == State.ASKED and assessment.approval:
         raise Refused(str(ApprovalNeeded(assessment.approval)), "Then add --resume to follow it.")
-    print(f"Assessment {assessment.pk}: {links.absolute(assessment.get_absolute_url())}", flush=True)
+    print(f"Assessment {assessment.pk}: {_links.absolute(assessment.get_absolute_url())}", flush=True)
     if assessment.active and not _has_worker():
         print(f"warning: {NO_WORKER}", file=sys.stderr)
     _follow_to_end(assessment, by, wait)
