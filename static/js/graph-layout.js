@@ -3,6 +3,7 @@ import { Graph, graphlib, layout } from '../vendor/dagre/dagre.esm.js'
 
 const MARGIN = 8 // pixels around each group of connected boxes
 const STUB = 14 // pixels that an arrow runs straight before and after a rank
+const MAX_ALIGNED = 3 // arrows into one box
 const GAP = { box: 28, arrow: 28, tightestRank: 56, rank: 76, widestRank: 130 }
 
 /**
@@ -54,11 +55,12 @@ function rank({ boxes, arrows }, rankdir, ranksep) {
     const lanes = graph.edge(arrow.from, arrow.to).points.slice(1, -1)
     const bends = lanes.flatMap((point, i) => (i % 2 ? [moved(point, -reach), moved(point, reach)] : [moved(point, 0)]))
     arrow.points = [moved(from, from[side] / 2), moved(from, reach), ...bends, moved(to, -reach), moved(to, -to[side] / 2)]
-    Object.assign(arrow, { axis, middle: bends[0] })
+    Object.assign(arrow, { axis, forward, middle: bends[0] })
     // dagre's own size leaves out the lanes beside the outermost boxes
     extent.width = Math.max(extent.width, ...bends.map(({ x }) => x + 2 * MARGIN))
     extent.height = Math.max(extent.height, ...bends.map(({ y }) => y + 2 * MARGIN))
   }
+  alignWithTargets(boxes, arrows, axis === 'x' ? 'y' : 'x')
   const points = arrows.flatMap((arrow) => arrow.points)
   for (const [across, length] of [['x', 'width'], ['y', 'height']]) {
     const overhang = Math.max(0, ...points.map((point) => 2 * MARGIN - point[across]))
@@ -66,4 +68,16 @@ function rank({ boxes, arrows }, rankdir, ranksep) {
     extent[length] += overhang
   }
   return extent
+}
+
+/** Moves the `middle` of each arrow in front of the box that it points to, if all have room there. */
+function alignWithTargets(boxes, arrows, across) {
+  const into = (box) => arrows.filter(({ to }) => to === box.id)
+  if (arrows.some(({ forward }) => forward < 0) || boxes.some((box) => into(box).length > MAX_ALIGNED)) return
+  for (const box of boxes) {
+    into(box).sort((a, b) => a.points.at(-4)[across] - b.points.at(-4)[across]).forEach((arrow, i, { length }) => {
+      arrow.middle = arrow.points.at(-3)
+      arrow.middle[across] = box[across] + (i - (length - 1) / 2) * GAP.arrow
+    })
+  }
 }
