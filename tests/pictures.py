@@ -53,6 +53,9 @@ def _take(board: Board, page: Page) -> None:
     page.wait_for_timeout(4000)  # the charts show a while of the fault
     page.screenshot(path=IMAGES / "run.png")
     board.command.wait_for("Demo finished", 600)  # until then, a banner may show an active fault
+    page.goto(board.url)
+    expect(page.locator("#changes")).to_contain_text("Worse")
+    page.screenshot(path=IMAGES / "overview.png", full_page=True)
     page.goto(f"{board.url}/runs/{run['id']}/report/")
     expect(page.locator("#player")).to_be_visible()
     page.screenshot(path=IMAGES / "report.png")
