@@ -234,7 +234,8 @@ def extend(assessment: Assessment) -> None:
     if (action := course.next_action(plan, tries)).kind == course.DONE:
         why = action.text or "Its remaining steps would leave the application broken again. Fix that first."
         raise Refused(f"Can't continue assessment {assessment.pk}.", why)
-    assessment.options |= {"quick": False} if assessment.options.get("quick") else {"only": []}
+    only = assessment.options["only"] if assessment.options.get("quick") else []
+    assessment.options |= {"quick": False, "only": only}
     assessment.plan, assessment.steps = plan.to_dict(), len(plan.steps)
     assessment.state, assessment.verdict, assessment.approved_until = State.STOPPED, "", None
     _summarize(assessment, plan, tries)

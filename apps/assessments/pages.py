@@ -65,9 +65,12 @@ def context(assessment: Assessment) -> dict[str, object]:
     report, waits = services.report_of(assessment), assessment.state == Assessment.State.WAITING
     plan, every = services.plan_of(assessment), cards(assessment)
     fixed, remaining = fixed_since(every), _page.remaining_steps(assessment)
+    ahead = tuple(remaining or _page.open_steps(assessment))
     return {
         **progress(assessment),
-        **pages_plan.context(replace(plan, steps=tuple(remaining or _page.open_steps(assessment)))),
+        **pages_plan.context(replace(plan, steps=ahead)),
+        "span": _page.span(assessment, ahead),
+        "is_selection": bool(remaining) and not plan.time_limit,
         "remaining": len(remaining),
         "summary": _wording.summary(report),
         "fixed": len(fixed),

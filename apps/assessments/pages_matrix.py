@@ -69,7 +69,7 @@ def _tile(journey: str, cell: Cell | None, report: Report, fixed: Mapping[str, R
     titles = ", ".join(finding.title for finding in closed)
     if closed and closed == defects:
         later = fixed[closed[0].key]
-        again = later and later.cell(journey, cell.service, cell.dependency)
+        again = later.cell(journey, cell.service, cell.dependency) if later else None
         is_measured = later and again and again.impact in IMPACTS and not _wording.defects_of(again, later)
         tile = _tile(journey, again, later, {}) if later and is_measured else Tile(journey, *label)
         return tile._replace(fixed=titles)

@@ -83,7 +83,7 @@ class HistoryDetail(HistorySummary):
 class ConsistencyCheck(Schema):
     run: int = Field(alias="run.pk")
     service: str = Field(alias="run.target.name")
-    workload: str
+    workload: str = Field(description="empty where only journeys checked their effects")
     verdict: str = Field(description="about the data alone; empty while the run is active")
     headline: str
     created_at: datetime = Field(alias="run.created_at")

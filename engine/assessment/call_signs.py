@@ -9,6 +9,7 @@ from engine.judge.call_result import CallsOfJourney
 
 NO_TIMEOUT = 30.0  # seconds that a call must have waited
 AGREEING = 0.1  # share by which the figures of two runs may differ
+WHOLE = 0.1  # share by which counted calls may miss a whole number, since passes overlap the period's ends
 FIRST_CALL = 1.0  # seconds of a fault before the first call meets it, beyond the time between two passes
 
 
@@ -85,6 +86,10 @@ def calls_of(seen: Observation, journey: Seen) -> CallsOfJourney | None:
     if not seen.calls or seen.chain(journey) is None or paths.in_background(seen.plan, seen.step.service):
         return None
     return next((own for own in seen.calls.journeys if own.journey == journey.name), None)
+
+
+def rounded(calls: float | None) -> float | None:
+    return float(round(calls)) if calls and abs(calls - round(calls)) <= WHOLE * calls else calls
 
 
 def spread(figures: Iterable[float | None]) -> list[float]:

@@ -15,7 +15,7 @@ from engine.judge.journey_result import DUPLICATED, FAILED, LOST, SLOWER, UNAFFE
 
 IMPACTS = (UNTESTED, UNAFFECTED, SLOWER, FAILED)  # the worst last
 QUEUED = 0.5  # seconds more for the median pass, from which on it queues behind other journeys
-WHOLE = 0.1  # share by which counted calls may miss a whole number, since passes overlap the period's ends
+WHOLE = call_signs.WHOLE
 
 
 def cells(plan: Plan, every: Sequence[Observation]) -> Iterator[Cell]:
@@ -206,7 +206,7 @@ def _calls(own: list[tuple[Observation, Seen]]) -> tuple[float | None, float | N
     # Fewer calls than usual during a hang mean that passes queued before they could call.
     hung = [found for _, found in counted if (found.calls or 0.0) >= (found.usual or 0.0)]
     most = max(quick or hung[:1], key=lambda found: found.calls or 0.0, default=None)
-    return (_whole(most.calls), _whole(most.usual)) if most else (None, None)
+    return (call_signs.rounded(most.calls), call_signs.rounded(most.usual)) if most else (None, None)
 
 
 def _range_of_calls(trials: list[_Trial], shown: float | None) -> list[float]:
@@ -214,10 +214,6 @@ def _range_of_calls(trials: list[_Trial], shown: float | None) -> list[float]:
     counts = [(t.observation.again, _calls([(t.observation, t.journey)])[0]) for t in trials]
     steps = {step for step, count in counts if count == shown}
     return call_signs.spread(count for step, count in counts if step in steps)
-
-
-def _whole(calls: float | None) -> float | None:
-    return float(round(calls)) if calls and abs(calls - round(calls)) <= WHOLE * calls else calls
 
 
 def _with_waits(cell: Cell, hangs: list[Checked]) -> Cell:

@@ -4,18 +4,19 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from django.core.paginator import Paginator
-from django.db.models import QuerySet, Value
+from django.db.models import Q, QuerySet, Value
 from django.http import QueryDict
 
 from apps import paging
 from apps.histories.models import History
-from apps.runs.models import Run
+from apps.runs.models import LISTED, Run
 from engine.inspection import catalogue
 from engine.json_object import Json
 from engine.text import capitalize, count
 from engine.verdict import Verdict
 
 SEARCHED = ("target__name", "version__experiment__name", "requested_by")
+HAS_EFFECTS = Q(involved__icontains='"effects": ["')  # SQLite has no lookup for a key inside a JSON array
 WORST_FIRST = (Verdict.VIOLATED, Verdict.UNKNOWN, Verdict.HELD)
 
 
@@ -29,23 +30,37 @@ class Check(NamedTuple):
 
     @property
     def title(self) -> str:
-        return catalogue.title("workloads", self.workload)
+        return catalogue.title("workloads", self.workload) if self.workload else "Data saved by journeys"
 
 
 def runs() -> QuerySet[Run]:
-    rows: QuerySet[Run] = Run.objects.filter(version__document__has_key="workload", archived=False)
+    """Those with a workload, or with journeys that check their data. Of an assessment's many runs, only failed ones."""
+    of_journeys = (LISTED | Q(verdict=Verdict.VIOLATED)) & HAS_EFFECTS
+    rows: QuerySet[Run] = Run.objects.filter(
+        Q(version__document__has_key="workload") | of_journeys, archived=False
+    )
     return rows.select_related("target", "version__experiment").defer("result", "target_document")
 
 
 def of_runs(rows: Iterable[Run]) -> list[Check]:
-    """Reads only the checks of each result. They are about the run's own service, so they name no other team's."""
+    """Reads only parts of each result. Only the journeys among them can name another team's service."""
     by_key = {run.pk: run for run in rows}
-    results = Run.objects.filter(pk__in=by_key).values_list("pk", "result__checks", "result__operations")
-    return [_check(by_key[pk], checks or [], operations) for pk, checks, operations in results]
+    results = Run.objects.filter(pk__in=by_key).values_list(
+        "pk", "result__checks", "result__operations", "result__journeys"
+    )
+    return [
+        _check(by_key[pk], [*(checks or ()), *_effects(by_key[pk], journeys)], operations)
+        for pk, checks, operations, journeys in results
+    ]
+
+
+def _effects(run: Run, journeys: list[Json] | None) -> list[Json]:
+    shown = run.veil.result({"journeys": journeys})["journeys"] if journeys else ()
+    return [effect for journey in shown for effect in journey.get("effects", ())]
 
 
 def _check(run: Run, stored: list[Json], operations: Json | None) -> Check:
-    workload = next(iter(run.version.document["workload"]))
+    workload = next(iter(run.version.document.get("workload") or ()), "")
     if not run.done:
         return Check(run, workload, "", "")
     if not stored:

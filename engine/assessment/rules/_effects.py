@@ -97,9 +97,10 @@ def _by_chance(observation: Observation, wrong: Wrong, kind: str, history: Histo
 
 def found(service: str, sentence: str, wrong: list[Wrong]) -> Found:
     worst = wrong[0]
+    in_run = max((worst.effect.get(mark.kind) or 0 for mark in worst.marks), default=0)
     return Found(
         service,
-        sentence,
+        f"{sentence} ({in_run:,} in the whole run)" if in_run > worst.number else sentence,
         list({each.journey.name: each.journey for each in wrong}.values()),
         share=worst.number / worst.total,
         chart=kinds.MARKS,

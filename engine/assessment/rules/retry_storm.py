@@ -1,7 +1,7 @@
 from typing import NamedTuple
 
 from engine.assessment import kinds, paths
-from engine.assessment.call_signs import calls_of, polling, spread
+from engine.assessment.call_signs import calls_of, polling, rounded, spread
 from engine.assessment.observations import Observation, Seen, latest_of
 from engine.assessment.plan_parts import DOWN
 from engine.assessment.questions import RETRY_AFTER, Trait
@@ -110,12 +110,12 @@ def _is_hasty(observation: Observation, calls: CallsUnderFault, storms: list[_St
 
 
 def _count(observation: Observation, storm: _Storm, history: History) -> str:
-    """`16`, or `10.4 to 16` where the runs of this question disagree."""
+    """`16`, or `10 to 16` where the runs of this question disagree."""
     repeats = (other for other in history if other.again == observation.again)
     counts = [
         each.calls for other in repeats for each in _storms(other) if each.journey.name == storm.journey.name
     ]
-    return " to ".join(f"{count:,g}" for count in spread(counts) or [storm.calls])
+    return " to ".join(f"{count:,g}" for count in spread(map(rounded, counts)) or [rounded(storm.calls)])
 
 
 def _uncounted(observation: Observation, history: History) -> NotMeasured | None:

@@ -203,6 +203,7 @@ def test_the_matrix_follows_a_verified_fix(admin_client, finding) -> None:
     assert cell() == ("Hard dependency", "bad", "")
     check = perform(services.run_again(finding, "bob"))
     assert cell() == ("Unaffected", "ok", "Hard dependency")
+    assert "were not selected" in text(admin_client, finding.assessment.get_absolute_url())
     assert "1 of 1 fixed since" in text(admin_client, finding.assessment.get_absolute_url())
     assert "Continue with" not in text(admin_client, check.get_absolute_url())
 

@@ -7,6 +7,7 @@ from apps.accounts import teams
 from apps.accounts.models import Team
 from apps.accounts.roles import Role
 from apps.histories.models import History
+from apps.runs.involved import of_services
 from apps.runs.models import Run
 from apps.targets.models import Target
 from tests.apps.assessments.conftest import client_of
@@ -37,6 +38,18 @@ def test_a_run_has_the_verdict_on_its_data_and_a_link_to_it(admin_client) -> Non
     assert [(row["service"], row["verdict"]) for row in listed] == [
         ("aborted", "unknown"), ("slow", "held"), ("cache", "violated"),
     ]  # fmt: skip
+
+
+def test_a_failed_run_of_an_assessment_is_listed_with_what_its_journeys_found(admin_client) -> None:
+    experiment, twice = factories.experiment(), LOST | {"headline": "27 of 114 orders were charged twice"}
+    for verdict, names in (("violated", ["charged"]), ("held", ["charged"]), ("violated", [])):
+        involved = [service | {"effects": names} for service in of_services(["orders"])]
+        run = factories.run(
+            experiment, state="done", trigger="assessment 1", verdict=verdict, involved=involved
+        )
+        Run.objects.filter(pk=run.pk).update(result={"journeys": [{"effects": [KEPT, twice]}]})
+    (row,) = admin_client.get("/consistency/").context["rows"]
+    assert (row.verdict, row.headline) == ("violated", twice["headline"])
 
 
 def test_runs_and_uploads_share_their_pages_in_a_constant_number_of_queries(admin_client) -> None:

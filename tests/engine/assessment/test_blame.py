@@ -214,7 +214,7 @@ def test_the_matrix_counts_effects_also_after_a_repeat_without_losses(key, colum
 def test_runs_that_disagree_give_a_range():
     key = "api -> recommendations#errors"
     found = report(PLAN, [run(key, STORM), run(key, replace(STORM, calls=10.4), number="2")])
-    assert found.findings[0].text.startswith("api made 10.4 to 16 calls")
+    assert found.findings[0].text.startswith("api made 10 to 16 calls")
     assert formats.figures(found.cell("browse", "api", "recommendations")) == ["10 to 16 calls"]
 
 
