@@ -16,7 +16,10 @@ USUAL: dict[Finding, Remedy] = {  # where the kind of service has no advice of i
 def remedy(result: Result, kind: str, finding: Finding) -> Remedy:
     facts, versions = kinds.of(kind), " ".join(result.versions.target.values() if result.versions else ())
     special = [remedies for word, remedies in facts.advice_with.items() if word in versions]
-    return next(remedies[finding] for remedies in (*special, facts.advice, USUAL) if finding in remedies)
+    usual = dict(USUAL)
+    if facts.failover.setting:
+        usual["slow-failover"] = Remedy(f"Lower {facts.failover.setting}.")
+    return next(remedies[finding] for remedies in (*special, facts.advice, usual) if finding in remedies)
 
 
 def as_fix(remedy: Remedy) -> str:

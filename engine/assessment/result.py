@@ -69,7 +69,7 @@ class Finding(JsonObject):
     general_fix: Annotated[str, "with a `library`: the fix that does not name it"] = ""
     experiment: Annotated[str, "the id of the experiment whose run found it; empty for an assessment"] = ""
     label: Annotated[str, "its title, if no rule has its kind"] = ""
-    limit: Annotated[str, "without a `step`: the missed limit, which a later run must meet"] = ""
+    limit: Annotated[str, "of a run: the missed limit, which a later run must meet"] = ""
     fault_kinds: Annotated[tuple[str, ...], "without a `step`: the faults that showed it, such as kill"] = ()
 
     @classmethod

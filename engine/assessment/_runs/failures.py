@@ -38,13 +38,13 @@ SLOW = "Slow requests", 25
 BY_RANK = {  # the title and the harm of a missed limit
     "one leader": ("Split brain", 80),
     "effects": ("Wrong data", 80),
-    "not recovered": ("No recovery", 65),
-    "nodes recovered": ("Node stays down", 45),
+    "not recovered": ("Failed recovery", 65),
+    "nodes recovered": ("Failed restart", 45),
     "crashes": ("Crash", 60),
     "new leader": ("Late failover", 40),
     **dict.fromkeys(("users p99", "p99 during faults", "p99"), SLOW),
 }
-BY_IMPACT = {"down": ("Outage", 45), "errors": ("Failed requests", 35), "slower": SLOW}
+BY_IMPACT = {"down": ("Recovery too slow", 45), "errors": ("Failed requests", 35), "slower": SLOW}
 OTHER = "Missed limit", 20
 LOOK_CLOSER = "Find the cause in the run's errors and logs, or accept the finding."
 STILL_THERE = "The run still shows this finding."

@@ -11,7 +11,7 @@ from engine.assessment.plan_scope import RECOVERY_TIMEOUT
 from engine.assessment.result import Finding
 from engine.verdict import Verdict
 
-SIDE_EFFECTS = (kinds.RETRY_STORM, kinds.WRONG_ANSWER)  # they don't explain an outage
+SIDE_EFFECTS = (kinds.RETRY_STORM, kinds.WRONG_ANSWER)
 
 
 def findings_of(record: RunRecord) -> list[Finding]:
@@ -22,17 +22,19 @@ def findings_of(record: RunRecord) -> list[Finding]:
     if record.result.verdict is Verdict.UNKNOWN:
         return []
     certain, likely = reading.read(record.observations)
-    has_failed = bool(failures.missed_by_service(record.result))
-    shown = [*certain, *likely] if has_failed else [each for each in certain if not each.is_risk]
-    found = [_evidence.explained(f, record.observations) for f in shown if not _is_premature(f, record)]
-    if has_failed:
-        has_cause = any(
-            rules.named(each.kind).category != rules.DATA and each.kind not in SIDE_EFFECTS for each in found
-        )
-        if (data := failures.of_data(record)) and all(each.key != data.key for each in found):
-            found.append(data)
-        if not has_cause and (limit := failures.of_limit(record, found)):
-            found.append(limit)
+    certain = [each for each in certain if not _is_premature(each, record)]
+    limit = failures.of_limit(record, certain)
+    shown = [*certain, *likely] if failures.missed_by_service(record.result) else certain
+    found = [
+        _evidence.explained(each, record.observations)
+        for each in shown
+        if limit or not each.is_risk  # else the limits allow the risk
+    ]
+    found = [replace(each, limit=limit.limit) if limit and each.is_risk else each for each in found]
+    if limit and not any(map(_explains_outage, found)):
+        found.append(limit)
+    if (data := failures.of_data(record)) and all(each.key != data.key for each in found):
+        found.append(data)
     found.sort(key=lambda each: (each.is_risk, -each.harm))
     return [replace(each, experiment=record.experiment_id) for each in found]
 
@@ -42,6 +44,8 @@ def why_not_cleared(record: RunRecord, finding: Finding) -> str:
     is_repeat = finding.experiment == record.experiment_id
     if not finding.step:
         return failures.why_not_gone(record, finding) if is_repeat else "The run is of another experiment."
+    if finding.is_risk and is_repeat:  # it was a finding only because of the missed limit
+        return failures.why_not_gone(record, replace(finding, kind=kinds.MISSED_LIMIT))
     checks = _checking.check_all(record.observations)
     if any(sign.finding.key == finding.key for checked in checks for sign in checked.signs):
         return failures.STILL_THERE
@@ -55,6 +59,10 @@ def why_not_cleared(record: RunRecord, finding: Finding) -> str:
         if any(each.closes(replace(finding, step=each.step)) for each in cleared):
             return ""
         if is_repeat and failures.no_longer_waits(observation, finding):  # as when no calls can be seen
+            return ""
+    if is_repeat and record.result.verdict is Verdict.HELD and finding.journey and not finding.effect:
+        seen = [(checked.observation, each) for checked in checks for each in checked.observation.journeys]
+        if any(each.name == finding.journey and not fault.is_lasting(each) for fault, each in seen):
             return ""
     return "The run did not measure what this finding is about."
 
@@ -70,6 +78,10 @@ def not_measured(record: RunRecord) -> list[rules.NotMeasured]:
     if not checks and len(record.experiment.faults) > 1:
         gaps.append(rules.NotMeasured("Cause: the run had several faults", "Run one fault at a time."))
     return list(dict.fromkeys(gaps))
+
+
+def _explains_outage(finding: Finding) -> bool:
+    return rules.named(finding.kind).category != rules.DATA and finding.kind not in SIDE_EFFECTS
 
 
 def _is_premature(finding: Finding, record: RunRecord) -> bool:

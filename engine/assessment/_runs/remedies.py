@@ -156,13 +156,17 @@ def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
         yield Advice(f"Add a second node to {service} that can take over.")
     elif _failed_over(result):
         words, setting = remedy(result, kind, "slow-failover")
-        yield Advice(f"Speed up the failover of {service}. {words}", setting)
+        yield Advice(f"{words} Requests failed during the failover of {service}.", setting)
     elif result.leadership:
-        yield Advice(
-            f"Set up automatic failover for {service}, or answer without it. No other node took over."
-        )
+        yield _no_takeover(kind)
     else:
         yield Advice(f"Let the callers of {service} retry on another node.")
+
+
+def _no_takeover(kind: str) -> Advice:
+    """A failover may be set up, and only take longer than the fault lasted."""
+    setting = kinds.of(kind).failover.setting or "the failover timeout"
+    return Advice(f"Lower {setting}, or set up automatic failover. No other node took over in time.")
 
 
 def _recovery(result: Result, kind: str, *, single: bool, alone: bool) -> Iterator[Advice]:
@@ -186,8 +190,10 @@ def _recovery(result: Result, kind: str, *, single: bool, alone: bool) -> Iterat
     elif "recovers" in violated and replaced:
         words, setting = remedy(result, kind, "slow-failover")
         yield Advice(f"{words} {slow}.", setting)
+    elif "recovers" in violated and result.leadership and not alone:
+        yield _no_takeover(kind)
     elif "recovers" in violated:
-        yield Advice(f"Set up automatic failover, or restart sooner. {slow}, and no other node took over.")
+        yield Advice(f"Let another node take over, or restart sooner. {slow}.")
     elif NEW_LEADER in violated and not alone:
         words, setting = remedy(result, kind, "slow-failover")
         yield Advice(f"{words} No new leader took over in time.", setting)

@@ -79,7 +79,7 @@ def test_each_form_of_a_report_begins_with_the_same_figures_and_cause(admin_clie
         assert part(page, 'id="next-step"', "section").startswith(
             "Why it failed Recovery took 6.00 s (limit 5 s). "
             "Cause n1 killed → shop → nginx → users got errors First error: status 502 (GET /) "
-            "Finding High Outage in orders "
+            "Finding High Recovery too slow in orders "
         )
         assert page.index('id="details"') < page.index("2.00 s later than planned")
         assert "mail – No outagefailed checks outside the fault" in words(page)
