@@ -1,7 +1,7 @@
 """The list of findings, and the page of one."""
 
 from django.contrib import messages
-from django.db.models import Count, Exists, OuterRef, Q
+from django.db.models import Count, Exists, OuterRef
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.utils.http import url_has_allowed_host_and_scheme
@@ -32,7 +32,7 @@ def findings(request: HttpRequest) -> HttpResponse:
         rows = rows.filter(assignee=request.user)
     if "service" in asked:
         service = get_object_or_404(Target, pk=number(asked["service"]))
-        rows = rows.filter(Q(target=service) | Q(service=service) | Q(dependency=service))
+        rows = rows.filter(_findings.involving(service))
         if "related" not in asked:
             related = rows.filter(state=state).exclude(_findings.owned_by(service)).count()
             rows = rows.filter(_findings.owned_by(service))

@@ -2,12 +2,20 @@
 
 from apps.assessments._findings.assigning import assign, readers
 from apps.assessments._findings.comparison import before_and_after
-from apps.assessments._findings.of_runs import catch_up, involved_in, store
+from apps.assessments._findings.of_runs import catch_up, store
 from apps.assessments._findings.scoring import corrected
-from apps.assessments._findings.summary import Standing, events, open_defects, owned_by, standings, tests_of
+from apps.assessments._findings.summary import (
+    Standing,
+    events,
+    involving,
+    open_defects,
+    owned_by,
+    standings,
+    tests_of,
+)
 from apps.assessments._findings.verifying import Verification, experiment_of, verification, verify
 
 __all__ = [
     "Standing", "Verification", "assign", "before_and_after", "catch_up", "corrected", "events", "experiment_of",
-    "involved_in", "open_defects", "owned_by", "readers", "standings", "store", "tests_of", "verification", "verify",
+    "involving", "open_defects", "owned_by", "readers", "standings", "store", "tests_of", "verification", "verify",
 ]  # fmt: skip

@@ -3,6 +3,7 @@
 from dataclasses import replace
 from typing import Any
 
+from django.db.models import Q
 from django.db.models.functions import Coalesce
 from django.utils import timezone
 
@@ -21,7 +22,9 @@ def corrected(trials: Trials) -> Trials:
         return trials
     with everything():  # a score is the same for each reader
         stored = Finding.objects.filter(is_withdrawn=False).annotate(noticed=Coalesce("affected", "target"))
-        rows = list(stored.values_list(*COLUMNS, named=True))
+        runs = {trial.run for own in trials.values() for trial in own}
+        relevant = Q(service__in=trials) | Q(noticed__in=trials) | Q(run__in=runs) | Q(sources__run__in=runs)
+        rows = list(stored.filter(relevant).values_list(*COLUMNS, named=True))
     unclosed = [row for row in rows if row.state != Finding.State.CLOSED]
     fixed = _runs(rows) - _runs(unclosed)
     found = {

@@ -34,6 +34,10 @@ def owned_by(service: Target) -> Q:
     return Q(service=service) | Q(service=None, target=service)
 
 
+def involving(service: Target) -> Q:
+    return Q(target=service) | Q(service=service) | Q(dependency=service) | Q(affected=service)
+
+
 def events(start: datetime, end: datetime) -> QuerySet[FindingEvent]:
     """When defects were new, fixed or back again, the newest first."""
     rows: QuerySet[FindingEvent] = FindingEvent.objects.filter(

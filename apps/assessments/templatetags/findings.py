@@ -5,7 +5,7 @@ from typing import Any
 from django import template
 
 from apps.accounts.visibility import everything
-from apps.assessments import _findings, _sources, findings, queries
+from apps.assessments import _findings, findings, queries
 from apps.assessments.models import Finding
 from apps.assessments.templatetags.assessments import MAX_LISTED
 from apps.runs.models import Run
@@ -20,22 +20,24 @@ def stored_finding(run: Run, finding: result.Finding) -> Finding | None:
     """What became of a finding of this run, also after later runs or a new name of its service."""
     if run.is_public:
         return None
-    involved = _findings.involved_in(run)
+    then = findings.by_key(run.involved or ()) or {run.target_id: run.target_document.get("name", "")}
     if run.assessment_id:
         rows = list(Finding.objects.filter(target__assessments=run.assessment_id))
     else:
-        rows = list(
-            _sources.in_reach(run.target, involved).filter(sources__experiment__versions=run.version_id)
-        )
+        rows = list(Finding.objects.filter(sources__experiment__versions=run.version_id))
     with everything():
-        keys = [findings.as_named(row, findings.by_key(involved)).key for row in rows]
+        keys = [findings.as_named(row, then).key for row in rows]
     return next((row for row, key in zip(rows, keys, strict=True) if run.veil.text(key) == finding.key), None)
 
 
 @register.simple_tag
 def findings_of_service(target: Target) -> dict[str, Any]:
     """The open ones that it must fix, and those of other services that involve it."""
-    rows = list(queries.open_findings(target).annotate(is_own=_findings.owned_by(target)))
+    rows = list(
+        queries.open_findings()
+        .filter(_findings.involving(target))
+        .annotate(is_own=_findings.owned_by(target))
+    )
     own, others = [row for row in rows if row.is_own], [row for row in rows if not row.is_own]
     return {"own": own[:MAX_LISTED], "total": len(own), "others": others[:MAX_LISTED]}
 
