@@ -61,6 +61,7 @@ class Snapshot(models.Model):
     target = models.OneToOneField("targets.Target", models.CASCADE, primary_key=True, related_name="+")
     at = models.DateTimeField()
     score = models.PositiveSmallIntegerField(null=True)
+    earlier_scores = models.JSONField(null=True)
     tested_at = models.DateTimeField(null=True)
     checks = models.JSONField(help_text="good and bad ones, by the days of each period")
 

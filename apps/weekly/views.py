@@ -5,6 +5,7 @@ from django.shortcuts import redirect, render
 from django.utils import timezone
 from django.views.decorators.http import require_GET, require_http_methods
 
+from apps.dashboard._overview import sharing
 from apps.weekly import services
 from apps.weekly.models import Subscription
 
@@ -24,7 +25,8 @@ class SubscriptionForm(forms.ModelForm):
 def _subscription(request: HttpRequest) -> Subscription:
     """The user's subscription, perhaps not saved yet."""
     subscription = Subscription.objects.filter(user=request.user).first()
-    return subscription or Subscription(user=request.user, address=request.user.email)
+    zone = str(sharing.time_zone(request.GET.get("zone", "")))
+    return subscription or Subscription(user=request.user, address=request.user.email, timezone=zone)
 
 
 @require_http_methods(["GET", "POST"])

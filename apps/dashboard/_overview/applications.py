@@ -2,8 +2,9 @@
 
 import math
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import datetime
+from functools import cached_property
 from typing import NamedTuple
 
 from django.db.models import prefetch_related_objects
@@ -11,11 +12,9 @@ from django.urls import reverse
 
 from apps.accounts.visibility import once
 from apps.dashboard._overview import health
-from apps.dashboard._overview.snapshots import Standing
+from apps.dashboard._overview.snapshots import Snapshots, Standing
 from apps.dashboard.attention import failing_under_test
 from apps.monitors.uptime import bars_in_words
-from apps.reports import resilience, trials
-from apps.runs.models import Outcome
 from apps.targets._applications import ServiceMap
 from apps.targets.dependencies import needed_by
 from apps.targets.models import Target
@@ -23,7 +22,6 @@ from engine.text import count, join
 
 MAX_NOTABLE = 8  # services of one application that get a row
 MAX_NAMED = 5  # services in the line below these
-MAX_POINTS = 10  # of a sparkline
 
 
 @dataclass(frozen=True)
@@ -56,11 +54,11 @@ class ApplicationRow(ServiceRow):
     scores: list[int]
     services: list[ServiceRow]
 
-    @property
+    @cached_property
     def notable(self) -> list[ServiceRow]:
         """The services that explain the application's row."""
         weakest = next((s for s in self.services if s.score is not None and s.score == self.score), None)
-        rows = [s for s in self.services if s.status or s.defects or s is weakest]
+        rows = [s for s in self.services if s.status or s.defects or (s is weakest and s.id != self.id)]
         return rows[:MAX_NOTABLE] if len(self.services) > 1 else []
 
     @property
@@ -115,7 +113,9 @@ class Table:
         total = self.standings[service.pk].score
         return math.inf if total is None else total
 
-    def rows(self, applications: Sequence[Application], now: datetime) -> list[ApplicationRow]:
+    def rows(
+        self, applications: Sequence[Application], snapshots: Snapshots, now: datetime
+    ) -> list[ApplicationRow]:
         services = {service.pk: service for one in applications for service in one.services}
         prefetch_related_objects(list(services.values()), "nodes")
         strips, under_test = health.strips(services, now), once(failing_under_test, failing_under_test)
@@ -125,7 +125,7 @@ class Table:
             for key, service in services.items()
         }
         weakest = [min(one.services, key=self._score) for one in applications]
-        earlier = _earlier_scores(weakest)
+        earlier = snapshots.earlier_scores(weakest)
         rows = []
         for (entry, members), service in zip(applications, weakest, strict=True):
             ordered = sorted(members, key=lambda s: (not own[s.pk].is_down, self._rank([s]), s.name))
@@ -135,9 +135,11 @@ class Table:
         return rows
 
     def _row(self, service: Target, strip: list[str], status: tuple[str, bool]) -> ServiceRow:
-        key, standing = service.pk, self.standings[service.pk]
-        results = self.defects[key], standing.tested_at, standing.score
-        return ServiceRow(key, service.name, service.kind, *status, strip, *results)
+        key, (words, is_down) = service.pk, status
+        score, tested_at = self.standings[key]
+        return ServiceRow(
+            key, service.name, service.kind, words, is_down, strip, self.defects[key], tested_at, score
+        )
 
 
 def _status(service: Target, under_test: Collection[int], stale: Collection[int]) -> tuple[str, bool]:
@@ -167,25 +169,3 @@ def _summed(entry: ServiceRow, services: list[ServiceRow], scores: list[int]) ->
         scores=scores,
         services=services,
     )
-
-
-def _earlier_scores(services: Sequence[Target]) -> dict[int, list[int]]:
-    """Returns the score of each service after each of its recent runs but the last, the oldest first."""
-    rows = Target.objects.filter(pk__in=[service.pk for service in services]).order_by()
-    found = trials.trials_of(dict(rows.values_list("pk", trials.oldest())))
-    assessed = set(Outcome.objects.filter(target__in=rows).exclude(assessed="").values_list("run", flat=True))
-    earlier = {}
-    for service in services:
-        own = found.get(service.pk, [])
-        steps = sorted(trial.age for trial in own if trial.run in assessed)  # an assessment is one point
-        ages = sorted({*steps[:1], *(t.age for t in own if t.run not in assessed)})[1:MAX_POINTS]
-        then = (_as_of(own, age) for age in reversed(ages))
-        totals = (resilience.score(known, trials.area, trials.possible(service)).total for known in then)
-        earlier[service.pk] = [total for total in totals if total is not None]
-    return earlier
-
-
-def _as_of(newest_first: Sequence[resilience.Trial], age: float) -> list[resilience.Trial]:
-    """Returns the trials that counted so many days ago, with the age that they had then."""
-    latest = {(t.faults, t.data is None): t for t in reversed(newest_first) if t.age >= age}
-    return [replace(trial, age=trial.age - age) for trial in latest.values()]

@@ -131,6 +131,7 @@ class Overview:
             tested_services=self._tested,
             uptime=uptime,
             incidents=incidents,
+            open_incidents=len(self.incidents.rows) + self.incidents.more,
             **of_runs(self.start, self.end),
         )
 
@@ -178,7 +179,7 @@ class Overview:
 
     @cached_property
     def applications(self) -> Excerpt[ApplicationRow]:
-        rows = self._table.rows(self.listing.rows, timezone.now())
+        rows = self._table.rows(self.listing.rows, self._snapshots, timezone.now())
         return Excerpt(rows, self.listing.total - self.listing.page.end_index())
 
     @cached_property

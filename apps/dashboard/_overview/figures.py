@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from django.db.models import Count, Q
 
+from apps.assessments.models import Assessment
 from apps.dashboard.models import Period
 from apps.monitors.uptime import FAIR_DAY, GOOD_DAY
 from apps.runs.models import Figures
@@ -31,10 +32,12 @@ class KeyFigures:
     passed: int
     failed: int
     scheduled: int
+    assessments: int
     measured: int
     not_recovered: int
     uptime: float | None
     incidents: int
+    open_incidents: int
 
 
 class Tile(NamedTuple):
@@ -54,6 +57,7 @@ def of_runs(start: datetime, end: datetime) -> dict[str, Any]:
         measured=Count("availability", filter=CONCLUSIVE),
         not_recovered=Count("pk", filter=CONCLUSIVE & Q(broken=True, recover=None)),
     )
+    counts["assessments"] = Assessment.objects.filter(finished_at__range=(start, end)).count()
     before = _median_recovery(start - (end - start), start)
     return counts | {"recovery_time": _median_recovery(start, end), "recovery_time_before": before}
 
@@ -96,14 +100,17 @@ def _recovery(f: KeyFigures, period: Period) -> tuple[str, str, str]:
 
 
 def _runs(f: KeyFigures) -> tuple[str, str, str]:
-    if not f.runs:
-        return "No runs", "unknown", "assessments are not counted"
-    note = _listed(failed=f.failed, inconclusive=f.runs - f.passed - f.failed, scheduled=f.scheduled)
-    return f"{f.passed:,} of {f.runs:,}", "", note or "none was scheduled"
+    counts = _listed(failed=f.failed, inconclusive=f.runs - f.passed - f.failed, scheduled=f.scheduled)
+    left_out = f"{count(f.assessments, 'assessment')} not counted" if f.assessments else ""
+    note = " · ".join(filter(None, (counts, left_out))) or "in this period"
+    return (f"{f.passed:,} of {f.runs:,}", "", note) if f.runs else ("No runs", "unknown", note)
 
 
 def _uptime(f: KeyFigures) -> tuple[str, str, str]:
-    note = f"{count(f.incidents, 'incident')}, experiments excluded"
+    still_open = f" ({f.open_incidents:,} open)" if f.open_incidents else ""
+    note = f"{count(f.incidents, 'incident')}{still_open}, experiments excluded"
     if f.uptime is None:
         return "No data", "unknown", note
-    return share(f.uptime), "ok" if f.uptime >= GOOD_DAY else "warn" if f.uptime >= FAIR_DAY else "bad", note
+    if f.uptime >= GOOD_DAY:
+        return share(f.uptime), "" if f.open_incidents else "ok", note
+    return share(f.uptime), "warn" if f.uptime >= FAIR_DAY else "bad", note

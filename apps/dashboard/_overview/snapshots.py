@@ -3,7 +3,7 @@
 A service that had a run or a finding since its snapshot is scored again on reading. Small dashboards have no snapshots.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import NamedTuple
@@ -15,6 +15,7 @@ from django.utils import timezone
 from apps.accounts.visibility import everything
 from apps.assessments import _findings
 from apps.assessments.models import FindingEvent
+from apps.dashboard._overview.score_history import earlier_scores
 from apps.dashboard.models import Period, Snapshot
 from apps.monitors import _story
 from apps.runs.models import Run
@@ -22,6 +23,7 @@ from apps.targets.models import Target
 
 MAX_AGE = timedelta(minutes=15)  # a task takes them every 10 minutes
 USUAL_RUN = timedelta(days=1)  # the result of a longer run shows with the next snapshot
+BATCH = 100  # services whose runs are read at once
 
 
 class Standing(NamedTuple):
@@ -39,13 +41,16 @@ class Snapshots:
             with suppress(DatabaseError), everything():  # the page is only slower without them
                 take()
             self._at = _taken_at()
+        self._unchanged = services.keys() - _changed_since(self._at) if self._at else set()
+
+    def earlier_scores(self, services: Sequence[Target]) -> dict[int, list[int]]:
+        known = _stored_scores(self._unchanged & {service.pk for service in services})
+        others = [service for service in services if service.pk not in known]
+        return known | earlier_scores(others) if others else known
 
     def standings(self) -> dict[int, Standing]:
-        known = {}
-        if self._at:
-            unchanged = self._services.keys() - _changed_since(self._at)
-            rows = Snapshot.objects.values_list("pk", *Standing._fields)
-            known = {key: Standing(*values) for key, *values in rows if key in unchanged}
+        rows = Snapshot.objects.values_list("pk", *Standing._fields) if self._at else ()
+        known = {key: Standing(*values) for key, *values in rows if key in self._unchanged}
         others = [service for key, service in self._services.items() if key not in known]
         prefetch_related_objects(others, "nodes")  # once, for their scores and their health
         return known | _standings(others) if others else known
@@ -58,14 +63,30 @@ class Snapshots:
 
 
 def take() -> None:
-    now = timezone.now()
+    now, services, before = timezone.now(), Target.objects.in_bulk(), _taken_at()
+    standings = _standings(services.values())
+    scores = _stored_scores(services.keys() - _changed_since(before)) if before else {}
+    changed = [service for key, service in services.items() if key not in scores]
+    for i in range(0, len(changed), BATCH):
+        scores |= earlier_scores(changed[i : i + BATCH])
     checks = {str(period): _story.checks(now - timedelta(days=period), now) for period in Period}
     rows = [
-        Snapshot(key, now, *standing, {period: sums.get(key, (0, 0)) for period, sums in checks.items()})
-        for key, standing in _standings(Target.objects.all()).items()
+        Snapshot(
+            target_id=key,
+            at=now,
+            earlier_scores=scores[key],
+            checks={period: sums.get(key, (0, 0)) for period, sums in checks.items()},
+            **standing._asdict(),
+        )
+        for key, standing in standings.items()
     ]
-    columns = ["at", "score", "tested_at", "checks"]
+    columns = ["at", "score", "earlier_scores", "tested_at", "checks"]
     Snapshot.objects.bulk_create(rows, update_conflicts=True, unique_fields=["target"], update_fields=columns)
+
+
+def _stored_scores(keys: set[int]) -> dict[int, list[int]]:
+    rows = Snapshot.objects.filter(pk__in=keys, earlier_scores__isnull=False)
+    return dict(rows.values_list("pk", "earlier_scores"))
 
 
 def _taken_at() -> datetime | None:

@@ -84,6 +84,7 @@ def test_the_page_answers_the_three_questions(admin_client, shop):
     )
     assert "Fix first Critical No timeout from shop to cache shop.py:14 Set timeout" in page
     assert "shop 2 of 3 up" in page
+    assert "1 incident (1 open)" in page
     assert "Needs attention" not in page  # the banner has said it
 
 
@@ -252,7 +253,7 @@ def owner(shop):
 def test_snapshots_change_no_figure_and_follow_a_new_run(owner, shop, monkeypatch):
     def shown():
         answer = client_of(owner).get("/api/v1/overview").json()
-        return answer["figures"]["uptime"], answer["applications"][0]["score"]
+        return answer["figures"]["uptime"], answer["applications"][0]["scores"]
 
     def run(verdict):
         ended = {"state": "done", "verdict": verdict, "finished_at": timezone.now()}
@@ -261,12 +262,15 @@ def test_snapshots_change_no_figure_and_follow_a_new_run(owner, shop, monkeypatc
     for service in Target.objects.all():
         start = floor(timezone.now(), 3600)
         service.buckets.create(span=3600, start=start, up=9, down=50 if service.name == "vault" else 1)
-    run("held")
-    share, score = shown()
-    monkeypatch.setattr(Snapshot, "MIN_SERVICES", 1)
-    assert shown() == (share, score) == (0.9, Snapshot.objects.get(target=shop).score)
     run("violated")
-    assert shown()[1] < score
+    run("held")
+    share, (low, high) = shown()
+    monkeypatch.setattr(Snapshot, "MIN_SERVICES", 1)
+    assert shown() == (share, [low, high]) == (0.9, [low, Snapshot.objects.get(target=shop).score])
+    run("violated")
+    assert shown()[1] == [low, high, low]
+    tasks.snapshot()
+    assert Snapshot.objects.get(target=shop).earlier_scores == [low, high]
 
 
 def link_of(user):
