@@ -48,7 +48,7 @@ class Evidence:
 
     def __init__(self, obtained: Callable[[str], Iterable[str]]) -> None:
         self.services: Sequence[tuple[Target, EngineTarget]] = ()
-        self._loaded = self.services
+        self._loaded: object = self.services
         self._obtained = obtained
         self._nodes: dict[tuple[int, str], _Watched] = {}
         self._claims = Claims()

@@ -129,7 +129,9 @@ class Summary:
         run = self.incident.run_id
         if self.incident.hurt:
             return f"{f'Run {run}' if run else 'A run'} caused this."
-        return " ".join(filter(None, [run and f"It did not recover after run {run}.", self.exit, self.users]))
+        return " ".join(
+            filter(None, [f"It did not recover after run {run}." if run else "", self.exit, self.users])
+        )
 
 
 def summaries(incidents: Iterable[Incident]) -> list[Summary]:
