@@ -52,13 +52,14 @@ OPERATES = {  # changes that operators make
     "/experiments/700000/start/", "/runs/700000/abort/", "/runs/700000/note/", "/runs/700000/extend/", "/halt/", "/halt/resume/",
     "/faults/x/heal/", "/faults/x/acknowledge/", "/services/incidents/700000/answer/", "/runs/approvals/700000/",
     "/runs/approvals/700000/refuse/", "/experiments/700000/search/stop/", "/services/700000/assess/",
-    "/services/700000/assess/watch/",
+    "/services/700000/assess/watch/", "/assessments/700000/continue/",
     "/assessments/700000/stop/", "/assessments/700000/resume/", "/assessments/700000/restart/", "/findings/700000/again/",
     *(API + call for call in (
         "experiments/700000/start", "runs/700000/abort", "halt", "resume", "alerts", "hurt/x/heal", "hurt/x/acknowledge",
         "incidents/700000/acknowledge", "incidents/700000/note",
         "approvals/700000/approve", "approvals/700000/refuse", "services/700000/assess", "assessments/700000/stop",
         "assessments/700000/resume", "assessments/700000/restart", "findings/700000/again", "findings/700000/verify",
+        "assessments/700000/continue",
     )),
 }  # fmt: skip
 READS_BY_POST = {

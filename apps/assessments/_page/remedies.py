@@ -19,7 +19,8 @@ class Button(NamedTuple):
 
 
 def remedies(rows: Sequence[NotTested], entry: Target) -> list[tuple[Gaps, list[Button]]]:
-    keys = dict(Target.objects.filter(name__in={gap.service for gap in rows}).values_list("name", "pk"))
+    others = {gap.service for gap in rows if gap.action in TABS} - {entry.name}
+    keys = dict(Target.objects.filter(name__in=others).values_list("name", "pk")) | {entry.name: entry.pk}
     return [(group, list(_buttons(group, entry, keys))) for group in by_remedy(rows)]
 
 

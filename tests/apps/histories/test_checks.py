@@ -1,8 +1,5 @@
 """The consistency checks of runs, beside uploaded histories."""
 
-from django.db import connection
-from django.test.utils import CaptureQueriesContext
-
 from apps.accounts import teams
 from apps.accounts.models import Team
 from apps.accounts.roles import Role
@@ -52,18 +49,17 @@ def test_a_failed_run_of_an_assessment_is_listed_with_what_its_journeys_found(ad
     assert (row.verdict, row.headline) == ("violated", twice["headline"])
 
 
-def test_runs_and_uploads_share_their_pages_in_a_constant_number_of_queries(admin_client) -> None:
-    def queries() -> int:
-        with CaptureQueriesContext(connection) as captured:
-            admin_client.get("/consistency/")
-        return len(captured)
-
+def test_runs_and_uploads_share_their_pages_in_a_constant_number_of_queries(
+    admin_client, django_assert_max_num_queries
+) -> None:
     oldest, second = checked("cache", LOST), upload()
-    few = queries()
     for i in range(25):
         checked(f"cache {i}", LOST)
         upload()
-    assert queries() <= few
+    with django_assert_max_num_queries(
+        12
+    ):  # five are the list's, and those of the header are cached at times
+        assert len(admin_client.get("/consistency/").context["rows"]) == 50
     history, check = admin_client.get("/consistency/?page=2").context["rows"]
     assert (history, check.run) == (second, oldest)
 
