@@ -34,7 +34,7 @@ def of_schedule(about: About, trigger: str, team: int | None, others: set[Route]
         return set()
     applies = {When.ALWAYS: True, When.FAILURE: about.is_failure, When.CHANGE: bool(about.change)}
     routes = Route._base_manager.filter(
-        schedules=number,
+        schedules=int(number),
         schedules__notify_when__in=[when for when in When if applies[when]],
         team=team,  # the service may have moved since the schedule was saved
         enabled=True,

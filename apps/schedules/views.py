@@ -113,7 +113,8 @@ def _following(schedule: Schedule, count: int, freezes: list[Freeze]) -> list[tu
 
 @require_safe
 def preview(request: HttpRequest) -> HttpResponse:
-    return render(request, "schedules/_preview.html", _preview(request.GET))
+    context = _preview(request.GET)
+    return render(request, "schedules/_preview.html", {**context, "risks": _risks(context.get("experiment"))})
 
 
 def _preview(data: Any) -> dict[str, object]:
@@ -144,14 +145,14 @@ def _preview(data: Any) -> dict[str, object]:
         "zone": zone,
         "delay": delay,
         "environment": environment,
-        "risks": _risks(chosen),
+        "experiment": chosen,
     }
 
 
 def _risks(experiment: Experiment | None) -> list[_risk.Risk]:
-    if experiment and experiment.pk and experiment.current and not experiment.archived:
+    if experiment and experiment.pk and (version := experiment.current) and not experiment.archived:
         with suppress(EngineError):  # its runs are refused, and say why
-            return _risk.risks(outgoing.bound(experiment.current.to_engine()), experiment.target)
+            return _risk.risks(outgoing.bound(version.to_engine()), experiment.target)
     return []
 
 

@@ -69,7 +69,7 @@ class AddressForm(forms.Form):
     )
 
     def __init__(self, *args: Any, route: Route | None = None, **kwargs: Any) -> None:
-        super().__init__(*args, label_suffix="", **kwargs)
+        super().__init__(*args, **kwargs)
         self.has_mail_server: bool = settings.CHAOSBOARD_SENDS_MAIL  # type: ignore[misc]  # unknown to the stubs
         self._others = Route._base_manager.all()
         self._stored: dict[str, str] = {}

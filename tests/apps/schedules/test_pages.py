@@ -81,5 +81,7 @@ def test_the_preview_warns_of_an_experiment_that_puts_data_at_risk(admin_client:
     for fault in ("kill", "pause"):
         steps = [{"at": "0s", "for": "1s", fault: {"nodes": ["all"]}}]
         made = factories.experiment(cache, name=fault, faults=steps)
-        page = admin_client.get("/schedules/add/", {"experiment": made.pk}).text
+        page = admin_client.get(
+            "/schedules/preview/", {"experiment": made.pk, "cron": "@daily", "timezone": "UTC"}
+        ).text
         assert ("cache loses all data" in page) == (fault == "kill")
