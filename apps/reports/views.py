@@ -20,7 +20,7 @@ from apps.targets.hidden import as_team_of
 from apps.unlisted import unlisted
 from engine.errors import EngineError
 
-ALL = Run.objects.select_related("version__experiment", "target")
+ALL = Run.objects.select_related("version__experiment", "target__environment")
 SHARED_KEPT = 60  # seconds for which a report that was made for a link is given again
 SHARED_WAIT = 3.0  # seconds until a reader is told to come back
 _making = threading.Lock()

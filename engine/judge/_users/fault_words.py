@@ -21,6 +21,7 @@ OF_NODES = {
     "isolate": "cut off",
     "kill": "killed",
     "latency": "slowed down",
+    "lose-response": "losing responses",
     "loss": "losing packets",
     "memory": "short of memory",
     "partition": "cut off",
@@ -32,11 +33,14 @@ OF_NODES = {
 }
 OF_CALLS = {
     "bandwidth": "throttled",
+    "disconnect": "disconnected",
     "grpc-abort": "failing",
+    "half-open": "silenced",
     "hang": "hanging",
     "http-abort": "failing",
     "http-delay": "delayed",
     "latency": "delayed",
+    "lose-response": "losing responses",
     "loss": "losing packets",
     "partition": "cut off",
     "reset": "reset",
