@@ -53,7 +53,7 @@ class ServiceCheck:
     is_unrelated: bool = False  # a run can affect the service, but not in this way
     changes: Sequence[Change] = ()  # the service's latest ones, up to this check
 
-    @cached_property
+    @property
     def states(self) -> dict[str, State]:
         states = {node["name"]: _state(node) for node in self.nodes}
         if self.entry:
