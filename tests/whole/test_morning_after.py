@@ -99,7 +99,7 @@ def test_a_service_that_gets_worse_is_reported_until_its_fix_is_verified(own_boa
         page.goto(board.url)
         expect(page.locator("#changes")).to_contain_text(re.compile("no earlier run", re.IGNORECASE))
         until(lambda: hook.posts and mail.letters, 180)
-        board.api("PATCH", "schedules/1", {"enabled": False})
+        board.api("PUT", "schedules/1", {"enabled": False})
 
     (post,), (letter,) = hook.posts, mail.letters
     told = post.json
