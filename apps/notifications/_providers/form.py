@@ -148,4 +148,4 @@ class AddressForm(forms.Form):
         elif not fields["sender"]:
             raise forms.ValidationError({"sender": "Enter the address that the messages come from."})
         elif fields["username"] and not fields["password"]:
-            raise forms.ValidationError({"password": "Enter the password for this server."})  # nosec B105
+            raise forms.ValidationError({"password": "Enter the password for this server."})
