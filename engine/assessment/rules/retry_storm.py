@@ -115,7 +115,8 @@ def _count(observation: Observation, storm: _Storm, history: History) -> str:
     counts = [
         each.calls for other in repeats for each in _storms(other) if each.journey.name == storm.journey.name
     ]
-    return " to ".join(f"{count:,g}" for count in spread(map(rounded, counts)) or [rounded(storm.calls)])
+    figures = spread(map(rounded, counts)) or [rounded(storm.calls) or 0.0]
+    return " to ".join(f"{count:,g}" for count in figures)
 
 
 def _uncounted(observation: Observation, history: History) -> NotMeasured | None:
