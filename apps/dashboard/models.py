@@ -98,3 +98,8 @@ class OverviewShare(Link):
     @property
     def open(self) -> bool:
         return super().open and self.user.is_active and self.sight.seen != frozenset()
+
+    @property
+    def became(self) -> str:
+        """A suspended link opens again if its maker regains the role."""
+        return "suspended" if super().open and not self.open else super().became

@@ -322,6 +322,7 @@ def test_a_link_is_its_makers_and_ends_when_it_is_revoked_expires_or_its_maker_l
     maker.is_active = False
     maker.save()
     assert Client().get(links[2]).status_code == 404
+    assert re.search("Suspended.*Revoke", words(admin_client))
 
 
 @pytest.mark.systems
