@@ -44,6 +44,11 @@ class Shop(http.server.BaseHTTPRequestHandler):
 
 http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Shop).serve_forever()
 """
+REWORDED = {
+    "shop has no health page": "only GET / is checked on shop",
+    "passes of journey": "requests of journey",
+    ", or remove it from optional.": ". If it is required, don't mark it optional.",
+}
 STEP = {"get": "/product", "headers": {"Authorization": "Bearer s3cret"}}
 
 
@@ -126,7 +131,10 @@ def test_the_command_resumes_an_assessment_and_reads_its_baseline(
     state, old, new = tmp_path / "state", tmp_path / "old.json", tmp_path / "new.json"
     assess = ["-m", "engine", "assess", shop_file]
     python(release, environment(release, state), *assess, "--only", "down", "--json", old, status=1)
-    written = json.loads(old.read_text().replace("shop has no health page", "only GET / is checked on shop"))
+    report = old.read_text()
+    for earlier, present in REWORDED.items():
+        report = report.replace(earlier, present)
+    written = json.loads(report)
     assert [finding["key"] for finding in written["findings"]] == [KEY]
 
     python(ROOT, environment(ROOT, state), *assess, "--resume", "--json", new, status=1)
