@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar, copy_context
 from dataclasses import dataclass, field, replace
-from functools import cache, reduce
+from functools import cache, lru_cache, reduce
 from operator import or_
 from typing import Any, Self, TypeVar
 
@@ -173,6 +173,7 @@ class VisibleManager(Manager.from_queryset(VisibleRows)):  # type: ignore[misc] 
         return found.limited()
 
 
+@lru_cache(maxsize=1024)  # a page builds dozens of these conditions
 def rows(model: type[Model], places: frozenset[Place]) -> Q:
     """By columns of the table itself, never by a join: conditional updates must stay a single statement."""
     way = way_to_team(model)

@@ -7,9 +7,10 @@ from datetime import datetime
 from typing import Any
 
 from django.db import DatabaseError
-from django.db.models import Max, Q
+from django.db.models import OuterRef, Q, Subquery
 
 from apps.accounts.visibility import everything
+from apps.experiments.models import Experiment
 from apps.runs._changes.figures import FIGURES
 from apps.runs._changes.storing import CONCLUSIVE, Comparison, compare_pending
 from apps.runs.models import Figures, Run
@@ -47,11 +48,13 @@ class Changes:
 
 def between(start: datetime, end: datetime) -> Changes:
     """Returns the changes of the period that still stood at its end: one of each experiment, the worst first."""
+    own = Figures._base_manager.filter(CONCLUSIVE, experiment=OuterRef("pk"), at__lt=end).exclude(NOT_COUNTED)
+    latest = Experiment.objects.values(last=Subquery(own.order_by("-run_id").values("run")[:1]))
     visible = set(Target.objects.order_by().values_list("pk", flat=True))
     with everything():  # with a team's condition, SQLite would try each pair of a service and a run
-        period = Figures.objects.filter(CONCLUSIVE, at__gte=start, at__lt=end).exclude(NOT_COUNTED)
-        latest = period.values("experiment").annotate(last=Max("run")).values("last")
-        rows = [row for row in _rows(run__in=latest) if row[COLUMNS.index("target")] in visible]
+        rows = [
+            row for row in _rows(run__in=latest, at__gte=start) if row[COLUMNS.index("target")] in visible
+        ]
     recent = (_main(change for change in _changes(*row) if change.at >= start) for row in rows)
     earlier = [row[0]["earlier"] for row in rows if row[0]]
     return Changes(
