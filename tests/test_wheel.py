@@ -106,6 +106,7 @@ def test_the_demo_reaches_its_verdicts_and_the_command_shares_its_state(
         assert "PASSED" in installed.run("run", "examples/kill.yaml")
 
         wait_for("shop demo: assessing")
+        wait_for("the setting is restored")
         verdicts = re.findall(
             r"^(\w+) demo: [A-Z]+ \(\w+\): (?!Run error).*/report/$", output.read_text(), re.M
         )

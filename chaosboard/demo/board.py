@@ -46,7 +46,7 @@ def experiment_for(system: str) -> Experiment:
 
 
 def run_all(systems: dict[str, list[TargetDocument]], url: str, began: float, say: Say) -> bool:
-    """Runs the experiments, and then the assessment. Returns whether all ended in time.
+    """Runs the experiments and the assessment, two at a time. Returns whether all ended in time.
 
     `systems` maps the name of each system to its services, `began` is the Unix time of the start.
     """
@@ -58,9 +58,11 @@ def run_all(systems: dict[str, list[TargetDocument]], url: str, began: float, sa
         if system != SHOP
     }
     ended = [run is not None and _wait(run, system, url, say) for system, run in runs.items()]
-    for system, last_part in ((VALKEY, _run_with_worse_setting), (SHOP, _assess)):
-        if system in systems:
-            ended.append(bool(_attempt(system, say, partial(last_part, systems[system], url, say))))
+    assessment = _attempt(SHOP, say, partial(_assess, systems[SHOP], url, say)) if SHOP in systems else None
+    if VALKEY in systems:
+        ended.append(bool(_attempt(VALKEY, say, partial(_run_with_worse_setting, systems[VALKEY], url, say))))
+    if SHOP in systems:
+        ended.append(assessment is not None and _wait_for_findings(assessment, url, say))
     say(f"See what got worse and what to fix first on the Overview  {url}/")
     say(f"Demo finished in {time.time() - began:.0f} s. Press Ctrl-C to stop.")
     return all(ended)
@@ -102,16 +104,20 @@ def _wait(run: Run, system: str, url: str, say: Say) -> bool:
     return True
 
 
-def _assess(documents: list[TargetDocument], url: str, say: Say) -> bool:
-    """A few steps of the shop's assessment. Its experiment is left for the user to run."""
+def _assess(documents: list[TargetDocument], url: str, say: Say) -> Assessment:
+    """Starts a few steps of the shop's assessment. Its experiment is left for the user to run."""
     register(_sentinels.on_map(documents))
     experiment_for(SHOP)
     shop = Target.objects.get(name=SHOP)
     for earlier in shop.assessments.filter(state__in=Assessment.ACTIVE):  # of a demo that was interrupted
         assessments.stop(earlier, BY)
     assessment = assessments.begin(shop, Options(only=STEPS, fail_on=DEFECTS), by=BY, trigger="demo")
+    say(f"{SHOP}: assessing three of its dependencies  {url}{assessment.get_absolute_url()}")
+    return assessment
+
+
+def _wait_for_findings(assessment: Assessment, url: str, say: Say) -> bool:
     page, deadline = f"{url}{assessment.get_absolute_url()}", time.monotonic() + ASSESSMENT_TIMEOUT
-    say(f"{SHOP}: assessing three of its dependencies  {page}")
     while assessment.state == Assessment.State.RUNNING and time.monotonic() < deadline:
         time.sleep(0.5)  # other processes run the assessment
         assessment.refresh_from_db()
