@@ -62,11 +62,11 @@ def _take(board: Board, page: Page) -> None:
     page.goto(f"{board.url}/experiments/start/?action=slow")
     page.get_by_role("radio", name=re.compile("^Calls from .*api.* to .*payments")).click()
     expect(page.locator("#summary[data-ready]")).to_be_visible()
-    page.screenshot(path=IMAGES / "experiment.png")
+    page.screenshot(path=IMAGES / "experiment.png", full_page=True)
     page.goto(f"{board.url}/services/add/")
     expect(page.get_by_text("Looking for running services")).to_have_count(0)
-    page.screenshot(path=IMAGES / "add-service.png", clip={"x": 0, "y": 0, "width": 1440, "height": 425})
-    page.set_viewport_size({"width": 1440, "height": 920})  # down to the fix of the second finding
+    page.screenshot(path=IMAGES / "add-service.png", clip={"x": 0, "y": 0, "width": 1440, "height": 520})
+    page.set_viewport_size({"width": 1440, "height": 1050})  # down to the end of the second finding
     page.goto(f"{board.url}/assessments/1/")
     expect(page.locator(".finding svg").first).to_be_visible()
     expect(page.locator(".finding .location").first).to_be_in_viewport()
