@@ -292,7 +292,7 @@ def test_the_document_describes_every_door(client):
         for status, response in method["responses"].items()
         if int(status) != 204 and "content" not in response
     }
-    assert undescribed == {"/api/v1/runs/{pk}/report/{form}"}
+    assert undescribed == {"/api/v1/runs/{pk}/report/{form}", "/api/v1/overview/report/{form}"}  # files
 
 
 def test_the_document_describes_the_result_of_a_run(client):

@@ -12,7 +12,7 @@ from django.test import Client
         ("/runs/", ["Runs", "Runs"]),
         ("/assessments/", ["Runs", "Assessments"]),
         ("/consistency/", ["Runs", "Consistency"]),
-        ("/findings/", ["Findings", "Open"]),
+        ("/findings/", ["Findings", "All", "Open "]),
         ("/services/incidents/", ["Incidents"]),
         ("/runs/retention/", []),
     ],
