@@ -46,7 +46,7 @@ APPS = {  # what each app may import of the other apps
         "live",
     },
     "reports": {"runs", "histories", "targets"},
-    "histories": {"live", "runs"},
+    "histories": {"experiments", "live", "runs"},
     "schedules": {"assessments", "runs", "experiments", "targets", "monitors", "notifications", "audit"},
     "runs": {"experiments", "journeys", "targets", "live", "notifications", "audit"},
     "monitors": {"experiments", "runs", "journeys", "targets", "live", "notifications"},

@@ -8,6 +8,7 @@ from django.db.models import Q, QuerySet, Value
 from django.http import QueryDict
 
 from apps import paging
+from apps.experiments.models import ExperimentVersion
 from apps.histories.models import History
 from apps.runs.models import LISTED, Run
 from engine.inspection import catalogue
@@ -35,10 +36,9 @@ class Check(NamedTuple):
 
 def runs() -> QuerySet[Run]:
     """Those with a workload, or with journeys that check their data. Of an assessment's many runs, only failed ones."""
-    of_journeys = (LISTED | Q(verdict=Verdict.VIOLATED)) & HAS_EFFECTS
-    rows: QuerySet[Run] = Run.objects.filter(
-        Q(version__document__has_key="workload") | of_journeys, archived=False
-    )
+    of_journeys = HAS_EFFECTS & (LISTED | Q(verdict=Verdict.VIOLATED))
+    with_workload = ExperimentVersion._base_manager.filter(document__has_key="workload")
+    rows: QuerySet[Run] = Run.objects.filter(Q(version__in=with_workload) | of_journeys, archived=False)
     return rows.select_related("target", "version__experiment").defer("result", "target_document")
 
 
