@@ -56,6 +56,7 @@ def _worker_lives(sender: Any, **_more: Any) -> None:
     announce("worker", VERSION, queues, lambda: warden.watching(Path(os.environ["CHAOSBOARD_STATE"])))
     if "control" in queues:
         app.send_task("board.tick", expires=settings.CHAOSBOARD_TICK)
+        app.send_task("dashboard.snapshot", **settings.CELERY_BEAT_SCHEDULE["snapshot"]["options"])
 
 
 @beat_init.connect

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from datetime import datetime, timedelta
+from typing import Any
 
 from django.db.models import OuterRef, Q, QuerySet, Subquery
 from django.urls import reverse
@@ -27,6 +28,7 @@ MAX_SLOTS = 200  # that are looked at for the schedules that did not start
 
 # text, note, url, and tone: bad, warn or quiet. `at` is a time that ends the note.
 Item = dict[str, str]
+_LastTest = tuple[int, str, datetime | None]  # the key and name of a service, and the time
 
 
 def items() -> list[Item]:
@@ -37,13 +39,13 @@ def items() -> list[Item]:
         *_unreachable(),
         *_certificates(),
         *_violated(),
-        *_outdated((target, target.tested) for target in Target.objects.annotate(tested=last_tested())),
+        *_outdated(Target.objects.values_list("pk", "name", last_tested())),
         *_not_started(),
     ]
 
 
-def for_overview(tested: Iterable[tuple[Target, datetime | None]]) -> list[Item]:
-    """Leaves out what the Overview shows as incidents and findings. `tested` has the last test of each service."""
+def for_overview(tested: Iterable[_LastTest]) -> list[Item]:
+    """Leaves out what the Overview shows as incidents and findings."""
     urgent = [*_failed_rollbacks(), *_waiting(), *_approvals(), *_unreachable(_with_incident())]
     return [*urgent, *_certificates(), *_not_started(), *_outdated(tested)]
 
@@ -62,7 +64,7 @@ def _with_incident() -> QuerySet:
 
 
 def _failed_rollbacks() -> list[Item]:
-    rows = Injection.objects.filter(state__in=("stuck", "unverified")).select_related("run__target")
+    rows = Injection.objects.filter(state__in=("stuck", "unverified")).prefetch_related("run__target")
     return [
         {
             "text": f"{shown(row.state)}: {row.line}. {row.text}".strip(),
@@ -76,7 +78,7 @@ def _failed_rollbacks() -> list[Item]:
 
 def _waiting() -> list[Item]:
     """Assessments whose application has stayed broken."""
-    waiting = Assessment.objects.filter(state=Assessment.State.WAITING).defer("plan", "report")
+    waiting = Assessment.objects.filter(state=Assessment.State.WAITING).only("reason", "involved")
     return [
         {
             "text": assessment.reason,
@@ -101,7 +103,7 @@ def _approvals() -> list[Item]:
             "url": approval.get_absolute_url(),
             "tone": "warn",
         }
-        for approval in waiting.select_related("version__experiment__target__environment")[:MAX_PER_KIND]
+        for approval in waiting.prefetch_related("version__experiment__target__environment")[:MAX_PER_KIND]
     ]
 
 
@@ -113,8 +115,10 @@ def _unreachable(left_out: Iterable[object] = ()) -> list[Item]:
         .exclude(pk__in=left_out)
     )
     unreachable = unreachable.exclude(maintenance_until__gt=timezone.now()).distinct()
+    targets = list(unreachable.only("name").prefetch_related("nodes")[:MAX_PER_KIND])
+    if not targets:
+        return []
     items = []
-    targets = list(unreachable.prefetch_related("nodes")[:MAX_PER_KIND])
     incidents = {i.target_id: i for i in Incident.objects.filter(target__in=targets, ended_at=None)}
     for target in targets:
         incident = incidents.get(target.pk)
@@ -167,19 +171,19 @@ def _violated() -> list[Item]:
     ]
 
 
-def _outdated(tested: Iterable[tuple[Target, datetime | None]]) -> list[Item]:
+def _outdated(tested: Iterable[_LastTest]) -> list[Item]:
     """Services whose newest result has lost so much of its worth that it should be renewed."""
     now = timezone.now()
     limit = now - timedelta(days=STALE_AFTER)
-    outdated = sorted(((target, at) for target, at in tested if at and at < limit), key=lambda pair: pair[1])
+    outdated = sorted((at, name, pk) for pk, name, at in tested if at and at < limit)
     return [
         {
-            "text": f"{target.name}: last tested {(now - at).days} days ago",
+            "text": f"{name}: last tested {(now - at).days} days ago",
             "note": "Its results are outdated. Test it again.",
-            "url": reverse("targets:detail", args=[target.pk]),
+            "url": reverse("targets:detail", args=[pk]),
             "tone": "warn",
         }
-        for target, at in outdated[:MAX_PER_KIND]
+        for at, name, pk in outdated[:MAX_PER_KIND]
     ]
 
 
@@ -187,13 +191,13 @@ def _not_started() -> list[Item]:
     slots = Slot.objects.filter(
         state__in=(Slot.State.REFUSED, Slot.State.MISSED, Slot.State.SKIPPED),
         fire_time__gt=timezone.now() - RECENT,
-    ).select_related("schedule__experiment")
-    newest: dict[int, Slot] = {}
+    ).values_list("schedule_id", "schedule__experiment__name", "reason", "state", "fire_time", named=True)
+    newest: dict[int, Any] = {}
     for slot in slots.order_by("-fire_time")[:MAX_SLOTS]:
         newest.setdefault(slot.schedule_id, slot)
     return [
         {
-            "text": f"{slot.schedule.experiment.name}: scheduled run did not start. {slot.reason}",
+            "text": f"{slot.schedule__experiment__name}: scheduled run did not start. {slot.reason}",
             "note": f"{slot.state.capitalize()} · was due",
             "at": slot.fire_time.isoformat(),
             "url": reverse("schedules:list"),

@@ -154,6 +154,14 @@ def upcoming(each: int) -> list[dict[str, Any]]:
     """The next starts: of the schedules that start first, so many of `each`."""
     now, freezes = timezone.now(), permitted.freezes()
     schedules = Schedule.objects.filter(enabled=True).select_related("experiment__target__environment")
+    schedules = schedules.only(
+        "cron",
+        "timezone",
+        "window",
+        "experiment__name",
+        "experiment__target__name",
+        "experiment__target__environment",
+    )
     starts = [
         {
             "when": time,

@@ -15,15 +15,19 @@ from apps.dashboard.search import search as find
 from apps.targets.models import Target
 from engine.errors import Refused
 
+OVERVIEW_PARTS = ("incidents", "figures", "changed", "services", "findings", "activity")
+
 
 @require_safe
 def home(request: HttpRequest) -> HttpResponse:
     period = _overview.period_of(request.GET)
     links = _overview.sharing.links_of(request.user).filter(revoked_at=None, ends_at__gt=Now())
     load_roles([link.user for link in links])
+    any_service, query = Target.objects.exists(), f"?{request.GET.urlencode()}" if request.GET else ""
     context = {
-        "any_service": Target.objects.exists(),
-        "asked": request.GET.urlencode(),
+        "any_service": any_service,
+        # Not in the template: at that depth CPython maps and frees a new piece of its stack for thousands of calls.
+        "parts": {name: parts.for_new_page(name + query) for name in OVERVIEW_PARTS if any_service},
         "period": period,
         "periods": Period.choices,
         "shares": [(link, request.build_absolute_uri(link.get_absolute_url())) for link in links],

@@ -58,7 +58,8 @@ def place(row: Certificate) -> str:
 def ending(now: datetime | None = None) -> dict[Target, list[Certificate]]:
     """Services with certificates that have expired, or soon will."""
     now, services = now or timezone.now(), dict[Target, list[Certificate]]()
-    for certificate in known().filter(ends_at__lte=now + timedelta(days=MAX_THRESHOLD)):
+    rows = known().select_related(None).prefetch_related("node__target")  # there are seldom any
+    for certificate in rows.filter(ends_at__lte=now + timedelta(days=MAX_THRESHOLD)):
         target = certificate.node.target
         if certificate.ends_at <= now + timedelta(days=target.certificate_days):
             services.setdefault(target, []).append(certificate)

@@ -27,6 +27,7 @@ def measured(run: Run, result: Result) -> dict[str, object]:
         **of_users(result),
         "evidence": evidence(result),
         "shared": outcomes.is_shared(result),
+        "is_scheduled": run.trigger.startswith("schedule "),
     }
 
 

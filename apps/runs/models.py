@@ -380,17 +380,18 @@ class Figures(models.Model):
         db_default=False,
         help_text="whether its outcomes count for scores, in place of this row",
     )
+    is_scheduled = models.BooleanField(default=False, db_default=False)
     comparison = models.JSONField(null=True, help_text="with earlier runs; null until computed")
 
     objects = VisibleManager()
 
     class Meta:
         indexes = [
-            models.Index(fields=["experiment", "run"], name="figures_of_experiment"),
+            models.Index(fields=["experiment", "run", "verdict", "at"], name="figures_of_experiment"),
             models.Index(fields=["target", "run"], name="figures_of_target"),
             models.Index(fields=["at"], name="figures_by_time"),
-            models.Index(  # has all that the Overview of a team reads
-                fields=["target", "at", "verdict", "recover", "broken", "availability", "run"],
+            models.Index(  # has all that the Overview sums up
+                fields=["target", "at", "verdict", "recover", "broken", "availability", "is_scheduled"],
                 name="figures_of_period",
             ),
             models.Index(fields=["run"], condition=Q(comparison__isnull=True), name="figures_to_compare"),

@@ -7,17 +7,16 @@ from datetime import datetime
 from functools import cached_property
 from typing import NamedTuple
 
-from django.db.models import prefetch_related_objects
 from django.urls import reverse
 
 from apps.accounts.visibility import once
 from apps.dashboard._overview import health
+from apps.dashboard._overview.services import Service
 from apps.dashboard._overview.snapshots import Snapshots, Standing
 from apps.dashboard.attention import failing_under_test
 from apps.monitors.uptime import bars_in_words
 from apps.targets._applications import ServiceMap
 from apps.targets.dependencies import needed_by
-from apps.targets.models import Target
 from engine.text import count, join
 
 MAX_NOTABLE = 8  # services of one application that get a row
@@ -82,15 +81,15 @@ def _subject(names: Sequence[str]) -> str:
 
 
 class Application(NamedTuple):
-    entry: Target
-    services: list[Target]
+    entry: Service
+    services: list[Service]
 
 
 @dataclass(frozen=True)
 class Table:
     """Each mapping is by the key of a service."""
 
-    services: Mapping[int, Target]
+    services: Mapping[int, Service]
     standings: Mapping[int, Standing]
     defects: Mapping[int, int]
     critical: Collection[int]  # the services with a critical defect
@@ -103,13 +102,13 @@ class Table:
         ]
         return sorted(found, key=lambda one: (self._rank(one.services), one.entry.name))
 
-    def _rank(self, services: Sequence[Target]) -> tuple[bool, bool, float, int]:
+    def _rank(self, services: Sequence[Service]) -> tuple[bool, bool, float, int]:
         """Critical defects come first, then other defects, and then the lower scores."""
         defects = sum(self.defects[service.pk] for service in services)
         is_critical = any(service.pk in self.critical for service in services)
         return not is_critical, not defects, min(map(self._score, services)), -defects
 
-    def _score(self, service: Target) -> float:
+    def _score(self, service: Service) -> float:
         total = self.standings[service.pk].score
         return math.inf if total is None else total
 
@@ -117,41 +116,27 @@ class Table:
         self, applications: Sequence[Application], snapshots: Snapshots, now: datetime
     ) -> list[ApplicationRow]:
         services = {service.pk: service for one in applications for service in one.services}
-        prefetch_related_objects(list(services.values()), "nodes")
         strips, under_test = health.strips(services, now), once(failing_under_test, failing_under_test)
-        stale = health.stale(now)
         own = {
-            key: self._row(service, strips[key], _status(service, under_test, stale))
+            key: self._row(service, strips[key], service.status(is_under_test=key in under_test))
             for key, service in services.items()
         }
         weakest = [min(one.services, key=self._score) for one in applications]
-        earlier = snapshots.earlier_scores(weakest)
+        earlier = snapshots.earlier_scores({service.pk for service in weakest})
         rows = []
         for (entry, members), service in zip(applications, weakest, strict=True):
             ordered = sorted(members, key=lambda s: (not own[s.pk].is_down, self._rank([s]), s.name))
             score = own[service.pk].score
-            scores = [] if score is None else [*earlier[service.pk], score]
+            scores = [] if score is None else [*earlier.get(service.pk, ()), score]
             rows.append(_summed(own[entry.pk], [own[s.pk] for s in ordered], scores))
         return rows
 
-    def _row(self, service: Target, strip: list[str], status: tuple[str, bool]) -> ServiceRow:
+    def _row(self, service: Service, strip: list[str], status: tuple[str, bool]) -> ServiceRow:
         key, (words, is_down) = service.pk, status
         score, tested_at = self.standings[key]
         return ServiceRow(
             key, service.name, service.kind, words, is_down, strip, self.defects[key], tested_at, score
         )
-
-
-def _status(service: Target, under_test: Collection[int], stale: Collection[int]) -> tuple[str, bool]:
-    """Returns a few words, and whether they mean a real outage."""
-    if service.paused or service.in_maintenance:
-        return "not monitored" if service.paused else "in maintenance", False
-    state = "unknown" if service.pk in stale else service.state
-    if state in ("ok", "unknown"):
-        return "" if state == "ok" else "no recent checks", False
-    up, nodes = service.up, len(service.nodes.all())
-    words = "down" if state == "bad" else f"{up} of {nodes} up" if 0 < up < nodes else "degraded"
-    return (f"{words} during a run", False) if service.pk in under_test else (words, True)
 
 
 def _summed(entry: ServiceRow, services: list[ServiceRow], scores: list[int]) -> ApplicationRow:

@@ -11,8 +11,8 @@ from django.urls import reverse
 from apps.assessments import _findings
 from apps.assessments.models import Finding
 from apps.dashboard._overview import defects
+from apps.dashboard._overview.services import Service
 from apps.runs._changes import Change, Changes
-from apps.targets.models import Target
 from engine.text import count
 
 LABELS = {"worse": "Worse", "back": "Back again", "new": "New", "fixed": "Fixed", "better": "Better"}
@@ -75,14 +75,14 @@ def merged(changes: Sequence[Change], events: Sequence[DefectEvent]) -> list[Cha
 
 
 def rows_of(
-    items: Sequence[Change | DefectEvent], services: Mapping[int, Target], *, is_public: bool
+    items: Sequence[Change | DefectEvent], services: Mapping[int, Service], *, is_public: bool
 ) -> list[ChangeRow]:
     findings = Finding.objects.in_bulk([item.finding for item in items if isinstance(item, DefectEvent)])
     rows = []
     for item in items:
         if isinstance(item, Change):
             kind, url = "worse" if item.worse else "better", reverse("runs:report", args=[item.run])
-            service = str(services.get(item.target, ""))
+            service = services[item.target].name if item.target in services else ""
             subject = item.name if service in item.name else f"{item.name} ({service})"
             rows.append(ChangeRow(kind, subject, item.text, item.at, item.version, url))
         elif finding := findings.get(item.finding):

@@ -26,7 +26,7 @@ from apps.dashboard._overview.changes import (
 )
 from apps.dashboard._overview.defects import DefectRow, describe
 from apps.dashboard._overview.figures import KeyFigures, Tile, of_runs, tiles
-from apps.dashboard._overview.health import status_line
+from apps.dashboard._overview.services import Service, status_line, visible_services
 from apps.dashboard._overview.snapshots import Snapshots, Standing
 from apps.dashboard.models import Period
 from apps.monitors import _story
@@ -77,13 +77,12 @@ class Overview:
         return self.end - timedelta(days=self.period)
 
     @cached_property
-    def services(self) -> dict[int, Target]:
-        rows = Target.objects.only("name", "kind", "paused", "maintenance_until", "entry_error", "updated_at")
-        return {service.pk: service for service in rows}
+    def services(self) -> dict[int, Service]:
+        return visible_services(timezone.now())
 
     @cached_property
     def _snapshots(self) -> Snapshots:
-        return Snapshots(self.services)
+        return Snapshots(set(self.services))
 
     @cached_property
     def _standings(self) -> dict[int, Standing]:
@@ -117,7 +116,7 @@ class Overview:
 
     @cached_property
     def status(self) -> str:
-        return status_line(timezone.now())
+        return status_line(self.services.values())
 
     @cached_property
     def figures(self) -> KeyFigures:
@@ -195,9 +194,7 @@ class Overview:
     @cached_property
     def needs(self) -> list[attention.Item]:
         """These may quote errors, so only the page and the API have them."""
-        tested = [
-            (self.services[key], one.tested_at) for key, one in self._standings.items() if one.tested_at
-        ]
+        tested = ((key, self.services[key].name, one.tested_at) for key, one in self._standings.items())
         return attention.for_overview(tested)
 
     @cached_property

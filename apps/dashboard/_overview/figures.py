@@ -5,12 +5,13 @@ from datetime import datetime
 from statistics import median
 from typing import Any, NamedTuple
 
-from django.db.models import Count, Q
+from django.db.models import Count, Q, QuerySet
 
 from apps.assessments.models import Assessment
 from apps.dashboard.models import Period
 from apps.monitors.uptime import FAIR_DAY, GOOD_DAY
 from apps.runs.models import Figures
+from apps.targets.models import Target
 from engine.text import capitalize, count, recovery_time, seconds, share
 
 CONCLUSIVE = Q(verdict__in=("held", "violated"))
@@ -49,22 +50,26 @@ class Tile(NamedTuple):
 
 
 def of_runs(start: datetime, end: datetime) -> dict[str, Any]:
-    counts: dict[str, Any] = Figures.objects.filter(at__gte=start, at__lt=end).aggregate(
-        runs=Count("pk"),
-        passed=Count("pk", filter=Q(verdict="held")),
-        failed=Count("pk", filter=Q(verdict="violated")),
-        scheduled=Count("pk", filter=Q(run__trigger__startswith="schedule ")),
+    # The index begins with the service, so the query names them for administrators too.
+    visible = Figures._base_manager.filter(target__in=Target.objects.all())
+    runs = visible.filter(at__gte=start, at__lt=end)
+    counts: dict[str, Any] = runs.aggregate(
+        runs=Count("*"),
+        passed=Count("verdict", filter=Q(verdict="held")),
+        failed=Count("verdict", filter=Q(verdict="violated")),
+        scheduled=Count("verdict", filter=Q(is_scheduled=True)),
         measured=Count("availability", filter=CONCLUSIVE),
-        not_recovered=Count("pk", filter=CONCLUSIVE & Q(broken=True, recover=None)),
+        not_recovered=Count("verdict", filter=Q(recover=None) & Q(broken=True) & CONCLUSIVE),
     )
     counts["assessments"] = Assessment.objects.filter(finished_at__range=(start, end)).count()
-    before = _median_recovery(start - (end - start), start)
-    return counts | {"recovery_time": _median_recovery(start, end), "recovery_time_before": before}
+    before = _median_recovery(visible.filter(at__gte=start - (end - start), at__lt=start))
+    return counts | {"recovery_time": _median_recovery(runs), "recovery_time_before": before}
 
 
-def _median_recovery(start: datetime, end: datetime) -> float | None:
-    runs = Figures.objects.filter(CONCLUSIVE, at__gte=start, at__lt=end, recover__isnull=False)
-    times: list[float] = list(runs.values_list("recover", flat=True))
+def _median_recovery(runs: QuerySet[Any]) -> float | None:
+    times: list[float] = list(
+        runs.filter(CONCLUSIVE, recover__isnull=False).values_list("recover", flat=True)
+    )
     return median(times) if times else None
 
 

@@ -3,13 +3,14 @@
 A service that had a run or a finding since its snapshot is scored again on reading. Small dashboards have no snapshots.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable
 from contextlib import suppress
 from datetime import datetime, timedelta
+from functools import cached_property
 from typing import NamedTuple
 
 from django.db import DatabaseError
-from django.db.models import Min, prefetch_related_objects
+from django.db.models import Min
 from django.utils import timezone
 
 from apps.accounts.visibility import everything
@@ -34,26 +35,30 @@ class Standing(NamedTuple):
 class Snapshots:
     """The latest ones of the given services, if they are recent."""
 
-    def __init__(self, services: Mapping[int, Target]) -> None:
+    def __init__(self, services: set[int]) -> None:
         self._services = services
         self._at = _taken_at()
         if not self._at and len(services) >= Snapshot.MIN_SERVICES:
             with suppress(DatabaseError), everything():  # the page is only slower without them
                 take()
             self._at = _taken_at()
-        self._unchanged = services.keys() - _changed_since(self._at) if self._at else set()
+        rows = Snapshot.objects.values_list("pk", *Standing._fields) if self._at else ()
+        self._stored = {key: Standing(score, tested_at) for key, score, tested_at in rows if key in services}
+        self._unchanged = self._stored.keys() - _changed_since(self._at) if self._at else set()
 
-    def earlier_scores(self, services: Sequence[Target]) -> dict[int, list[int]]:
-        known = _stored_scores(self._unchanged & {service.pk for service in services})
-        others = [service for service in services if service.pk not in known]
+    @cached_property
+    def _changed(self) -> list[Target]:
+        return list(Target.objects.filter(pk__in=self._services - self._unchanged).only("updated_at"))
+
+    def earlier_scores(self, keys: set[int]) -> dict[int, list[int]]:
+        known = _stored_scores(self._unchanged & keys)
+        others = [service for service in self._changed if service.pk in keys]
         return known | earlier_scores(others) if others else known
 
     def standings(self) -> dict[int, Standing]:
-        rows = Snapshot.objects.values_list("pk", *Standing._fields) if self._at else ()
-        known = {key: Standing(*values) for key, *values in rows if key in self._unchanged}
-        others = [service for key, service in self._services.items() if key not in known]
-        prefetch_related_objects(others, "nodes")  # once, for their scores and their health
-        return known | _standings(others) if others else known
+        untested = dict.fromkeys(self._services, Standing(None, None))  # one may just have been deleted
+        known = untested | {key: self._stored[key] for key in self._unchanged}
+        return known | _standings(self._changed) if self._changed else known
 
     def checks(self, period: Period, end: datetime) -> list[tuple[int, int]] | None:
         """Returns None unless the snapshots were taken at about that time."""

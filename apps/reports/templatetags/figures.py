@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterable, Mapping
 from datetime import datetime
+from functools import lru_cache
 from html import escape
 from typing import Any, NamedTuple
 
@@ -175,9 +176,13 @@ def default_of(parameter: Parameter) -> str:
 @register.filter
 def beats(recent: Iterable[Any]) -> SafeString:
     """Checks, oldest first, as bars of the class up, down, part or none. A list has thousands: too many for a template."""
-    words = {True: "up", False: "down"}
-    classes = (escape(item) if isinstance(item, str) else words.get(item, "none") for item in recent or [])
-    return mark_safe("".join(f'<i class="{name}"></i>' for name in classes))
+    return mark_safe("".join(map(_bar, recent or [])))
+
+
+@lru_cache
+def _bar(check: str | bool | None) -> str:
+    name = check if isinstance(check, str) else "none" if check is None else "up" if check else "down"
+    return f'<i class="{escape(name)}"></i>'
 
 
 @register.filter

@@ -1,0 +1,68 @@
+"""The visible services and their present state, as plain rows: hundreds of model instances are too slow."""
+
+from collections import Counter, defaultdict
+from collections.abc import Collection
+from datetime import datetime, timedelta
+from typing import NamedTuple
+
+from apps.monitors.models import Watch
+from apps.status.contents import MAX_SILENCE
+from apps.targets.models import Node, Target
+from engine.text import count
+
+UP, UNHEALTHY, UNCHECKED = "up", "unhealthy", "without recent checks"
+IN_MAINTENANCE, PAUSED = "in maintenance", "not monitored"
+STATES = (UP, UNHEALTHY, UNCHECKED, IN_MAINTENANCE, PAUSED)
+
+
+class Service(NamedTuple):
+    pk: int
+    name: str
+    kind: str
+    state: str
+    nodes: list[tuple[bool | None, bool]]  # `up` and `failing` of each
+
+    def status(self, *, is_under_test: bool) -> tuple[str, bool]:
+        """Returns a few words, and whether they mean a real outage."""
+        if self.state != UNHEALTHY:
+            return {UP: "", UNCHECKED: "no recent checks"}.get(self.state, self.state), False
+        up, total = sum(bool(is_up) for is_up, _ in self.nodes), len(self.nodes)
+        answers = up or any(is_failing for _, is_failing in self.nodes)
+        words = f"{up} of {total} up" if 0 < up < total else "degraded" if answers else "down"
+        return (f"{words} during a run", False) if is_under_test else (words, True)
+
+
+def visible_services(now: datetime) -> dict[int, Service]:
+    nodes = defaultdict(list)
+    for key, is_up, is_failing in Node.objects.order_by().values_list("target", "up", "failing"):
+        nodes[key].append((is_up, is_failing))
+    services, stale = {}, _stale(now)
+    rows = Target.objects.values_list("pk", "name", "kind", "paused", "maintenance_until", "entry_error")
+    for key, name, kind, is_paused, maintenance_until, entry_error in rows:
+        checks = {is_up for is_up, _ in nodes[key]}
+        if is_paused:
+            state = PAUSED
+        elif maintenance_until and maintenance_until > now:
+            state = IN_MAINTENANCE
+        elif not checks or None in checks or key in stale:
+            state = UNCHECKED
+        else:
+            state = UNHEALTHY if entry_error or False in checks else UP
+        services[key] = Service(key, name, kind, state, nodes[key])
+    return services
+
+
+def _stale(now: datetime) -> set[int]:
+    """Returns the services whose monitoring has stopped, by the rule of status pages."""
+    late = Watch.objects.filter(looked_at__lt=now - MAX_SILENCE)
+    rows = late.values_list("target", "looked_at", "target__look_every")
+    return {key for key, at, every in rows if now - at > MAX_SILENCE + timedelta(seconds=every)}
+
+
+def status_line(services: Collection[Service]) -> str:
+    """`All 12 services are up.`, or how many are not and why."""
+    numbers, total = Counter(service.state for service in services), len(services)
+    if numbers[UP] == total > 1:
+        return f"All {total:,} services are up."
+    parts = (f"{numbers[state]:,} {state}" for state in STATES if state in numbers)
+    return f"{count(total, 'service')}: {', '.join(parts)}." if total else ""
