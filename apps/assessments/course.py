@@ -23,6 +23,7 @@ from engine.text import seconds
 
 FIRST_PAUSE = timedelta(seconds=20)  # between two checks of a broken application; later ones grow
 MAX_WAIT = timedelta(minutes=30)  # for a broken application
+_RESULT = ("options", "plan", "report", "state", "reason", "verdict", "steps", "steps_done", "states")
 ANEW = "Start a new assessment."
 
 State = Assessment.State
@@ -231,11 +232,19 @@ def _summarize(assessment: Assessment, plan: Plan, tries: list[Try]) -> None:
 def extend(assessment: Assessment) -> None:
     """Gives it its full plan, which no earlier approval covers. Does not save it. Raises Refused."""
     plan, tries = _continuation.extended(Plan.from_dict(assessment.plan)), tries_of(assessment)
+    if list(course.progress(Plan.from_dict(assessment.plan), tries).values()).count(course.DONE) < (
+        assessment.states.count(course.DONE)
+    ):
+        raise Refused(f"Can't continue assessment {assessment.pk}: some of its runs were deleted.", ANEW)
     if (action := course.next_action(plan, tries)).kind == course.DONE:
         why = action.text or "Its remaining steps would leave the application broken again. Fix that first."
         raise Refused(f"Can't continue assessment {assessment.pk}.", why)
+    kept = {name: getattr(assessment, name) for name in _RESULT}
+    assessment.before_continue = kept | {
+        "finished_at": (assessment.finished_at or timezone.now()).isoformat()
+    }
     only = assessment.options["only"] if assessment.options.get("quick") else []
-    assessment.options |= {"quick": False, "only": only}
+    assessment.options = {**assessment.options, "quick": False, "only": only}
     assessment.plan, assessment.steps = plan.to_dict(), len(plan.steps)
     assessment.state, assessment.verdict, assessment.approved_until = State.STOPPED, "", None
     _summarize(assessment, plan, tries)
@@ -250,6 +259,10 @@ def _settle(assessment: Assessment) -> None:
 
 def end(assessment: Assessment, state: str, reason: str) -> None:
     was_asked = assessment.state == State.ASKED
+    if was_asked and assessment.before_continue:  # Continue was not approved, so the earlier result stands
+        Assessment.objects.filter(pk=assessment.pk).update(**assessment.before_continue, before_continue=None)
+        assessment.refresh_from_db()
+        return
     _set(assessment, state, reason)
     _settle(assessment)
     if state == State.DONE:

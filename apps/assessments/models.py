@@ -62,6 +62,9 @@ class Assessment(models.Model):
     )
     since = models.DateTimeField(default=timezone.now, help_text="when it was started or last resumed")
     finished_at = models.DateTimeField(null=True, help_text="when it was done or stopped")
+    before_continue = models.JSONField(
+        null=True, help_text="its result, while Continue waits for an approval"
+    )
 
     objects = VisibleManager()
 

@@ -174,7 +174,7 @@ def _go_on(assessment: Assessment) -> None:
     record(action, "assessment", str(assessment), changes, by=assessment.by)
     if assessment.state != State.WAITING:
         assessment.state, assessment.reason = State.RUNNING, ""
-    assessment.since, assessment.finished_at = timezone.now(), None
+    assessment.since, assessment.finished_at, assessment.before_continue = timezone.now(), None, None
     assessment.save()
     course.advance(assessment)
     transaction.on_commit(sites.tick_now)

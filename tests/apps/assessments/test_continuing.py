@@ -72,6 +72,25 @@ def test_the_first_approval_does_not_cover_the_remaining_steps(admin_client, sho
     assert services.current_run(assessment)
 
 
+def test_a_canceled_request_to_continue_keeps_the_result(admin_client, shop) -> None:
+    assessment = perform(services.begin(shop, CACHE_DOWN, by="ada"))
+    result = Assessment.objects.values("state", "verdict", "plan", "report", "options", "finished_at")
+    before = result.get()
+    Environment.objects.update(confirmation="approval")
+    admin_client.post(f"{assessment.get_absolute_url()}continue/")
+    assert result.get()["state"] == "asked"
+    services.stop(assessment, "ada")
+    assert result.get() == before
+    assert assessment.approval.state != "asked"
+
+
+def test_it_does_not_repeat_the_faults_of_deleted_runs(shop) -> None:
+    assessment = perform(services.begin(shop, QUICK, by="ada"))
+    assessment.attempts.first().run.delete()
+    with pytest.raises(Refused, match="runs were deleted"):
+        services.run_remaining(assessment, "ada")
+
+
 def test_a_refusal_leaves_the_assessment_as_it_was(shop) -> None:
     assessment = perform(services.begin(shop, CACHE_DOWN, by="ada"))
     before = Assessment.objects.values().get()
