@@ -17,6 +17,7 @@ from apps.notifications import alerts
 from apps.notifications._events import About
 from apps.notifications.models import Severity
 from apps.notifications.services import forget_target, has_routes, has_told, notify
+from apps.runs.models import Run
 from apps.targets import results
 from apps.targets.models import Target
 from engine.inspection import Check, Health, NodeCheck
@@ -291,7 +292,7 @@ def _opened(check: ServiceCheck, since: datetime, run: int | None, name: str, ch
         target_id=check.target,
         status=check.status,
         hurt=check.run is not None,
-        run_id=run,
+        run_id=run if run and Run._base_manager.filter(pk=run).exists() else None,  # it may be deleted
         answer=answers[0][:300],
         began_at=since,
         seen_at=check.at,

@@ -111,8 +111,10 @@ def _read(page: StatusPage) -> Status:
     targets = list(Target.objects.filter(pk__in=names).select_related("watch").prefetch_related("nodes"))
     recent = Incident.objects.filter(target__in=names, hurt=False, began_at__gt=now - PAST).defer(*EVIDENCE)
     ongoing = Incident.objects.filter(target__in=names, ended_at=None).defer(*EVIDENCE)
-    since = {incident.target_id: incident.began_at for incident in ongoing if not incident.hurt}
-    planned = {incident.target_id for incident in ongoing if incident.hurt}
+    of_runs = ongoing.filter(hurt=True).exclude(run__injections__state="stuck")
+    planned = set(of_runs.values_list("target", flat=True))
+    outages = [incident for incident in ongoing if incident.target_id not in planned]
+    since = {incident.target_id: incident.began_at for incident in outages}
     hours, experiments = uptime.summaries(targets, now), disturbed()
     stored_late = write_interval(Target.objects.count()) - WRITE_INTERVAL  # on a large installation
     key = f"status-days:{page.key}:{hash(tuple(sorted(names)))}"
@@ -120,7 +122,7 @@ def _read(page: StatusPage) -> Status:
     services = [
         ServiceStatus(
             names[target.pk],
-            "maintenance" if target.pk in planned else _state(target, target.pk in since, now - stored_late),
+            _state(target, target.pk in since, now - stored_late, is_planned=target.pk in planned),
             since.get(target.pk),
             target.pk in experiments,
             hours[target.pk],
@@ -132,13 +134,13 @@ def _read(page: StatusPage) -> Status:
     return Status(
         now,
         sorted(services, key=lambda service: (worst.index(service.state), service.name.lower())),
-        [_shown(incident, names) for incident in ongoing if not incident.hurt],
+        [_shown(incident, names) for incident in outages],
         [_shown(incident, names) for incident in recent.exclude(ended_at=None)[:MAX_LISTED]],
         _planned(names, now),
     )
 
 
-def _state(target: Target, incident: bool, now: datetime) -> str:
+def _state(target: Target, incident: bool, now: datetime, *, is_planned: bool = False) -> str:
     watch = getattr(target, "watch", None)
     if target.in_maintenance:
         return "maintenance"
@@ -146,7 +148,7 @@ def _state(target: Target, incident: bool, now: datetime) -> str:
     if target.paused or watch is None or watch.looked_at is None or now - watch.looked_at > silence:
         return "none"
     if not incident:  # single failed checks are none
-        return "up"
+        return "maintenance" if is_planned else "up"
     return "down" if target.state == "bad" else "part"
 
 

@@ -13,6 +13,7 @@ from engine.target import Target
 
 GRACE = timedelta(seconds=15)  # after a run, in which a service may still recover
 LATE = timedelta(seconds=3)  # after a run, in which checks from its time still arrive
+SETTLED = timedelta(seconds=2)  # that a failure stays unexplained, after which no later fault explains it
 STOPS = ("SIGKILL", "SIGTERM", "SIGINT", 130, 137, 143)  # how a process ends that was told to
 SUPERVISED = ("kubernetes", "pod", "systemd")  # these stop a node whose health check or dependency fails
 SERVERS = ("http", "grpc")  # unlike a worker, they don't exit with status 0 by themselves
@@ -25,6 +26,9 @@ class Attribution:
         self._current: dict[int, Reach] = {}
         self._past: dict[int, tuple[Reach, datetime]] = {}  # with the end of the run
         self._real: dict[int, set[str]] = {}  # parts that have failed since a time without a fault
+        self._foreign: dict[
+            int, dict[str, tuple[datetime, datetime]]
+        ] = {}  # first and last such check of a part
 
     def refresh(self, now: datetime) -> None:
         if self._faults is None:
@@ -43,6 +47,7 @@ class Attribution:
         key = check.target
         failed = {part: state for part, state in check.states.items() if state not in (State.UP, State.SLOW)}
         real = self._real.pop(key, set()) & failed.keys()
+        earlier = self._foreign.pop(key, {})
         reach, end = (self._current[key], None) if key in self._current else self._past.get(key, (None, None))
         if end:
             if abs(check.at - end) > GRACE:
@@ -55,8 +60,14 @@ class Attribution:
             self._real[key] = set(failed)
             return check
         self._real[key] = real
+        settled = {part for part, (first, last) in earlier.items() if last - first >= SETTLED}
         foreign = {
-            part for part, state in failed.items() if self._is_foreign(key, service, part, state, reach, end)
+            part
+            for part, state in failed.items()
+            if part in settled or self._is_foreign(key, service, part, state, reach, end)
+        }
+        self._foreign[key] = {
+            part: (earlier[part][0] if part in earlier else check.at, check.at) for part in foreign
         }
         if real or foreign:
             excused = frozenset(failed.keys() - real - foreign)

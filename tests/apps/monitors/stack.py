@@ -59,7 +59,9 @@ class Stack:
 
     def inject(self, service: str, fault: dict) -> Run:
         """Stores what a run stores of a fault on the service's first node."""
-        experiment = factories.experiment(self.services[service], faults=[{"at": "0s", "for": "9s", **fault}])
+        experiment = factories.experiment(
+            self.services[service], name=f"fault on {service}", faults=[{"at": "0s", "for": "9s", **fault}]
+        )
         experiment.current.to_engine()  # raises if the fault is invalid
         run = factories.run(experiment, state="running", phase="fault")
         run.injections.create(step="f0", node=f"{service}1", state="active")

@@ -147,3 +147,30 @@ def test_a_status_page_shows_a_fault_as_maintenance(stack: Stack):
     status = contents.latest(page)
     (shop,) = status.services
     assert (shop.state, shop.experiment, shop.days.share, status.open) == ("maintenance", True, 1.0, [])
+
+
+def test_a_status_page_shows_the_outage_after_a_failed_rollback(stack: Stack):
+    page = StatusPage.objects.create(title="Status", key="stuck")  # pages are cached by their key
+    page.services.create(target=Target.objects.get(name="cache"), name="Cache")
+    stack.inject("cache", {"kill": {}})
+    stack.finish("stuck")
+    stack.check(cache1="down")
+    status = contents.latest(page)
+    assert (status.services[0].state, len(status.open)) == ("down", 1)
+
+
+def test_a_later_fault_does_not_end_a_real_outage(stack: Stack):
+    stack.inject("shop", {"kill": {}})
+    stack.check(shop2="down")
+    stack.inject("cache", {"kill": {}})
+    stack.check(shop2="down")
+    assert causes() == [("shop", None, False)]
+
+
+def test_an_incident_opens_although_its_run_was_just_deleted(stack: Stack):
+    run = stack.inject("cache", {"kill": {}})
+    stack.check(1, cache1="down")
+    stack.finish()
+    run.delete()
+    stack.check(cache1="down")
+    assert causes() == [("cache", None, True)]
