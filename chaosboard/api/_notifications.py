@@ -102,6 +102,8 @@ def _save(route: Route, given: Json) -> Route:
             raise BadInput([Problem(key, f"Send a JSON {PROPERTIES[key]['type']}.")])
     form = RouteForm({}, instance=route)
     form.data = {**form.initial, **given}
+    if given.get("url") and form.data.get("provider") in (Provider.EMAIL, Provider.PAGERDUTY):
+        form.data = {**form.data, "provider": Provider.OTHER}  # their forms have no URL
     for key, name in (("services", "targets"), ("environments", "environments"), ("team", "team")):
         if key in given and name in form.fields:
             form.data = {**form.data, name: given[key]}

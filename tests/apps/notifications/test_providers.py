@@ -103,6 +103,8 @@ def test_a_mail_password_is_kept_only_for_its_server(admin_client: Client) -> No
     (service,) = addresses.services(Route.objects.get().revealed_url())
     assert (service.user, service.password, service.port) == ("c@example.com", password, server.port)
     assert "Enter the password" in admin_client.put(path, {"server": "localhost:2525"}, JSON).text
+    admin_client.put(path, {"url": "http://127.0.0.1:9/hook"}, JSON)
+    assert Route.objects.get().revealed_url() == "http://127.0.0.1:9/hook"
 
 
 def test_passed_runs_come_without_the_outages_that_runs_cause(admin_client: Client) -> None:
