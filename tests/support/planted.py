@@ -40,7 +40,11 @@ def in_result(service: str, word: str) -> dict[str, Any]:
         "own_load": {"rejections": [{"of": "passes", "error": error}], "blocked": error},
         "measurements": {
             "exits": [row | {"back_at": 3.5, "status": 1, "how": "exited with status 1"}],
-            "logs": [row | line(word), row | line(word, fault="f1", at=2.5), row | {"dropped": 1200}],
+            "logs": [
+                row | line(word, last_at=1.5),
+                row | line(word, fault="f1", at=2.5, last_at=2.5),
+                row | {"dropped": 1200},
+            ],
             "stacks": [
                 row | {"count": 8, "total": 9, "new": True, "text": traceback(word), "source_line": word},
                 row | {"node": "n2", "missing": f"`{word}` is not installed."},
