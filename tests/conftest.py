@@ -65,6 +65,12 @@ SWEEPS = {
         "database-crashes",
         "leader-fails",
     ),
+    "test_the_weak_twin_fails_with_the_marks_of_its_ledgers_and_the_sound_one_passes": (
+        "shop-no-timeout",
+        "shop-duplicate-effect",
+        "shop-hard-dependency",
+        "shop-lost-effect",
+    ),
     "test_not_started_and_then_failed": ("http", "postgres", "redis"),
     "test_with_an_empty_inject_a_run_does_not_pass": ("kill", "latency", "cpu", "isolate", "grpc-abort"),
     "test_without_any_rights_members_use_their_doors_and_replace_a_leader_that_is_cut_off": ("zookeeper",),
