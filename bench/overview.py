@@ -3,7 +3,7 @@
 Each service has two defects, an incident and 30 days of monitoring, and runs nightly. One in 20 is down, and one in 10 got worse.
 The member is in a team with four fifths of the services.
 The periodic task has taken its snapshots, and five runs have ended since. No rendered part is reused.
-The figure is the median of five requests.
+The figure is the median of 25 requests, on the large stack that the web process uses.
 """
 
 import gc
@@ -12,12 +12,14 @@ import shutil
 import sys
 import tempfile
 from datetime import timedelta
+from functools import partial
 from pathlib import Path
 from statistics import median_low
 
 import django
 
 from bench._many_rows import MAX_SECONDS, measure
+from engine.garbage import on_large_stack
 from tests.support.board import tables
 
 
@@ -66,11 +68,13 @@ def slowest() -> float:
         client = Client(headers={"Host": "localhost"})
         client.force_login(user, "django.contrib.auth.backends.ModelBackend")
         for period in (7, 30):
-            first, *later = (measure(client, f"/?period={period}") for _ in range(6))
+            request = partial(measure, client, f"/?period={period}")
+            first, *later = (on_large_stack(request) for _ in range(26))
             cost = median_low(later)
             print(
                 f"overview of {period} days, {user}: ours {cost.seconds * 1e3:.0f} ms of processor "
-                f"(first {first.seconds * 1e3:.0f} ms, budget {MAX_SECONDS * 1e3:.0f} ms), "
+                f"(first {first.seconds * 1e3:.0f} ms, fastest {min(later).seconds * 1e3:.0f} ms, "
+                f"budget {MAX_SECONDS * 1e3:.0f} ms), "
                 f"{cost.queries} queries, {cost.size / 1000:.0f} kB"
             )
             times.append(cost.seconds)

@@ -26,7 +26,7 @@ def home(request: HttpRequest) -> HttpResponse:
     any_service, query = Target.objects.exists(), f"?{request.GET.urlencode()}" if request.GET else ""
     context = {
         "any_service": any_service,
-        # Not in the template: at that depth CPython maps and frees a new piece of its stack for thousands of calls.
+        # Rendering these here keeps the stack shallow: see `engine.garbage.on_large_stack`.
         "parts": {name: parts.for_new_page(name + query) for name in OVERVIEW_PARTS if any_service},
         "period": period,
         "periods": Period.choices,
