@@ -14,4 +14,4 @@ def absolute(path: str = "") -> str:
     if file := settings.CHAOSBOARD_URL_FILE:  # type: ignore[misc]  # unknown to the stubs
         with suppress(OSError, UnicodeError):
             started = file.read_text(encoding="utf-8-sig").strip()
-    return str(started or settings.CHAOSBOARD_URL).rstrip("/") + path  # type: ignore[misc]
+    return str(started or settings.CHAOSBOARD_URL).rstrip("/") + path  # type: ignore[misc]  # as above
