@@ -139,15 +139,15 @@ def pytest_runtest_setup() -> None:
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> Generator[None, None, None]:
     """Marks tests by the fixtures and rights they need, and sorts them: what takes longest comes first."""
     for item in items:
-        fixtures = set(getattr(item, "fixturenames", ()))
-        starts_system = fixtures & SYSTEMS and not item.get_closest_marker("main_job")
-        if starts_system or needs_root.mark in item.iter_markers():
-            item.add_marker(pytest.mark.systems)
-        if item.get_closest_marker("systems") and item.nodeid.startswith(TIMING):
-            item.add_marker(pytest.mark.timing)
         name, _, case = item.name.removesuffix("]").partition("[")
         if case not in SWEEPS.get(name, (case,)):
             item.add_marker(pytest.mark.sweep)
+        fixtures = set(getattr(item, "fixturenames", ()))
+        starts_system = fixtures & SYSTEMS and not item.get_closest_marker("main_job")
+        if starts_system or item.get_closest_marker("sweep") or needs_root.mark in item.iter_markers():
+            item.add_marker(pytest.mark.systems)
+        if item.get_closest_marker("systems") and item.nodeid.startswith(TIMING):
+            item.add_marker(pytest.mark.timing)
     yield  # pytest-django moves the tests with a database to the front
     items.sort(key=_rank)
     gc.freeze()  # all modules and tests are loaded, and stay
