@@ -7,8 +7,8 @@ import numpy as np
 
 from engine.clock import NS
 from engine.journeys import Journey, recorded
+from engine.journeys._answers import Shapes
 from engine.journeys._first_failures import FirstFailures
-from engine.journeys._shapes import Shapes
 from engine.journeys._trail import Trail
 
 MAX_PASSES, MAX_BYTES = 25, 500_000  # that are read in a second

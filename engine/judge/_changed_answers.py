@@ -8,7 +8,7 @@ from numpy.typing import NDArray
 
 from engine.clock import NS
 from engine.journeys import recorded
-from engine.journeys._shapes import LOSSES
+from engine.journeys._answers import LOSSES
 from engine.judge.journey_result import ChangedAnswers, FailedRequest, JourneyUnderFault
 from engine.judge.recording import Recording
 from engine.judge.result import Fault

@@ -7,8 +7,8 @@ import pytest
 
 from engine.journeys import Request, recorded
 from engine.journeys._answer_log import AnswerLog
+from engine.journeys._answers import BLANK, LOSSES, Shapes
 from engine.journeys._first_failures import FirstFailures
-from engine.journeys._shapes import BLANK, LOSSES, Shapes
 from engine.journeys._trail import Trail
 from engine.wire.http_body import Response
 from tests.engine.journeys.application import LOGIN, Answer
