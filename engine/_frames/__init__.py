@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator, Sequence
 
 from engine._frames import go, java, node, php, python, ruby
+from engine._frames.threads import ended_thread as ended_thread
 from engine._frames.trace import Application, Stack
 from engine._frames.trace import Frame as Frame
 from engine._frames.trace import Trace as Trace

@@ -2,10 +2,10 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import NamedTuple
 
-from engine import _frames, text
-from engine.assessment import _libraries, _liveness, kinds, paths, rules
+from engine import text
+from engine.assessment import _libraries, _liveness, _logged, kinds, paths, rules
+from engine.assessment._logged import Source
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
 from engine.assessment.result import Excerpt, Finding
@@ -16,27 +16,8 @@ from engine.target import WORKER
 MAX_EXCERPTS = 3  # of each type
 MAX_ERROR = 160  # characters of a logged error in `cause`
 LAST_WORDS = 4.0  # seconds between an exit and the time at which its last log lines were read
-STILL_FAILING = 2.0  # seconds after a rollback, from which on an error is no longer one of the fault
 FAILURES = ("Killing", "Evicted", "FailedPreStopHook", "Unhealthy", "BackOff")  # reasons of events
 STOPPING = ("Stopping container", "PreStopHook")  # how the events of a deleted pod begin
-LEVELS = ("error", "warning", "info")
-
-
-class _Source(NamedTuple):
-    """A stack or a log pattern, with its frames if it has any."""
-
-    type: str
-    row: Json
-    trace: _frames.Trace | None
-
-    @property
-    def location(self) -> str | None:
-        return self.trace.location if self.trace else None
-
-    @property
-    def excerpt(self) -> Excerpt:
-        row = self.row
-        return Excerpt(self.type, row["node"], row["at"], row["text"], row["service"], row["count"])
 
 
 def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
@@ -52,15 +33,16 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     responses = list(_responses(finding, observation))
     if finding.is_risk:
         return replace(finding, evidence=tuple(responses))
-    logs, stacks = _logs(observation, finding.service), _stacks(observation, finding.service)
+    logs, stacks = _logged.logs(observation, finding.service), _stacks(observation, finding.service)
     # The banner of its restart explains nothing.
     if finding.service == finding.dependency or observation.has(Trait.INTERRUPTS_JOBS):
         logs = [log for log in logs if log.trace or log.row["level"] != "info"]
     telling = _telling(finding, observation, exits, stacks, logs)
     source = next((each for each in telling if each.location), telling[0] if telling else None)
+    logs += [each for each in telling if each.type == "log" and each not in logs]
     sources = sorted([*stacks, *logs], key=lambda each: (each is not source, each not in telling))
     events = _events(observation, finding.service)
-    evidence = _limited([*events, *map(_exit, exits), *(each.excerpt for each in sources), *responses])
+    evidence = _limited([*events, *map(_exit, exits), *map(_excerpt, sources), *responses])
     if finding.kind == "liveness-restart":  # its cause is in the pod's spec
         return replace(finding, evidence=evidence)
     finding = replace(
@@ -97,10 +79,12 @@ def _exits(observation: Observation, service: str) -> list[Json]:
 
 
 def _telling(
-    finding: Finding, observation: Observation, exits: list[Json], stacks: list[_Source], logs: list[_Source]
-) -> list[_Source]:
+    finding: Finding, observation: Observation, exits: list[Json], stacks: list[Source], logs: list[Source]
+) -> list[Source]:
     """Returns the stacks and log patterns that may give the cause and the location, the best first."""
     is_recovery = rules.named(finding.kind).category == rules.RECOVERY
+    if finding.kind == kinds.BACKGROUND_STOPPED:  # the errors of request handlers did not end the thread
+        return _logged.ended_threads(observation, finding.service)[:1]
     if is_recovery and exits:
         return _last_words(logs, exits[0])
     if observation.has(Trait.INTERRUPTS_JOBS):
@@ -110,7 +94,7 @@ def _telling(
     if observation.has(Trait.DEPLOYS):
         return [log for log in logs if log.trace]
     if is_recovery:
-        lasting = [log for log in logs if log.row["last_at"] > observation.end + STILL_FAILING]
+        lasting = _logged.lasting(observation, logs)
         return lasting or (logs if observation.has_recovered else [])  # as of a thread that the error ended
     # A single warning may have come by chance.
     logs = [log for log in logs if log.trace or log.row["level"] == "error" or log.row["count"] > 1]
@@ -125,33 +109,15 @@ def _is_recycled(exit: Json) -> bool:
     return bool(exit.get("worker")) and not is_abnormal(exit)
 
 
-def _rows(observation: Observation, collector: str, service: str) -> list[Json]:
-    return [row for row in observation.result.measurements.get(collector, ()) if row["service"] == service]
-
-
-def _new(observation: Observation, type: str, service: str) -> Iterator[_Source]:
-    for row in _rows(observation, f"{type}s", service):
-        if row.get("new") and row.get("fault") == observation.fault.id and row.get("text"):
-            yield _Source(type, row, _frames.read(row["text"], row.get("root") or "", row.get("own", ())))
-
-
-def _logs(observation: Observation, service: str) -> list[_Source]:
-    """Tracebacks come first, then errors, and of equal ones the most frequent."""
-    return sorted(
-        _new(observation, "log", service),
-        key=lambda log: (not log.trace, LEVELS.index(log.row["level"]), -log.row["count"]),
-    )
-
-
-def _stacks(observation: Observation, service: str) -> list[_Source]:
+def _stacks(observation: Observation, service: str) -> list[Source]:
     """Threads that wait on a socket come before those that wait for them, as for a pool or a lock."""
     return sorted(
-        _new(observation, "stack", service),
+        _logged.new(observation, "stack", service),
         key=lambda stack: (not stack.row.get("peer"), -stack.row["count"]),
     )
 
 
-def _last_words(logs: Sequence[_Source], exit: Json) -> list[_Source]:
+def _last_words(logs: Sequence[Source], exit: Json) -> list[Source]:
     """Returns at most one entry: an earlier traceback is of an error that the process survived."""
     near = [
         log
@@ -161,6 +127,11 @@ def _last_words(logs: Sequence[_Source], exit: Json) -> list[_Source]:
         and (log.trace or log.row["level"] == "error")
     ]
     return sorted(near, key=lambda log: (bool(log.trace), log.row["last_at"]))[-1:]
+
+
+def _excerpt(source: Source) -> Excerpt:
+    row = source.row
+    return Excerpt(source.type, row["node"], row["at"], row["text"], row["service"], row["count"])
 
 
 def _exit(row: Json) -> Excerpt:
@@ -205,7 +176,7 @@ def _limited(excerpts: Sequence[Excerpt]) -> tuple[Excerpt, ...]:
     return tuple(kept)
 
 
-def _cause(source: _Source, logs: Sequence[_Source]) -> str:
+def _cause(source: Source, logs: Sequence[Source]) -> str:
     row, trace = source.row, source.trace
     place = f" at {source.location}" if source.location else ""
     place += f", in {trace.call}" if place and trace and trace.call else ""
@@ -220,17 +191,17 @@ def _cause(source: _Source, logs: Sequence[_Source]) -> str:
     return f"{row['service']} logged “{error}”{times}{place}."
 
 
-def _missing(finding: Finding, observation: Observation, source: _Source | None) -> str:
+def _missing(finding: Finding, observation: Observation, source: Source | None) -> str:
     """Says how to get a location. Is empty where no line of the service's own code is to be found."""
     service = finding.service
     if "logs" not in observation.result.measurements or observation.has(Trait.INTERRUPTS_JOBS):
         return ""
     if (source and source.trace) or (service == finding.dependency and not source):
         return ""
-    if any(row.get("native") for row in _rows(observation, "stacks", service)):
+    if any(row.get("native") for row in _logged.rows(observation, "stacks", service)):
         return ""  # as of a server that others wrote in C
     collectors = ("stacks", "logs") if observation.has(Trait.SILENT) else ("logs",)
-    reasons = (row.get("missing") for name in collectors for row in _rows(observation, name, service))
+    reasons = (row.get("missing") for name in collectors for row in _logged.rows(observation, name, service))
     silent = f"{service} logged no traceback for this. Log the errors of its calls with their stack."
     return next(filter(None, reasons), silent)
 
@@ -244,13 +215,15 @@ def _advised(
     texts += [stack.row["text"] for stack in _stacks(observation, service) if stack.location]
     same_calls = [o for o in history if o.dependency == finding.dependency and service in o.step.callers]
     for other in same_calls:
-        texts += [log.row["text"] for log in _logs(other, service)[:MAX_EXCERPTS]]
+        texts += [log.row["text"] for log in _logged.logs(other, service)[:MAX_EXCERPTS]]
         texts += [each.text for each in _responses(finding, other) if each.service == service]
     texts += [f"User-Agent: {o.calls.client}" for o in same_calls if o.calls and o.calls.client]
     is_interrupted = observation.has(Trait.INTERRUPTS_JOBS)
     if service == finding.dependency or is_interrupted:  # a worker names its library when it starts again
         is_worker = is_interrupted or paths.in_background(observation.plan, service)
-        texts = [row["text"] for row in _rows(observation, "logs", service) if is_worker and row.get("text")]
+        texts = [
+            row["text"] for row in _logged.rows(observation, "logs", service) if is_worker and row.get("text")
+        ]
     if _is_of_dead_connection(finding, observation):
         return (
             finding  # the libraries' fixes check a connection before its use, and that check would hang too
@@ -274,5 +247,5 @@ def _advised(
 
 
 def _programs(observations: Sequence[Observation], service: str) -> set[str]:
-    rows = (row for observation in observations for row in _rows(observation, "stacks", service))
+    rows = (row for observation in observations for row in _logged.rows(observation, "stacks", service))
     return {program for row in rows for program in row.get("programs", ())}

@@ -1,7 +1,7 @@
 """The names of findings' kinds, charts and severities. `rules` describes each kind."""
 
 HARD_DEPENDENCY, NO_TIMEOUT, RETRY_STORM = "hard-dependency", "no-timeout", "retry-storm"
-WRONG_ANSWER = "wrong-answer"
+WRONG_ANSWER, BACKGROUND_STOPPED = "wrong-answer", "background-stopped"
 NO_RECONNECT, DUPLICATE_EFFECT, LOST_EFFECT = "no-reconnect", "duplicate-effect", "lost-effect"
 LOST_WRITES, SINGLE_POINT = "lost-writes", "single-point"
 BLIND_HEALTH_CHECK, METASTABLE = "blind-health-check", "metastable"

@@ -36,6 +36,7 @@ class Crash(Rule):
     category = RECOVERY
     explains = (
         "no-reconnect",
+        kinds.BACKGROUND_STOPPED,
         "hard-dependency",
         "slow-recovery",
         "metastable",

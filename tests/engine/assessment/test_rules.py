@@ -67,12 +67,20 @@ def seldom_called(plan, run):
     return plan, replace(run, result=replace(run.result, calls=(calls,)))
 
 
+def thread_ends(plan, run):
+    log = 'Exception in thread jobs:\nTraceback (most recent call last):\n  File "jobs.py", line 9, in run\nOSError'
+    row = {"service": "api", "node": "n1", "fault": "f0", "at": 4.0, "last_at": 4.0, "count": 1}
+    logs = [row | {"new": True, "level": "error", "text": log}]
+    return plan, replace(run, result=replace(run.result, measurements={"logs": logs}))
+
+
 def no_open_request(plan, run):
     return unread(*taking(Taken(restart=DRAINED | {"finished": 0}))(plan, run))
 
 
 # For each rule: a step, how a weak shop takes it, and what keeps a run of the sound shop from measuring.
 CASES = {
+    "background-stopped": ("api -> db#down", Taken(failing=BOTH, stuck=BOTH), seldom_called),
     "blind-health-check": ("api -> db#down", Taken(failing=BOTH, blind=True), pageless),
     "cascade": ("api -> payments#hanging", Taken(failing=BOTH, timeout=9.0, calls=0.2), seldom_called),
     "crash": ("api -> db#down", Taken(failing=BOTH, exits=[{"status": 1, "back_at": 2}]), driverless),
@@ -107,7 +115,10 @@ def outcomes(kind, plan, run):
     return [name for name in ("signs", "cleared", "gaps") if getattr(checked, name)]
 
 
-@pytest.mark.parametrize("kind", rules.REGISTRY.built_in())
+OF_SINGLE_CALLS = ("retry-refused", "wrong-status")  # their cases need a traced run
+
+
+@pytest.mark.parametrize("kind", [k for k in rules.REGISTRY.built_in() if k not in OF_SINGLE_CALLS])
 def test_a_rule_finds_clears_and_says_what_it_could_not_measure(kind):
     (key, weak, spoil), plan = CASES[kind], shop_plan()
     restarts = step("shop", "api", ["cold-start"]), step("shop", "shop", ["deploy"])
@@ -115,7 +126,8 @@ def test_a_rule_finds_clears_and_says_what_it_could_not_measure(kind):
     if kind == "stale-connection":
         plan = replace(plan, steps=(step("api", "db", ["idle-reset"]),))
     sound = tried(plan, key, {}, "1")
-    assert outcomes(kind, plan, tried(plan, key, {key: weak}, "1"))[0] == "signs"
+    shown = plan, tried(plan, key, {key: weak}, "1")
+    assert outcomes(kind, *(thread_ends(*shown) if kind == "background-stopped" else shown))[0] == "signs"
     assert outcomes(kind, plan, sound) == ["cleared"]
     assert outcomes(kind, *spoil(plan, sound)) == ["gaps"]
 

@@ -1,0 +1,85 @@
+"""What a service recorded under a fault: its new errors and stacks, the errors that last, and threads that ended."""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from engine import _frames
+from engine.assessment.observations import Observation
+from engine.assessment.outage_signs import back_at
+from engine.json_object import Json
+
+STILL_FAILING = (
+    2.0  # seconds after the dependency is back, from which on an error is no longer one of the fault
+)
+LEVELS = ("error", "warning", "info")
+
+
+class Source(NamedTuple):
+    """A stack or a log pattern, with its frames if it has any."""
+
+    type: str
+    row: Json
+    trace: _frames.Trace | None
+
+    @property
+    def location(self) -> str | None:
+        return self.trace.location if self.trace else None
+
+
+def rows(observation: Observation, collector: str, service: str) -> list[Json]:
+    return [row for row in observation.result.measurements.get(collector, ()) if row["service"] == service]
+
+
+def new(observation: Observation, type: str, service: str) -> Iterator[Source]:
+    for row in rows(observation, f"{type}s", service):
+        if row.get("new") and row.get("fault") == observation.fault.id and row.get("text"):
+            yield _source(type, row)
+
+
+def _source(type: str, row: Json) -> Source:
+    return Source(type, row, _frames.read(row["text"], row.get("root") or "", row.get("own", ())))
+
+
+def logs(observation: Observation, service: str) -> list[Source]:
+    """Tracebacks come first, then errors, and of equal ones the most frequent."""
+    return sorted(
+        new(observation, "log", service),
+        key=lambda log: (not log.trace, LEVELS.index(log.row["level"]), -log.row["count"]),
+    )
+
+
+def lasting(observation: Observation, logs: Sequence[Source]) -> list[Source]:
+    """Returns the patterns that went on after the dependency answered again.
+
+    A dependency may pass its check before it serves calls, so patterns that went on for longer come first.
+    """
+    back = back_at(observation)
+    late = [log for log in logs if log.row["last_at"] > back + STILL_FAILING]
+    halfway = (back + observation.last_pass) / 2
+    return sorted(late, key=lambda log: (log.row["level"] == "info", log.row["last_at"] < halfway))
+
+
+def ended_threads(observation: Observation, service: str) -> list[Source]:
+    """Returns the reports of threads and tasks that an error ended, the likeliest loop first.
+
+    A loop ends once in each process, and a thread for each request ends many times. The work that is missing first
+    may have been accepted under the fault before, so the later faults of the run count too.
+    """
+    reports = [
+        _source("log", row)
+        for row in rows(observation, "logs", service)
+        if row.get("new") and row["at"] >= observation.fault.injected_at
+        if _frames.ended_thread(row.get("text", ""))
+    ]
+    return sorted(
+        reports,
+        key=lambda log: (log.row["fault"] != observation.fault.id, not log.location, log.row["count"]),
+    )
+
+
+def thread_name(report: Source) -> str:
+    """`thread jobs`, `task run_jobs`. A thread without a name is called by its outermost own function."""
+    noun, name = _frames.ended_thread(report.row["text"]) or ("thread", "")
+    own = [frame.function for frame in report.trace.frames if frame.is_own] if report.trace else []
+    name = name or (own[-1] if own else "")
+    return f"{noun} “{name}”" if name else f"a {noun}"

@@ -1,0 +1,77 @@
+from collections.abc import Iterator
+from dataclasses import replace
+
+from engine import text
+from engine.assessment import _libraries, _logged, kinds, paths
+from engine.assessment._logged import Source
+from engine.assessment.observations import Observation
+from engine.assessment.questions import Trait
+from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule, no_reconnect
+from engine.assessment.rules.crash import is_abnormal
+
+MAX_NAME = 80  # characters
+
+
+class BackgroundStopped(Rule):
+    """An error of a dependency ends a thread or task. The process runs on, but that work no longer happens.
+
+    The finding names the thread if the log has the report of Python, asyncio, Java or Ruby on the uncaught error.
+
+    Cause: The loop of a scheduler, poller or consumer does not catch errors, and nothing starts it again.
+
+    Example: A thread makes the exports that users have requested. The first database error ends it. Requests still get
+    status 202, and no export is made until the service restarts.
+    """
+
+    title = "Background work stopped"
+    harm = 70
+    fix = (
+        "Make {service} catch the errors of {dependency} inside its background loop: log the error, wait a moment, "
+        "and go on. Connect and subscribe again if the connection broke."
+    )
+    category = RECOVERY
+    explains = (kinds.NO_RECONNECT,)
+    provoked_by = Trait.REFUSES | Trait.ENDS_NODE
+    needs = "a dependency that is down or restarts"
+
+    def is_tested_by(self, observation: Observation) -> bool:
+        return bool(observation.step.callers) and super().is_tested_by(observation)
+
+    def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
+        if not observation.step.callers or observation.has(Trait.STARTS_CALLER):
+            return
+        for outcome in no_reconnect.NoReconnect().check(observation, history):
+            if isinstance(outcome, Found) and (report := _stopped_loop(observation, outcome.service)):
+                sentence = f"{_ended(observation, report)}. {text.capitalize(outcome.text)}"
+                yield replace(outcome, text=sentence, fix="")
+            elif isinstance(outcome, Clear):
+                yield _unobserved(observation) or outcome
+
+
+def _stopped_loop(observation: Observation, service: str) -> Source | None:
+    """If the process exited, or its calls still fail, the end of a thread does not explain the missing work."""
+    if any(is_abnormal(row) or not row.get("worker") for row in observation.crashes(service)):
+        return None
+    lasting = _logged.lasting(observation, _logged.logs(observation, service))
+    repeated = [log for log in lasting if log.row["count"] > 1 and log.row["level"] != "info"]
+    report = next((log for log in _logged.ended_threads(observation, service) if log not in repeated), None)
+    kind = paths.service(observation.plan, observation.dependency).kind
+    still_fails = any(_libraries.recognize(kind, [log.row["text"]]) for log in repeated)
+    return None if still_fails else report
+
+
+def _ended(observation: Observation, report: Source) -> str:
+    name = text.capitalize(text.shorten(_logged.thread_name(report), MAX_NAME))
+    return f"{name} of {report.row['service']} ended {observation.circumstance}"
+
+
+def _unobserved(observation: Observation) -> NotMeasured | None:
+    """Without an effect, nothing shows whether the work of a thread that ended goes on."""
+    if any(journey.effects for journey in observation.plan.journeys):
+        return None
+    for caller in observation.step.callers:
+        for report in _logged.ended_threads(observation, caller):
+            if report.row["fault"] == observation.fault.id:
+                reason = f"{_ended(observation, report)}, and no effect shows whether its work goes on"
+                return NotMeasured(reason, "Add an effect that finds the result of that work.")
+    return None
