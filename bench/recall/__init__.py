@@ -7,8 +7,9 @@ removes the defect. Both forms are assessed with the same assess.yaml. A weak fo
   misnamed   it has only other defects, which are neither known nor reported for the fixed form too
   missed     it has no such defect
 
-The first set shaped the rules. The new set was chosen without reading the rules or running an assessment.
-A language model wrote the applications and their labels. Each case.yaml says how its defect was confirmed.
+The first set shaped the rules. The new set and, later, the third were chosen without reading the rules or running
+an assessment. A language model wrote the applications and their labels.
+Each case.yaml says how its defect was confirmed.
 The exit status is 0 if 90% are found, each assessment has a verdict, and fixed forms have only their known defects.
 
 It needs root, PostgreSQL, Redis, npm, Go, a JDK with Maven, and these Debian packages: puma ruby-sinatra ruby-redis

@@ -99,7 +99,7 @@ def parse(words: list[str], cases: dict[str, Case]) -> argparse.Namespace:
         "python -m bench.recall", description=recall.__doc__, formatter_class=argparse.RawTextHelpFormatter
     )
     parser.add_argument(
-        "names", nargs="*", metavar="NAME", help="an application, or the set `first` or `new`"
+        "names", nargs="*", metavar="NAME", help="an application, or the set `first`, `new` or `third`"
     )
     parser.add_argument("--form", choices=FORMS, help="default: both")
     parser.add_argument(

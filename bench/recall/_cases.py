@@ -14,7 +14,7 @@ FORMS = WEAK, FIXED = "weak", "fixed"
 @dataclass(frozen=True)
 class Case:
     name: str
-    set: str  # first or new
+    set: str  # first, new or third
     language: str
     weakness: str
     source: str  # the public report

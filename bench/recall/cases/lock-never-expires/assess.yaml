@@ -1,0 +1,15 @@
+target: web
+targets:
+  - name: web
+    kind: http
+    connection: {path: /health}
+    depends_on: [redis, accounting]
+    nodes:
+      - {address: "127.0.0.1:$WEB", driver: {process: {port: $WEB}}}
+  - {name: redis, kind: redis, nodes: [{address: "127.0.0.1:$REDIS", driver: {process: {port: $REDIS}}}]}
+  - {name: accounting, kind: http, nodes: [{address: "127.0.0.1:$API"}]}
+journeys:
+  - name: invoice
+    steps: [{post: /invoices, json: {ref: "{mark}"}}]
+    effects:
+      - {name: booked, get: "http://127.0.0.1:$API/records", find: "[].ref"}

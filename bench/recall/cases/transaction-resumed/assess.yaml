@@ -1,0 +1,18 @@
+target: web
+targets:
+  - name: web
+    kind: http
+    connection: {path: /health}
+    depends_on: [db]
+    nodes:
+      - {address: "127.0.0.1:$WEB", driver: {process: {port: $WEB}}}
+  - name: db
+    kind: postgres
+    connection: {user: postgres, database: postgres}
+    nodes: [{address: "127.0.0.1:$DB", driver: {process: {port: $DB}}}]
+journeys:
+  - name: transfer
+    steps: [{post: /transfers, json: {ref: "{mark}"}}]
+    effects:
+      - {name: debited, service: db, sql: "select ref from debits"}
+      - {name: credited, service: db, sql: "select ref from credits", requires: debited}

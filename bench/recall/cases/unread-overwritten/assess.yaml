@@ -1,0 +1,19 @@
+target: web
+targets:
+  - name: web
+    kind: http
+    connection: {path: /health}
+    depends_on: [db]
+    nodes:
+      - {address: "127.0.0.1:$WEB", driver: {process: {port: $WEB}}}
+  - name: db
+    kind: postgres
+    connection: {user: postgres, database: postgres}
+    nodes: [{address: "127.0.0.1:$DB", driver: {process: {port: $DB}}}]
+journeys:
+  - name: settings
+    steps:
+      - {patch: "/settings/{mark}", json: {email: "{mark}@example.test"}}
+      - {patch: "/settings/{mark}", json: {nightly: true}}
+    effects:
+      - {name: stored, service: db, sql: "select document ->> 'email' from settings"}
