@@ -176,6 +176,7 @@ class CallMap:
             not connect.port
             or (not listener and places.has_other_family(connect))
             or _is_peer(caller, connect)
+            or places.is_socket_pair(connect)
         ):
             return None
         party = self._plain(address)

@@ -66,6 +66,17 @@ class Places:
     def is_refused(self, connect: Connect) -> bool:
         return bool(self._network_of(connect)) and not self.listener(connect)
 
+    def is_socket_pair(self, connect: Connect) -> bool:
+        """Whether it went to a port that the kernel lent for a moment, as when an event loop connects to itself."""
+        return self.is_refused(connect) and connect.port in self._ephemeral_ports
+
+    @cached_property
+    def _ephemeral_ports(self) -> range:
+        with suppress(OSError, ValueError), open("/proc/sys/net/ipv4/ip_local_port_range", "rb") as file:
+            low, high = map(int, file.read().split())
+            return range(low, high + 1)
+        return range(32768, 1 << 16)
+
     def has_other_family(self, connect: Connect) -> bool:
         """Whether it is only the first try of `localhost`, which is ::1 and 127.0.0.1."""
         return bool(self._at_port(connect))

@@ -18,6 +18,7 @@ from engine import ROOT
 from engine.errors import BadInput
 from engine.host import networks as host_networks
 from engine.host import ports, processes
+from engine.host._call_record import Connect, Record
 from engine.host._first_packets import server_name
 from engine.inspection import Discovered, _backends, _calls, discover, discovery
 from engine.inspection._call_map import _runs_code_of
@@ -150,6 +151,18 @@ def test_a_service_out_of_sight_is_said_to_be_unwatched() -> None:
     assert _calls.learn(watch).notes == (
         "The calls of shop were not watched: no driver shows their processes on this host.",
     )
+
+
+def test_a_connection_of_a_process_to_itself_is_no_dependency() -> None:
+    with socketserver.TCPServer(("127.0.0.1", 0), socketserver.BaseRequestHandler) as pair:
+        lent = pair.server_address[1]
+    with stack.started("store", port := ports.choose(1)[0]) as process:
+        connects = tuple(
+            Connect([process.pid], host_networks.home("self"), "127.0.0.1", to) for to in (lent, 9)
+        )
+        node = Node("n1", f"127.0.0.1:{port}", control="process", control_params={"port": port})
+        watch = _calls.Watch(Target("web", (node,)), (), record=Record(connects))
+        assert [each.name for each in _calls.learn(watch, ask=False).dependencies] == ["127.0.0.1:9"]
 
 
 def test_the_name_in_a_client_hello_is_read_and_never_a_part_of_it() -> None:
