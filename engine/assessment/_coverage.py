@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from engine.assessment._checking import Checked
+from engine.assessment.kinds import NO_TIMEOUT
 from engine.assessment.plan_parts import Plan
 from engine.assessment.questions import Trait, named
 from engine.assessment.reading import Reading
@@ -32,10 +33,13 @@ def _state(
         return KindState(kind, FOUND)
     if any(finding.kind == kind for finding in reading.unconfirmed):
         return KindState(kind, NOT_TESTED, "Seen once, not confirmed")
+    clear = [checked.observation for checked in latest if any(kind in each.kinds for each in checked.cleared)]
+    # What a hang hides, a fault without a wait may have answered.
+    answered = {o.dependency for o in clear if rule.is_tested_by(o) and not o.has(Trait.WAITS)}
     for finding in (*reading.findings, *reading.unconfirmed):
-        if any(key.partition(":")[0] == kind for key in finding.covers):
+        is_answered = finding.kind == NO_TIMEOUT and finding.dependency in answered
+        if not is_answered and any(key.partition(":")[0] == kind for key in finding.covers):
             return KindState(kind, NOT_TESTED, f"Hidden by {finding.kind}")
-    clear = (checked.observation for checked in latest if any(kind in each.kinds for each in checked.cleared))
     if any(map(rule.is_tested_by, clear)):
         return KindState(kind, CLEAR)
     may_be_left_out = any(not rule.provoked_by or traits & rule.provoked_by for traits in left_out)

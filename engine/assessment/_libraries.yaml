@@ -11,6 +11,7 @@
 #   catch     what a failed call raises; it gives the fixes for `hard-dependency` and `crash`
 #   fixes     a sentence, or one for each kind of dependency. `connecting` is `no-timeout` while it connects.
 #   program   the name of its processes, if it is a server with a configuration file
+#   empties_pool  one failed call makes it discard all pooled connections, so later requests don't show a stale one
 #   variants  its drivers or async forms. If the `signs` of just one match, its `fixes` and `catch` replace the library's.
 #             So a setting that some driver refuses belongs in a variant. An empty fix leaves the general one.
 
@@ -114,6 +115,7 @@
   frames: (^|/)sqlalchemy/(engine|pool)/
   messages: \bsqlalchemy\.exc\.|https://sqlalche\.me/e/
   catch: sqlalchemy.exc.SQLAlchemyError
+  empties_pool: true
   fixes:
     no-reconnect: >-
       Open a session for each request or job: `with Session(engine) as session:`, or in asyncio

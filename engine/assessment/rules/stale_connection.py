@@ -1,22 +1,27 @@
 import re
 
 from engine import text
-from engine.assessment import kinds
+from engine.assessment import _libraries, _logged, kinds, paths
 from engine.assessment.call_signs import NO_TIMEOUT
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
 from engine.assessment.rules import OUTAGE, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.sign import failures, key, worst_first
 from engine.judge.call_result import DeadConnections
+from engine.kinds import of as kind_of
 
 FAILURES_EACH = 2  # of one stale connection: some clients notice only at their second error
 DISCARD = "Make {} close a connection to {} when a call on it times out, or set `TCP_USER_TIMEOUT` on it."
 LISTEN = "Enable TCP keepalive on the connections from {} to {}, or send pings and reconnect if one gets no answer."
 _HITS = re.compile(r"hit ([\d,]+) connection")
+_WARNING = re.compile(r"[^\n]{0,80}\bWARN")  # a call that is tried again is logged as one
 
 
 class StaleConnection(Rule):
     """Requests fail on connections that were reset while idle, or a caller keeps a silent connection for 30 s.
+
+    A background loop may meet the reset connections before any request does. Its logged error counts if requests use
+    the same connections.
 
     One timeout on each silent connection is sound. So is a subscriber with TCP keepalive or pings.
 
@@ -49,9 +54,8 @@ def _after_reset(observation: Observation) -> Outcome:
     journeys = worst_first([journey for journey in observation.journeys if journey.failed])
     passes = sum(journey.failed for journey in journeys) if observation.plan.journeys else 0
     if not (failed := passes + _failed_checks(observation)):
-        return Clear()
-    hits = _HITS.search(observation.fault.effect)
-    if hits and failed > FAILURES_EACH * int(hits[1].replace(",", "")):
+        return _in_background(observation) or Clear()
+    if (hits := _hits(observation)) and failed > FAILURES_EACH * hits:
         return NotMeasured(
             "Stale connections: more requests failed than these explain, as with a delayed reconnect"
         )
@@ -60,8 +64,44 @@ def _after_reset(observation: Observation) -> Outcome:
         observation.caller((journeys or observation.journeys)[0]),
         f"{requests} failed after {observation.dependency} was back, on connections that broke while idle",
         journeys,
-        directness=1,
+        directness=2,
     )
+
+
+def _hits(observation: Observation) -> int:
+    hits = _HITS.search(observation.fault.effect)
+    return int(hits[1].replace(",", "")) if hits else 0
+
+
+def _in_background(observation: Observation) -> Found | None:
+    """A loop with a connection of its own may fail once and connect again. That harms no request."""
+    name = observation.dependency
+    for caller in observation.step.callers:
+        logs = _logged.logs(observation, caller)
+        errors = [log for log in logs if log.row["level"] == "error" and not _WARNING.match(log.row["text"])]
+        if errors and (_emptied_pool(observation, errors) or _used_up_connections(observation, errors)):
+            sentence = f"A background call of {caller} failed after {name} was back, on a connection that broke while idle"
+            return Found(caller, sentence, directness=1)
+    return None
+
+
+def _emptied_pool(observation: Observation, errors: list[_logged.Source]) -> bool:
+    """Whether a pool handed out a dead connection and then discarded all, so that no request met one."""
+    kind = paths.service(observation.plan, observation.dependency).kind
+    libraries = (_libraries.recognize(kind, [log.row["text"]]) for log in errors)
+    return any(library and library.empties_pool for library in libraries)
+
+
+def _used_up_connections(observation: Observation, errors: list[_logged.Source]) -> bool:
+    """Whether a call failed on each connection, although requests open none of their own.
+
+    An error without a frame of the application may be a pool's notice. A broker's client notices a reset as it listens.
+    """
+    calls = observation.calls
+    if not calls or kind_of(paths.service(observation.plan, observation.dependency).kind).is_broker:
+        return False
+    are_shared = any(own.usual for own in calls.journeys) and 2 * calls.connections < calls.passes
+    return are_shared and 0 < _hits(observation) <= sum(log.row["count"] for log in errors if log.location)
 
 
 def _failed_checks(observation: Observation) -> int:
