@@ -1,6 +1,8 @@
+import re
+
 from engine import text
-from engine.assessment import _liveness, kinds, paths
-from engine.assessment.call_signs import NO_TIMEOUT, endless_wait, why_no_wait_is_known
+from engine.assessment import _liveness, _logged, kinds, paths
+from engine.assessment.call_signs import FIRST_CALL, NO_TIMEOUT, endless_wait, why_no_wait_is_known
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
 from engine.assessment.rules import OUTAGE, Clear, Found, History, NotMeasured, Outcome, Rule, crash
@@ -9,6 +11,11 @@ from engine.judge.journey_result import FAILED
 
 KILLED_AFTER = crash.KILLED_AFTER
 RESTARTED_AFTER = 10.0  # seconds; a liveness probe that is less patient says nothing about a timeout
+_BLOCKING = re.compile(
+    r"wait|park|acquire|lock|join|sleep|yield|select|poll|take|pop|get|result|recv|receive|read|send|write|flush"
+    r"|connect|handshake|exec|query|fetch|commit|run",
+    re.IGNORECASE,
+)
 
 
 class NoTimeout(Rule):
@@ -38,6 +45,9 @@ class NoTimeout(Rule):
                 observation.plan, observation.step.service
             )
             if journeys or (is_worker and not _gave_up(observation)):
+                if _was_busy(observation):
+                    reason = f"Timeout: the threads of {observation.step.service} were busy, and none waited on a call"
+                    return NotMeasured(reason, "Lower the rate, or run again on a less busy machine.")
                 return _found(observation, journeys, waited)
         for caller in observation.step.callers:
             if stuck := crash.stuck_workers(observation, caller):
@@ -82,7 +92,7 @@ def _found(observation: Observation, journeys: list[Seen], waited: float) -> Fou
         sentence,
         journeys,
         chart="" if calls else kinds.LATENCY,
-        is_certain=True,
+        is_certain=not any(_may_have_queued(observation, journey, waited) for journey in journeys[:1]),
         directness=not observation.has(Trait.BLOCKS_CONNECTS),
     )
 
@@ -90,9 +100,31 @@ def _found(observation: Observation, journeys: list[Seen], waited: float) -> Fou
 def _waits(observation: Observation, journey: Seen, waited: float) -> bool:
     """A caller that answers without closing its call has a timeout. A gateway before it may answer in its place."""
     if 2 * (journey.under.longest or 0.0) > waited:
-        return True
+        return not (_gave_up(observation) and _may_have_queued(observation, journey, waited))
     is_behind_gateway = journey.under.impact == FAILED and observation.caller(journey) != journey.service
     return bool(journey.under.timed_out or is_behind_gateway) and not _gave_up(observation)
+
+
+def _may_have_queued(observation: Observation, journey: Seen, waited: float) -> bool:
+    """A pass that was open for less time than the call may have waited for a thread or the CPU, and not for the call."""
+    rate = next((each.rate for each in observation.plan.journeys if each.name == journey.name), 1.0)
+    as_long = min(NO_TIMEOUT, waited - FIRST_CALL - 1 / rate)
+    return not journey.under.timed_out and waited / 2 < (journey.under.longest or 0.0) < as_long
+
+
+def _was_busy(observation: Observation) -> bool:
+    """Whether threads piled up while they computed, and none waited on a socket. The open calls were then abandoned."""
+    service = observation.step.service
+    rows = [
+        row
+        for row in _logged.rows(observation, "stacks", service)
+        if row.get("fault") == observation.fault.id
+    ]
+    if not _gave_up(observation) or any(row.get("peer") for row in rows):
+        return False
+    traces = filter(None, (stack.trace for stack in _logged.new(observation, "stack", service)))
+    innermost = (trace.frames[0] for trace in traces if trace.language in ("python", "java"))
+    return any(not frame.is_own and not _BLOCKING.search(frame.function) for frame in innermost)
 
 
 def _gave_up(observation: Observation) -> bool:
