@@ -38,7 +38,14 @@ class BlindHealthCheck(Rule):
     needs = "a health page, and a dependency that is down"
 
     def is_tested_by(self, observation: Observation) -> bool:
-        return not observation.has(Trait.BRIEF) and super().is_tested_by(observation)
+        if (
+            observation.has(Trait.BRIEF)
+            or not observation.step.callers
+            or not _had_time_to_notice(observation)
+        ):
+            return False
+        is_outage = observation.has(Trait.UNAVAILABLE) or bool(failing_for_health(observation))
+        return is_outage and super().is_tested_by(observation)
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         for name in dict.fromkeys(journey.service for journey in observation.plan.journeys):
@@ -81,10 +88,14 @@ def _found(observation: Observation, journeys: list[Seen]) -> Found:
     return Found(service, sentence, journeys, is_risk=True, directness=observation.has(Trait.REFUSES))
 
 
+def _had_time_to_notice(observation: Observation) -> bool:
+    waited = (observation.calls and observation.calls.longest_wait) or 0.0
+    return not observation.has(Trait.WAITS) and observation.duration >= BLIND_TIME + waited
+
+
 def failing_for_health(seen: Observation) -> list[Seen]:
     """The journeys whose failure a health page had time to notice. An optional dependency is not its concern."""
-    waited = (seen.calls and seen.calls.longest_wait) or 0.0
-    if seen.has(Trait.WAITS) or seen.duration < BLIND_TIME + waited:
+    if not _had_time_to_notice(seen):
         return []
     return [
         journey
