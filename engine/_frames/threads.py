@@ -5,6 +5,7 @@ import re
 _REPORTS = {
     r"Exception in thread \"(?P<name>.*?)\" ": "thread",  # Java
     r"Exception in thread (?P<name>[^\"\n]+):$": "thread",  # Python
+    r"(?i:uncaught (?:exception|error) in thread)(?: ['\"\[](?P<name>[^'\"\]\n]+))?": "thread",  # a handler logs it
     r"Exception ignored in thread started by:? (?:<(?:function|bound method) (?P<name>[\w.]+))?": "thread",
     r"#<Thread:0x\w+(?:@(?P<name>[^\s@/]+)(?=[ @]\S+:\d))?.* terminated with exception": "thread",  # Ruby
     r"future: <Task finished (?:name='(?P<name>(?!Task-\d).*?)' )?": "task",

@@ -1,10 +1,11 @@
 """Adds to a finding what its run recorded: exits, stacks, log lines and the first failed request."""
 
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from engine import text
-from engine.assessment import _libraries, _liveness, _logged, kinds, paths, rules
+from engine.assessment import _lasting_errors, _libraries, _liveness, _logged, kinds, paths, rules
 from engine.assessment._logged import Source
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
@@ -18,6 +19,10 @@ MAX_ERROR = 160  # characters of a logged error in `cause`
 LAST_WORDS = 4.0  # seconds between an exit and the time at which its last log lines were read
 FAILURES = ("Killing", "Evicted", "FailedPreStopHook", "Unhealthy", "BackOff")  # reasons of events
 STOPPING = ("Stopping container", "PreStopHook")  # how the events of a deleted pod begin
+_SERVER = re.compile(  # the frames that call a request handler
+    r"/(flask/app|socketserver|aiohttp/web_\w+)\.py|/(django/core/handlers|starlette|express/lib/router|action_dispatch)/"
+    r"|/sinatra/base\.rb|\.servlet\.|\.httpserver\."
+)
 
 
 def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
@@ -53,6 +58,10 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     )
     if not finding.location:
         finding = replace(finding, missing=_missing(finding, observation, source))
+    if finding.kind == kinds.NO_RECONNECT and source and _logged.lasting(observation, [source]):
+        error = (source.trace and source.trace.error) or source.row["text"]
+        if fix := _lasting_errors.fix(error, finding.service, finding.dependency):
+            return replace(finding, fix=fix)
     return _advised(finding, finding.kind, observation, history)
 
 
@@ -94,11 +103,21 @@ def _telling(
     if observation.has(Trait.DEPLOYS):
         return [log for log in logs if log.trace]
     if is_recovery:
-        lasting = _logged.lasting(observation, logs)
-        return lasting or (logs if observation.has_recovered else [])  # as of a thread that the error ended
+        if (lasting := _logged.lasting(observation, logs)) or not observation.has_recovered:
+            return lasting
+        serves_again = finding.effect and not paths.in_background(observation.plan, finding.service)
+        return _outside_requests(logs) if serves_again else logs
     # A single warning may have come by chance.
     logs = [log for log in logs if log.trace or log.row["level"] == "error" or log.row["count"] > 1]
     return [*stacks, *logs] if finding.service != finding.dependency else []
+
+
+def _outside_requests(logs: list[Source]) -> list[Source]:
+    """Returns the tracebacks that may be of a loop. It fails once at its line, and a request handler many times."""
+    traced = [log for log in logs if log.trace and not _SERVER.search(log.row["text"])]
+    return sorted(
+        traced, key=lambda log: sum(each.row["count"] for each in logs if each.location == log.location)
+    )
 
 
 def _is_of_dead_connection(finding: Finding, observation: Observation) -> bool:

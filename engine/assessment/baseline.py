@@ -137,6 +137,9 @@ def compared(report: Report, baseline: Report) -> Report:
     A journey that has begun to fail without a dependency is a finding, too, even where that is a required one.
     """
     known = {name for finding in baseline.findings for name in (finding.key, *finding.covers)}
+    # Earlier releases reported a thread that ended as no-reconnect.
+    stopped = (finding for finding in baseline.findings if finding.kind == kinds.NO_RECONNECT)
+    known |= {key(kinds.BACKGROUND_STOPPED, finding.service, finding.dependency) for finding in stopped}
     findings = {finding.key: replace(finding, new=finding.key not in known) for finding in report.findings}
     explained = {
         (f.service, f.dependency)

@@ -86,4 +86,5 @@ def _explains_outage(finding: Finding) -> bool:
 
 def _is_premature(finding: Finding, record: RunRecord) -> bool:
     """A service that still fails after a short wait may only be slow to recover."""
-    return finding.kind == kinds.NO_RECONNECT and record.experiment.recovery.timeout < RECOVERY_TIMEOUT
+    is_lasting = finding.kind in (kinds.NO_RECONNECT, kinds.BACKGROUND_STOPPED)
+    return is_lasting and record.experiment.recovery.timeout < RECOVERY_TIMEOUT

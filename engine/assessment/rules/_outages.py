@@ -3,7 +3,7 @@
 from engine import text
 from engine.assessment import paths
 from engine.assessment.observations import Observation, Seen
-from engine.assessment.outage_signs import is_back
+from engine.assessment.outage_signs import back_at, is_back
 from engine.assessment.sign import named, worst_first
 
 
@@ -27,7 +27,7 @@ def was_overloaded(observation: Observation) -> bool:
 
 
 def time_after_rollback(observation: Observation) -> str:
-    return text.seconds(observation.last_pass - (observation.fault.healed_at or observation.end))
+    return text.seconds(observation.last_pass - back_at(observation))
 
 
 def still_failed(observation: Observation) -> str:

@@ -4,7 +4,7 @@ from dataclasses import replace
 from engine import text
 from engine.assessment import paths
 from engine.assessment.observations import Observation
-from engine.assessment.outage_signs import is_back
+from engine.assessment.outage_signs import back_at, is_back
 from engine.assessment.questions import Trait
 from engine.assessment.rules import (
     RECOVERY,
@@ -18,16 +18,21 @@ from engine.assessment.rules import (
     _losses,
 )
 from engine.assessment.rules._losses import Cause
-from engine.assessment.rules._outages import still_failed, unrecovered, was_overloaded
+from engine.assessment.rules._outages import still_failed, time_after_rollback, unrecovered, was_overloaded
+from engine.assessment.rules.slow_recovery import SLOW
 
-RESUME = "Make {} reconnect to {} after an error, and renew its subscriptions and consumers."
+RESUME = (
+    "Make {} reconnect to {} after an error, and renew its subscriptions and consumers. "
+    "Catch errors inside each background loop."
+)
 AFTER_OWN_RESTART = "Keep sessions and other state of {} outside its processes, or rebuild them at its start."
 
 
 class NoReconnect(Rule):
-    """A journey still fails 60 s after the dependency is back, or an effect no longer arrives.
+    """A journey still fails 60 s after the rollback although the dependency answers, or an effect no longer arrives.
 
-    Cause: The service opens its connection or subscription once, and never replaces it.
+    Cause: The service opens its connection or subscription once, and never replaces it. Or it sets up something only
+    once that the dependency forgets, such as a transient exchange.
 
     Example: A service keeps one global database connection. After a restart of the database, each query fails until the
     service restarts too.
@@ -51,6 +56,12 @@ class NoReconnect(Rule):
                 f"See why {name} did not start.",
                 is_inconclusive=True,
             )
+        elif unrecovered(observation) and _is_back_too_late(observation):
+            yield NotMeasured(
+                f"Reconnect: {name} answered only {time_after_rollback(observation)} before the end of the run",
+                f"See why {name} starts slowly.",
+                is_inconclusive=True,
+            )
         elif unrecovered(observation):
             if not was_overloaded(observation):
                 yield _still_failing(observation)
@@ -63,6 +74,12 @@ class NoReconnect(Rule):
         else:
             yield Clear()
             yield from _losses.cleared(observation, losses)
+
+
+def _is_back_too_late(observation: Observation) -> bool:
+    """Whether the start of the dependency used up the wait, so that a sound caller may not have tried again yet."""
+    back = back_at(observation)
+    return observation.last_pass - back < min(SLOW, back - observation.end)
 
 
 def _still_failing(observation: Observation) -> Outcome:

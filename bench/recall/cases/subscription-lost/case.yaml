@@ -3,7 +3,7 @@ language: python
 weakness: The subscriber thread ends at the first lost connection.
 source: https://github.com/redis/redis-py/issues/386
 confirmed: No message arrives after a restart of Redis. Not so when fixed.
-kinds: [no-reconnect]
+kinds: [background-stopped, no-reconnect]
 service: web
 start:
   web: gunicorn -b 127.0.0.1:$WEB --threads 32 app:app
