@@ -13,7 +13,8 @@ from jmespath.parser import ParsedResult
 from engine._secrets import is_secret_field, is_secret_header
 from engine.clock import now_ns
 from engine.errors import Refused
-from engine.journeys import MARKS, Request, _html, _multipart, _page_errors, _rate_limits, keeping, templates
+from engine.journeys import MARKS, Request, _html, _multipart, _rate_limits, keeping, templates
+from engine.journeys._answers import signs
 from engine.journeys._login_form import LoginForm
 from engine.journeys._redirects import Destination
 from engine.journeys._trail import TRAIL, Trail, header_secrets
@@ -389,9 +390,9 @@ class Sender:
 
 
 def _why_not(check: str, condition: ParsedResult, answer: Response, quotable: bool) -> str:
-    if _page_errors.NAME not in check:
+    if signs.PAGE_ERRORS not in check:
         return expected.why_not(check, condition, answer.body, quotable=quotable)
-    errors = _page_errors.errors(answer.text, is_html=_html.is_page(answer))
+    errors = signs.messages(answer.text, _html.parse(answer) if _html.is_page(answer) else None)
     why = expected.why_not(check, condition, orjson.dumps({"page": {"errors": errors}}), quotable=quotable)
     if why and errors:
         return "the page shows an error" + (f": {errors[0]}" if quotable else "")

@@ -5,32 +5,19 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 from urllib.parse import unquote, urljoin, urlsplit
 
-import jmespath
 import orjson
 
 from engine.exchange.journeys._reply import Reply, varies
 from engine.exchange.journeys.calls import identifier
 from engine.exchange.journeys.draft import Draft, spelling
-from engine.journeys import _page_errors
+from engine.journeys._answers import is_error, signs
 from engine.json_object import Json
 
 KEYS = ("status", "redirects_to", "contains", "check")
 POLL = "30s"
 SHORT = 2000  # characters of an answer that says little more than how the request went
 WAITING = ("pending", "queued", "running", "processing", "started", "waiting", "accepted", "in_progress")
-FAILED = ("error", "fail", "failed", "failure")
-_ERRORS = re.compile(r"(user_?)?errors?|fault|exception", re.IGNORECASE)
-_FLAG = re.compile(r"(is_?)?(ok|success(ful)?|succeeded)", re.IGNORECASE)
-_STATE = re.compile(r"status|state|phase|result|outcome|done|ready|finished|completed?", re.IGNORECASE)
-_CODE = re.compile(r"(err(or)?|status|ret|result)?_?code|errno|status", re.IGNORECASE)
-_OF_ANY_ANSWER = re.compile(
-    r"message|msg|detail|timestamp|path|warnings?|next.*|prev.*|.*cursor|jsonrpc|.*\d.*"
-)
-_OF_A_FIELD = (  # its error message, or the field itself
-    f'{_page_errors.MESSAGES}, [aria-invalid="true"], .is-invalid, .has-error, .field_with_errors, '
-    '.field-validation-error, .invalid-feedback, .text-danger, [class*="text-red-"]:not(a, button)'
-)
-_NO_ENTRY_FAILED = "!([?error || errors || ok == `false` || success == `false`])"
+_NO_PAGE_ERRORS = f"!({signs.PAGE_ERRORS})"
 _SAYS_DONE = re.compile(r"\s*(ok|success|done|saved|created|[a-z]+(?: [a-z]+){1,5})[.!]?\s*", re.IGNORECASE)
 _STATE_IN_XML = re.compile(r"<(?:\w+:)?(?:status|state|result)>(?:ok|success|true)<", re.IGNORECASE)
 
@@ -64,8 +51,8 @@ def expected(draft: Draft, reply: Reply, typed: Collection[str], form: Reply | N
     if isinstance(reply.data, dict | list):
         conditions = [
             of_protocol(draft).get("check"),
-            *_shape(draft, reply.data),
-            *_signs(reply.data, good=True),
+            *_shape(draft, reply),
+            *(_condition(sign) for sign in signs.in_json(reply.data) if sign.is_good),
         ]
         return {"check": " && ".join(dict.fromkeys(filter(None, conditions)))}
     if not draft.writes:
@@ -77,7 +64,8 @@ def expected(draft: Draft, reply: Reply, typed: Collection[str], form: Reply | N
 
 
 def _without_errors(reply: Reply) -> Json:
-    return {"check": _page_errors.NONE} if reply.text and reply.data is None and not reply.errors else {}
+    is_good_text = reply.text and reply.data is None and not is_error(reply.content)
+    return {"check": _NO_PAGE_ERRORS} if is_good_text else {}
 
 
 def destination(location: str, base: str, typed: Collection[str]) -> str:
@@ -97,13 +85,16 @@ def destination(location: str, base: str, typed: Collection[str]) -> str:
     return "/".join(map(part, re.sub(r";[^/]*", "*", path).split("/")))
 
 
-def _shape(draft: Draft, data: Any) -> Iterator[str]:
+def _shape(draft: Draft, reply: Reply) -> Iterator[str]:
     """The answer has its id or another of its first fields, and reports no error. A change that has neither says yes."""
+    data = reply.data
     if isinstance(data, list):
         yield "type(@) == 'array'"
-        yield from [_NO_ENTRY_FAILED] if draft.writes and not _has_failed_entry(data) else ()
+        yield from (
+            [signs.NO_ENTRY_FAILED] if draft.writes and not is_error(reply.content, writes=True) else ()
+        )
         return
-    said, path = (_ERRORS, _FLAG, _CODE, _OF_ANY_ANSWER), ""
+    path = ""
     if draft.operation and isinstance(data.get("data"), dict):
         path, fields = "data.", data["data"]
     elif not of_protocol(draft):
@@ -113,7 +104,7 @@ def _shape(draft: Draft, data: Any) -> Iterator[str]:
     own = {
         path + identifier(key): value
         for key, value in fields.items()
-        if value is not None and (path or not any(pattern.fullmatch(key) for pattern in said))
+        if value is not None and (path or not signs.is_envelope(key))
     }
     flags = [name for name, value in own.items() if value is True]
     if draft.writes and flags and all(isinstance(value, bool) for value in own.values()):
@@ -121,13 +112,9 @@ def _shape(draft: Draft, data: Any) -> Iterator[str]:
     elif names := ["id"] if draft.writes and "id" in own else sorted(own, key=lambda name: name != "id")[:3]:
         yield f"not_null({', '.join(names)}) != null" if names[1:] else f"{names[0]} != null"
     state = data.get("status")
-    if draft.writes and isinstance(state, str) and state.lower() not in ("ok", "success", *FAILED):
-        yield f"!contains(`{_listed(state, FAILED)}`, status)"
+    if draft.writes and isinstance(state, str) and state.lower() not in ("ok", "success", *signs.FAILED):
+        yield f"!contains(`{_listed(state, signs.FAILED)}`, status)"
     yield from (f"!{key}" for key in ("error", "errors") if key not in data and not path)
-
-
-def _has_failed_entry(data: Any) -> bool:
-    return isinstance(data, list) and not jmespath.search(_NO_ENTRY_FAILED, data)
 
 
 def _listed(like: str, words: Sequence[str], *more: str) -> str:
@@ -136,39 +123,18 @@ def _listed(like: str, words: Sequence[str], *more: str) -> str:
     return orjson.dumps(list(dict.fromkeys([*more, *spelled]))).decode()
 
 
-def _outer_fields(data: Any, depth: int = 3, path: str = "") -> Iterator[tuple[str, str, Any]]:
-    """Path, name and value of the fields at the top, and of those within a lone wrapper such as `data`."""
-    for name, value in data.items() if isinstance(data, dict) and depth else ():
-        yield f"{path}{identifier(name)}", name, value
-        if sum(isinstance(other, dict) for other in data.values()) == 1 and "id" not in data:
-            yield from _outer_fields(value, depth - 1, f"{path}{identifier(name)}.")
+def _path(place: Sequence[str]) -> str:
+    return ".".join(map(identifier, place))
 
 
-def _signs(data: Any, *, good: bool) -> Iterator[str]:
-    """Conditions on the fields by which the answer says that all went well, or that it did not."""
-    for path, name, value in _outer_fields(data):
-        word, is_top = value.lower() if isinstance(value, str) else "", "." not in path
-        if _ERRORS.fullmatch(name) and type(value) not in (int, float):
-            is_good, condition = not value, f"!({path})" if "." in path else f"!{path}"
-        elif _FLAG.fullmatch(name) and value in (True, False):
-            is_good, condition = bool(value), f"{path} == `{orjson.dumps(value or type(value)(1)).decode()}`"
-        elif _STATE.fullmatch(name) and word in ("ok", "success", *FAILED) and (is_top or name == "result"):
-            is_good = word not in FAILED
-            condition = f"{path} {'==' if is_good else '!='} '{value}'"
-        elif _CODE.fullmatch(name) and is_top and type(value) is int and value in (0, 200):
-            is_good, condition = True, f"{path} == `{value}`"
-        elif (
-            _CODE.fullmatch(name)
-            and is_top
-            and type(value) is int
-            and (value < 0 or 400 <= value < 600)
-            and "id" not in data
-        ):
-            is_good, condition = False, f"{path} != `{value}`"
-        else:
-            continue
-        if is_good == good:
-            yield condition
+def _condition(sign: signs.Sign) -> str:
+    """Returns a condition on that field which a good answer meets."""
+    path, value, operator = _path(sign.place), sign.value, "==" if sign.is_good else "!="
+    if sign.kind == "error":
+        return f"!({path})" if "." in path else f"!{path}"
+    if sign.kind == "flag":
+        return f"{path} == `{orjson.dumps(value or type(value)(1)).decode()}`"
+    return f"{path} {operator} '{value}'" if sign.kind == "state" else f"{path} {operator} `{value}`"
 
 
 def _title(reply: Reply, typed: Collection[str]) -> str:
@@ -212,8 +178,8 @@ def _is_fixed(text: str, typed: Collection[str]) -> bool:
 
 def state_of(reply: Reply) -> tuple[str, Any] | None:
     """The path and value of the field in which a job says how far it is."""
-    fields = ((path, value) for path, name, value in _outer_fields(reply.data) if _STATE.fullmatch(name))
-    return next(((path, value) for path, value in fields if isinstance(value, str | bool)), None)
+    fields = (field for field in signs.outer_fields(reply.data) if signs.STATE_KEY.fullmatch(field[0][-1]))
+    return next(((_path(place), value) for place, value in fields if isinstance(value, str | bool)), None)
 
 
 def is_waiting(reply: Reply) -> bool:
@@ -229,7 +195,7 @@ def until(earlier: Reply, last: Reply) -> Json:
     if state and state[1] is False:
         return {"poll": POLL, "check": f"{state[0]} == `true`"}
     if state:
-        listed = _listed(state[1], (*WAITING, *FAILED), state[1])
+        listed = _listed(state[1], (*WAITING, *signs.FAILED), state[1])
         return {"poll": POLL, "check": f"{state[0]} != null && !contains(`{listed}`, {state[0]})"}
     return {"poll": POLL} | ({"status": [200, 201, 204]} if earlier.status == 202 else {})
 
@@ -239,19 +205,18 @@ def refusal(draft: Draft, reply: Reply, earlier: Sequence[Reply]) -> Json:
 
     A message that one of the `earlier` answers has belongs to the page.
     """
-    if conditions := list(_signs(reply.data, good=False)):
-        return {"check": " && ".join(conditions)}
+    has_error = is_error(reply.content, writes=draft.writes, around=(one.content for one in earlier))
+    if reply.data is not None:
+        otherwise = "@ != `false`" if reply.data is False else signs.NO_ENTRY_FAILED
+        return (
+            {"check": " && ".join(map(_condition, reply.content.failures)) or otherwise} if has_error else {}
+        )
     if not draft.writes:
         return {}
-    if _has_failed_entry(reply.data):
-        return {"check": _NO_ENTRY_FAILED}
-    if reply.data is not None:
-        return {"check": "@ != `false`"} if reply.data is False else {}
     sent = {value.name for value in draft.values() if value.where == "body"}
     is_again = any(field.name in sent and field.kind != "hidden" for field in reply.form_fields)
-    has_error = bool(set(reply.errors).difference(*(one.errors for one in earlier)))
     if has_error and (is_again or (not reply.redirect and len(reply.text) <= SHORT)):
-        return {"check": _page_errors.NONE}
+        return {"check": _NO_PAGE_ERRORS}
     if not reply.page or reply.redirect:
         return {}
     asks_password = any(
@@ -262,5 +227,5 @@ def refusal(draft: Draft, reply: Reply, earlier: Sequence[Reply]) -> Json:
 
 
 def _alerts(reply: Reply) -> set[str]:
-    nodes = reply.page.css(_OF_A_FIELD) if reply.page else ()
+    nodes = reply.page.css(signs.FIELD_ALERTS) if reply.page else ()
     return {node.text(strip=True) or node.attributes.get("name") or "" for node in nodes} - {""}

@@ -10,7 +10,7 @@ from urllib.parse import parse_qsl, unquote
 from selectolax.lexbor import LexborHTMLParser
 
 from engine.exchange.journeys.calls import field_name, fields_of, parsed
-from engine.journeys import _page_errors
+from engine.journeys._answers import Content, signs
 
 REDIRECTS = (301, 302, 303, 307, 308)
 NEAR = 400  # characters between an entry's text and its link
@@ -101,8 +101,11 @@ class Reply:
         return LexborHTMLParser(self.text) if is_html else None
 
     @cached_property
-    def errors(self) -> list[str]:
-        return _page_errors.errors(self.text, is_html=bool(self.page))
+    def content(self) -> Content:
+        """Only what the answer reports: a replay has no undisturbed answer to compare its parts with."""
+        return Content(
+            data=self.data, messages=signs.messages(self.text, self.page) if self.data is None else []
+        )
 
     @cached_property
     def form_fields(self) -> list[Field]:
