@@ -115,6 +115,11 @@ class Outgoing(Driver):
         answers = _order(node, captured, mark, {"do": "read", "calls": True})
         return [dict(calls) for answer in answers if isinstance(calls := answer.get("calls"), dict)]
 
+    def trace_calls(self, node: Node, captured: Captured, mark: str, order: Json) -> list[Json]:
+        """Passes a `TraceOrder` to the fault `mark`. Returns the exchanges that it asks for."""
+        answers = _order(node, captured, mark, {"do": "read", "trace": order})
+        return [dict(exchange) for answer in answers for exchange in answer.get("exchanges", ())]
+
     def end_calls(self, node: Node, captured: Captured, mark: str) -> None:
         with suppress(EngineError):  # `calls_ended` tells what is left
             _order(node, captured, mark, {"do": "clear"})

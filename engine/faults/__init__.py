@@ -86,6 +86,11 @@ class Fault(ABC):
         """Whether the fault is on outgoing calls, and neither a link nor `exec` can inject it."""
         return False
 
+    @property
+    def takes_over(self) -> bool:
+        """Whether the usual load pauses, and the journeys try each call in turn while the fault is active."""
+        return False
+
     def at_once(self, nodes: int) -> int:
         """How many nodes have the fault at the same time, of `nodes` that it hits."""
         return min(nodes, 1) if self.sequential else nodes

@@ -16,6 +16,7 @@ that the proxy serves. This module makes those calls:
     {"do": "clear", "listen": …, "mark": "…"}
     {"do": "read", "listen": …}      -> {"marks": [...]}, and with "count": true also {"hits": {mark: [12, "request"]}}
     {"do": "read", "listen": …, "calls": true, "mark": "…", "openers": ["n1"]}    -> {"calls": a meter's Reading}
+    {"do": "read", "listen": …, "mark": "…", "trace": {"since": ns, "aim": …}}    -> {"exchanges": [...]}
 
 `how` is a `LinkDisturbance`. `openers` limits the disturbance to connections that these members
 opened: `tell_apart` names members by their pid files or pids, and "" is everybody else. The proxy itself ends
@@ -60,6 +61,7 @@ class Order(TypedDict, total=False):
     pid: int  # for `exec`: only the calls of this process and its descendants
     calls: bool  # calls are to be measured, and the answer is to have `calls`
     count: bool  # the answer is to have `hits`
+    trace: Mapping[str, Any]  # a TraceOrder for the toxic `fail_call` of `mark`; the answer has `exchanges`
 
 
 class OpenLink(TypedDict):
@@ -85,6 +87,7 @@ class Answer(TypedDict, total=False):
     marks: list[str]  # of the disturbances on the link
     hits: dict[str, tuple[int, str]]  # by mark: how many, and of what; an older proxy does not count
     calls: Mapping[str, object]  # an `engine.proxy.meter.Reading`
+    exchanges: Sequence[Mapping[str, Any]]  # absent where `mark` traces nothing
     error: str  # in place of all others
 
 

@@ -1,6 +1,9 @@
 """The disturbances of one link, each named by its mark: added, removed, and read with their hits."""
 
+from typing import cast
+
 from engine.proxy import Answer, Order, disturbance
+from engine.proxy._exchanges import TraceOrder, tracer_of
 from engine.proxy.hits import Hits
 from engine.proxy.lease import lease
 from engine.proxy.link import Link
@@ -14,6 +17,8 @@ def answer(loop: Loop, link: Link, order: Order) -> Answer:
     """Carries out the order `disturb`, `clear` or `read`. Raises ValueError, TypeError or KeyError if it is malformed."""
     if order["do"] == "read" and order.get("calls"):
         return {"marks": names(link), "calls": measure(loop, link, order)}
+    if order["do"] == "read" and "trace" in order:
+        return trace(link, order)
     if order["do"] == "disturb":
         disturb(loop, link, order)
     elif order["do"] == "clear":
@@ -45,6 +50,15 @@ def measure(loop: Loop, link: Link, order: Order) -> Reading:
         measurement.lease.cancel()
     measurement.lease = loop.after(MEASURE_LEASE, lambda: link.stop_measuring(mark))
     return measurement.meter.reading(loop.instant())
+
+
+def trace(link: Link, order: Order) -> Answer:
+    """Reads the exchanges of a disturbance that traces them, and aims it. It can't revive one that has ended."""
+    answer: Answer = {"marks": names(link)}
+    for toxic in link.toxics():
+        if toxic.mark == order["mark"] and toxic.type == "fail_call":
+            answer["exchanges"] = tracer_of(toxic).follow(cast("TraceOrder", order["trace"]))
+    return answer
 
 
 def clear(link: Link, mark: str) -> None:

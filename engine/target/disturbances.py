@@ -6,6 +6,14 @@ Times are in seconds, sizes in bytes, shares from 0 to 1.
 from collections.abc import Mapping
 from typing import TypedDict
 
+# How one call can fail
+REQUEST_LOST, RESPONSE_LOST, RESPONSE_CUT, SERVER_ERROR = CALL_FAULTS = (
+    "request-lost",
+    "response-lost",
+    "response-cut",
+    "server-error",
+)
+
 
 class LinkDisturbance(TypedDict, total=False):
     """What the link proxy does to connections and datagrams. A key that is absent does nothing."""
@@ -36,6 +44,7 @@ class LinkDisturbance(TypedDict, total=False):
     http_delay: Mapping[str, object]  # likewise
     grpc_abort: Mapping[str, object]  # likewise
     lose_response: Mapping[str, object]  # likewise
+    fail_call: Mapping[str, object]  # likewise
 
 
 class PacketDisturbance(TypedDict, total=False):

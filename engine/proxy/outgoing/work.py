@@ -121,6 +121,8 @@ class Work:
                 self._doom(call)
 
     def answer(self, order: Order) -> Answer:
+        if "trace" in order and self._link:
+            return marks.trace(self._link, order)
         if order["do"] == "close":
             self.stop()
         elif order["do"] == "hello":

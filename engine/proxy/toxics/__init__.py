@@ -90,6 +90,7 @@ class Toxic:
     before: "Toxic | None" = None  # its version before the last update
     openers: Container[str | None] | None = None
     hits: Hits = field(default_factory=Hits)  # shared by all toxics of a disturbance
+    shared: object = None  # what its stages keep across connections
 
     def applies_to(self, opener: str | None) -> bool:
         """Whether it applies to connections of `opener`."""

@@ -1,0 +1,70 @@
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import ClassVar
+
+from engine.drivers import RemoteDriver, driver_for
+from engine.faults import Part
+from engine.faults._link import _LinkFault
+from engine.parameters import param
+from engine.target import Target
+from engine.target.capabilities import Captured
+from engine.target.disturbances import CALL_FAULTS, REQUEST_LOST, LinkDisturbance
+
+VERBS = ("lose the request of", "lose the response to", "cut the response to", "give a server error to")
+
+
+@dataclass(frozen=True)
+class FailCall(_LinkFault):
+    """Fail one call, such as INSERT INTO orders, and let all others pass.
+
+    It names the calls of HTTP, PostgreSQL, MySQL, Redis, MongoDB and SMTP without TLS. With `each`, the journeys send
+    one request at a time, and each of their calls fails in turn. That uses at most a quarter of the duration.
+    """
+
+    title = "Fail one call"
+    breaks: ClassVar[Part] = "Requests"
+    measures: ClassVar[str] = "requests hit"
+
+    call: str = param(
+        "", help="Name of the call, as the tab Calls of an assessment shows it. Empty for any call."
+    )
+    fault: str = param(REQUEST_LOST, help="How the call fails.", choices=CALL_FAULTS)
+    share: float = param(1.0, unit="share", help="Share of these calls that fail.", most=1.0)
+    each: bool = param(False, help="Fail each call of each journey in turn, in all four ways. Needs `to`.")
+    only: list[str] = param([], help="With `each`: repeat only these entries of a finding's `shown_by`.")
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        if self.each and (self.call or not self.to):
+            raise ValueError("each tries all calls to one service. Set `to`, and remove `call`.")
+        if self.only and not self.each:
+            raise ValueError("only narrows `each`. Set each: true, or name one `call`.")
+
+    @property
+    def takes_over(self) -> bool:
+        return self.each
+
+    def line(self, nodes: Sequence[str]) -> str:
+        if self.each:
+            return f"fail each call {self.whom(nodes)} in turn"
+        return f"{VERBS[CALL_FAULTS.index(self.fault)]} {self.call or 'any call'} {self.whom(nodes)}"
+
+    def how(self) -> LinkDisturbance:
+        return {"fail_call": {"call": self.call, "how": self.fault, "share": self.share, "each": self.each}}
+
+    def why_not_encrypted(self) -> str:
+        if not (to := self.destination) or self.each or (not self.call and self.fault != CALL_FAULTS[-1]):
+            return ""
+        return f"Can't read the calls to {to.name}: they use TLS. Leave `call` empty, and choose another `fault`."
+
+    def why_not_supported(self, target: Target) -> list[str]:
+        if (reasons := super().why_not_supported(target)) or not self.each:
+            return reasons
+        drivers = (driver_for(node, self.required())[1] for node in self.candidates(target))
+        is_remote = any(isinstance(driver, RemoteDriver) for driver in drivers)
+        return [
+            f"Single calls can be traced only on this host. Run chaosboard beside {target.name}."
+        ] * is_remote
+
+    def why_not_extend(self, captured: Captured) -> str:
+        return "It follows each connection from its start."
