@@ -311,7 +311,7 @@ class Note(TypedDict):
 class Fact(TypedDict):
     """Something that was found out."""
 
-    name: Annotated[str, "versions, recovered or effect"]
+    name: Annotated[str, "versions, recovered, effect, or calls with the changed rows of `traced_calls`"]
     value: Any
     text: str
 

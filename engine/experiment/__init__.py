@@ -77,6 +77,10 @@ class Experiment:
         return self.baseline + faults + _turns.longest_delay(self.faults) + waits * self.recovery.timeout
 
     @property
+    def fails_each_call(self) -> bool:
+        return any(step.fault.takes_over for step in self.faults)
+
+    @property
     def fault_services(self) -> tuple[str, ...]:
         """The services beside the target that get a fault. They are always watched."""
         return tuple(dict.fromkeys(step.service for step in self.faults if step.service))

@@ -37,6 +37,12 @@ def links(experiment: Experiment) -> list[Node]:
 def problems(experiment: Experiment) -> list[Problem]:
     steps = enumerate(bound(experiment).faults)
     found = [Problem(f"faults.{i}.{s.kind}.to", why) for i, s in steps if (why := _why_impossible(s))]
+    if experiment.fails_each_call:
+        why = "`each` pauses the usual load. Give it an experiment without other faults, `pulse` or `until`."
+        planned = enumerate(experiment.faults)
+        found += [
+            Problem(f"faults.{i}", why) for i, s in planned if not s.fault.takes_over or s.rhythm or s.until
+        ]
     if not any(step.fault.destination for step in experiment.faults):
         why = "Needs a fault on outgoing calls. Add `to` to a fault, or remove this limit."
         limits = (name for name in CALL_LIMITS if getattr(experiment.expect, name) is not None)

@@ -39,14 +39,14 @@ class FirstFailures:
         self._player = player
         self._file = directory / recorded.FAILURES
         self._recent: deque[_Failed] = deque(maxlen=RECENT)
-        self._broken = 0
+        self._broken = self._blamed = 0
         self._changes: set[int] = set()
         self._wanted: set[tuple[int, int]] = set()  # the earliest start and end of each pass to be stored
 
     def faults_changed(self, times: Iterable[int]) -> None:
         new = set(times) - self._changes
         self._changes |= new
-        self._broken = 0
+        self._broken = self._blamed = 0
         self._wanted |= {(began, time) for time in new for began in (0, time)}
         for failed in self._recent:
             self._store_if_first(failed)
@@ -58,6 +58,15 @@ class FirstFailures:
         self._recent.append(_Failed(began, ended, outcome, trail))
         self._store_if_first(self._recent[-1])
         self._store_if_broken(self._recent[-1])
+
+    def note_blame(self, ended: int, outcome: Pass, trail: Trail) -> None:
+        """After an acknowledged write, a 404 may only mean that the write is lost or still waits."""
+        is_explained = outcome.acknowledged and trail.answer and trail.answer.status == 404
+        if trail.blame and not is_explained and self._blamed < MAX_BROKEN:
+            self._blamed += 1
+            row = recorded.BlamedPass(journey=self._journey, ended=ended, blame=trail.blame)
+            with contextlib.suppress(OSError), self._file.with_name(recorded.BLAMED).open("ab") as file:
+                file.write(orjson.dumps(row) + b"\n")
 
     def _store_if_broken(self, failed: _Failed) -> None:
         """A reset does not count: the kernel sends one in place of a close if the request was never read."""
@@ -76,15 +85,22 @@ class FirstFailures:
         if not met:
             return
         self._wanted -= met
-        line = self._player.journey.requests[failed.outcome.request].line
-        error = failed.outcome.error.removeprefix(f"{line}: ")
-        self._store(self._row(failed.began, failed.ended, failed.trail, line, error))
+        self._store(self.shown(*failed))
 
     def store_answer(self, began: int, ended: int, step: int, trail: Trail) -> None:
         """Stores a good answer that has lost content, masked as a failed one is."""
-        row = self._row(began, ended, trail, self._player.journey.steps[step].line, "")
+        row = self.shown_answer(began, ended, step, trail)
         row["step"] = step
         self._store(row)
+
+    def shown(self, began: int, ended: int, outcome: Pass, trail: Trail) -> recorded.FailedPass:
+        """Returns the latest request of a pass with its answer, masked."""
+        journey = self._player.journey
+        line = (journey.steps[-1] if outcome.ok else journey.requests[outcome.request]).line
+        return self._row(began, ended, trail, line, outcome.error.removeprefix(f"{line}: "))
+
+    def shown_answer(self, began: int, ended: int, step: int, trail: Trail) -> recorded.FailedPass:
+        return self._row(began, ended, trail, self._player.journey.steps[step].line, "")
 
     def _row(self, began: int, ended: int, trail: Trail, line: str, error: str) -> recorded.FailedPass:
         player = self._player

@@ -37,6 +37,7 @@ class Trail:
     secrets: Iterable[str] = ()
     sent: int = 0  # monotonic ns
     steps: "list[Trail] | None" = None  # if it is a list, the player adds a copy after each good step
+    blame: str = ""  # what said that the user is at fault, even if a new login got past it: `status 401`
 
     def traceparent(self) -> bytes:
         """The header of W3C Trace Context, with a new span id and the flag `sampled`."""

@@ -4,7 +4,7 @@ import asyncio
 import math
 import uuid
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import cycle
 from typing import Any, NamedTuple
@@ -13,7 +13,7 @@ from engine import units
 from engine.journeys import BUILT_IN, Journey, Request, _rate_limits
 from engine.journeys._login_form import LoginForm, sends_password
 from engine.journeys._trail import TRAIL, Trail, trace_id_of
-from engine.journeys.expiry import login_paths, names_login
+from engine.journeys.expiry import REDIRECTS, login_paths, names_login
 from engine.journeys.marks import Marks, as_integer
 from engine.journeys.sending import AtLoginPage, Context, Failure, Sender, Sent, User
 from engine.journeys.sites import Sites
@@ -23,6 +23,8 @@ from engine.wire.http_body import Response
 
 USERS = 4  # unless the journey says otherwise, or its service has more nodes
 MIN_CONNECTIONS, MAX_CONNECTIONS = 64, 512  # to each node
+BLAMING = (401, 403, 404)  # statuses which say that the user is at fault
+LOGIN_PAGE = "the login page"
 FIRST_POLL, SLOWEST_POLL = 0.1, 1.0  # seconds between two polls
 
 
@@ -37,6 +39,22 @@ class Pass(NamedTuple):
     @property
     def ok(self) -> bool:
         return self.status is Status.OK
+
+
+@dataclass
+class Progress:
+    """How far a pass has come. Played with it again, the pass goes on after its last successful change."""
+
+    steps: int = 0
+    values: dict[str, Any] = field(default_factory=dict)
+    user: User | None = None
+
+
+def is_past_redirect(journey: Journey, outcome: Pass, trail: Trail) -> bool:
+    """Whether only the page after a change failed. A user then reloads that page, and does not post again."""
+    method = journey.requests[outcome.request].method.encode()
+    has_error = trail.answer is None or trail.answer.status >= 400
+    return has_error and bool(trail.request) and not trail.request.startswith(method)
 
 
 class LoginFailure(Failure):
@@ -123,9 +141,11 @@ class Player:
         trail: Trail | None = None,
         *,
         before_step: Callable[[], Awaitable[None]] | None = None,
+        progress: Progress | None = None,
     ) -> Pass:
         """One pass, by the user whose turn it is. It takes at most `Journey.longest_pass`, and never raises."""
-        user, done, acknowledged = user or next(self._turns), 0, False
+        user, progress = user or next(self._turns), progress or Progress()
+        done, acknowledged, progress.user = progress.steps, False, user
         trail = trail or Trail(trace_id_of(mark))
         values: dict[str, Any] = {TRAIL: trail}
         try:
@@ -134,6 +154,7 @@ class Player:
             values |= {**user.values, "mark": mark, "uuid": str(uuid.uuid4()) if self._wants_uuid else ""}
             if self._wants_number:
                 values["mark_number"] = as_integer(mark)
+            values = progress.values = values | progress.values | user.values | {TRAIL: trail}
             if self._remembered:
                 self._played[mark] = {"mark": mark}
             may_log_in, logins = bool(self._setup), user.logins
@@ -144,13 +165,15 @@ class Player:
                     answer = await step.send(user, values)
                     if not (may_log_in and step.lacks_login(answer)):
                         return answer
+                    trail.blame = LOGIN_PAGE if answer.status in REDIRECTS else f"status {answer.status}"
                 except AtLoginPage:
+                    trail.blame = LOGIN_PAGE
                     if not may_log_in or step.request.changes_data:  # it may have had its effect
                         raise
                 may_log_in = False
                 return await self.send_again(step, user, values, logins)
 
-            for step in self._steps:
+            for step in self._steps[done:]:
                 if before_step:
                     await before_step()
                 answer = await _good_answer(step, partial(ask, step), user, values)
@@ -161,11 +184,16 @@ class Player:
                 if done == self._acknowledging:
                     acknowledged = answer.status < 400  # `status` may allow a refusal, which has no effect
                 done += 1
+                progress.steps = done if step.request.changes_data else progress.steps
         except Failure as failure:
             self.retry_after = max(self.retry_after, failure.retry_after)
             trail.secrets = self.context.secrets(user, values)
             if isinstance(failure, LoginFailure) and failure.trail:
                 trail.end_at(failure.trail)
+            if isinstance(failure, AtLoginPage):
+                trail.blame = LOGIN_PAGE
+            elif trail.answer and trail.answer.status in BLAMING:
+                trail.blame = f"status {trail.answer.status}"
             at = failure.request if isinstance(failure, LoginFailure) else len(self._setup) + done
             why = f"{self.journey.requests[at].line}: {str(failure).replace(mark, '{mark}')}"
             why = why.replace(str(as_integer(mark)), "{mark_number}") if self._wants_number else why

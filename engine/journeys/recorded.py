@@ -24,10 +24,14 @@ PASSES, ERRORS, STALLS, JOURNEYS = (
 START = "pace.json"  # with `pace`: the fields of `OwnLoad` that no sample shows
 FAILURES = "failed-requests.jsonl"  # a `FailedPass` on each line; it quotes the answers of services
 BROKEN = "broken-requests.jsonl"  # a `BrokenRequest` on each line
+BLAMED = "blamed-requests.jsonl"  # a `BlamedPass` on each line
+SENT_AGAIN = "sent-again.jsonl"  # a `SentAgain` on each line
 ACKNOWLEDGED = 0x8000
 UNMEASURED = 0x4000  # it counts for the effects alone: a first try, or one that this machine held up
 REQUEST = UNMEASURED - 1
-SHAPE = np.dtype([("began", "<i8"), ("ended", "<i8"), ("step", "<i2"), ("shape", "<i8")])  # see `_shapes`
+SHAPE = np.dtype(
+    [("began", "<i8"), ("ended", "<i8"), ("step", "<i2"), ("shape", "<i8")]
+)  # see `_answers.shapes`
 Numbers = NDArray[np.int64]  # of passes, see `Marks`
 
 
@@ -55,6 +59,7 @@ class JourneyState(TypedDict):
     origin: int
     effects: list[EffectState]
     traced: NotRequired[bool]  # its passes sent the trace ids of their marks
+    blames: NotRequired[bool]  # the run wrote `BLAMED`
 
 
 class FailedPass(TypedDict):
@@ -76,6 +81,22 @@ class BrokenRequest(TypedDict):
     sent: int
     ended: int
     status: int  # 0 without an answer
+
+
+class BlamedPass(TypedDict):
+    """A pass that got status 401, 403 or 404, or the login page."""
+
+    journey: int
+    ended: int
+    blame: str
+
+
+class SentAgain(TypedDict):
+    """A failed pass that was sent again after the run."""
+
+    journey: int
+    began: int  # its first attempt
+    never_done: str  # an effect that it lacks, if it was refused
 
 
 def failures(directory: Path, journey: int) -> list[FailedPass]:

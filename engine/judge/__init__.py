@@ -9,6 +9,7 @@ from engine._dictionaries import returns_dictionaries
 from engine.experiment import Experiment
 from engine.history import in_run
 from engine.judge import (
+    _call_table,
     _ended_by_restart,
     _own_load,
     _users,
@@ -78,7 +79,14 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     )
     of_journeys, by_journeys = journeys.judged(run, recoveries, ending)
     of_calls, by_calls = outgoing_calls.judged(run)
-    stated += [*by_journeys, *by_calls, *_steady_states(run, recoveries), *load_command.judged(run)]
+    traced, arrows, by_tries = _call_table.judged(run, collected.get("exits", ()))
+    stated += [
+        *by_tries,
+        *by_journeys,
+        *by_calls,
+        *_steady_states(run, recoveries),
+        *load_command.judged(run),
+    ]
     restored = [*([_node_recovery(run, ending)] if run.faults else []), clean(run.faults)]
     stated, lacking = _ended_by_restart.uncounted(stated, faults), untested.lacking(run)
     stated, restored = untested.excused(stated, lacking), untested.excused(restored, lacking)
@@ -135,6 +143,8 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
         causes=tuple(causes(run)),
         journeys=tuple(of_journeys),
         calls=tuple(of_calls),
+        traced_calls=tuple(traced),
+        traced_arrows=tuple(arrows),
         health_only=tuple(journeys.health_only(run)),
         own_load=_own_load.measured(run),
         load_output=load_command.output(run),

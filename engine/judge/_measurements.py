@@ -9,7 +9,7 @@ from contextlib import suppress
 from engine import collectors, state
 from engine.collectors import Entry, NodeRecording
 from engine.json_object import Json
-from engine.judge import _restarts
+from engine.judge import _call_table, _restarts
 from engine.judge.recording import Recording
 from engine.samples import LineTail
 
@@ -49,6 +49,7 @@ def measurements(run: Recording) -> Json:
 
 def _rows(run: Recording, name: str) -> list[Json]:
     collector, faults = collectors.REGISTRY.get(name)(), [fault.to_dict() for fault in run.faults]
+    tries = _call_table.periods(run) if name == "logs" else []
     by_node: dict[tuple[str, str], list[Entry]] = {}
     for line in LineTail(run.directory / collectors.file_name(name)).read():
         entry = Entry(run.at(line["time"]), line["data"])
@@ -60,5 +61,5 @@ def _rows(run: Recording, name: str) -> list[Json]:
     return [
         {**row, "service": service, "node": node}
         for (service, node), entries in by_node.items()
-        for row in collector.summarize(NodeRecording(entries, faults, own_faults(service, node)))
+        for row in collector.summarize(NodeRecording(entries, faults + tries, own_faults(service, node)))
     ]

@@ -192,6 +192,11 @@ def blamed(run: Recording, dues: Numbers) -> list[str]:
     return [faults[i].id for i in np.searchsorted(borders, dues, side="right").tolist()]
 
 
+def is_participle(effect: str) -> bool:
+    """Whether the name fits into `the order was …`."""
+    return bool(_PARTICIPLE.fullmatch(effect))
+
+
 class Words:
     """`2 of 58 orders were charged twice` where the names allow it; else `buy now: 2 of 58 passes duplicated in ledger`."""
 

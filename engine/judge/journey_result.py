@@ -120,6 +120,13 @@ class JourneyUnderFault(JsonObject):
     )
     changed_answers: Annotated[ChangedAnswers | None, "good answers that had lost content"] = None
     changed_answer: Annotated[FailedRequest | None, "one of these"] = None
+    blamed: Annotated[
+        int | None, "passes that got status 401, 403 or 404, or the login page; null in older runs"
+    ] = None
+    blame: Annotated[str, "what the first of them got"] = ""
+    sent_again: Annotated[int, "failed passes that were sent again after the run; only with `pace`"] = 0
+    refused: Annotated[int, "those of them that were refused, although they lack an effect"] = 0
+    never_done: Annotated[str, "that effect"] = ""
 
 
 @dataclass(frozen=True)
@@ -139,6 +146,7 @@ class JourneyResult(JsonObject):
     varying_answers: Annotated[
         dict[str, list[int]], "by `loss`, the steps that had it before the first fault"
     ] = field(default_factory=dict)
+    usually_blamed: Annotated[int, "as `blamed`, before the first fault"] = 0
 
 
 @dataclass(frozen=True)

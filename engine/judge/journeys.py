@@ -13,6 +13,7 @@ from engine.experiment import dependents
 from engine.experiment.journeys import JourneyState
 from engine.journeys import recorded
 from engine.judge import journey_effects
+from engine.judge._blame import Blame
 from engine.judge._changed_answers import Answers
 from engine.judge._failed_requests import first_failure
 from engine.judge.causes import of_journey
@@ -89,10 +90,10 @@ def _figures(run: Recording, i: int, recoveries: Sequence[Recovery], effects: li
         (kind, fault) for kind, _, fault in {mark for effect in effects for mark in effect.faults}
     )
     failures = recorded.failures(run.directory, i)
-    answers = Answers(run, i)
+    answers, blame = Answers(run, i), Blame(run, i)
     faults = (
         replace(
-            answers.added_to(_under(run, state, fault, recovery, usual["p50"]), fault),
+            blame.added_to(answers.added_to(_under(run, state, fault, recovery, usual["p50"]), fault), fault),
             lost=wrong[LOST, fault.id],
             duplicated=wrong[DUPLICATED, fault.id],
             partial=wrong[PARTIAL, fault.id],
@@ -113,6 +114,7 @@ def _figures(run: Recording, i: int, recoveries: Sequence[Recovery], effects: li
         faults=tuple(faults),
         effects=tuple(effect.result for effect in effects),
         varying_answers=answers.varying,
+        usually_blamed=blame.usual,
     )
 
 

@@ -6,6 +6,7 @@ from typing import Annotated, Any
 
 from engine import text
 from engine.json_object import JsonObject, markdown
+from engine.judge._traced_calls import CallArrow, TracedCall
 from engine.judge.call_result import CallsUnderFault
 from engine.judge.journey_result import JourneyResult, OwnLoad
 from engine.verdict import Judgement, Verdict
@@ -374,6 +375,10 @@ class Result(JsonObject):
     impact: Annotated[str, "on users: `unaffected`, `slower`, `errors` or `down`; empty if not measured"] = ""
     users: Users | None = None
     nodes: Annotated[tuple[Recovery, ...], "of each node that had a fault or an outage"] = ()
+    traced_calls: Annotated[
+        tuple[TracedCall, ...], "of `fail-call` with `each`: the table of calls by faults"
+    ] = ()
+    traced_arrows: Annotated[tuple[CallArrow, ...], "one for each such fault"] = ()
 
     @property
     def user_recovery(self) -> Recovery:

@@ -40,6 +40,11 @@ def add_arguments(parser: Any) -> None:
         action="store_true",
         help="also raise the load until the application no longer recovers",
     )
+    add(
+        "--verify",
+        metavar="KEY",
+        help="repeat only what showed this finding of the latest assessment or the baseline",
+    )
     add("--restart", action="store_true", help="restart a service that stays broken after a fault")
     add(
         "--wait", default="2m", metavar="DURATION", help="for a person to restart such a service; default: 2m"

@@ -12,12 +12,23 @@ from typing import Any
 
 from engine import state as files
 from engine import text, units
-from engine.assessment import Options, Plan, Step, Try, baseline, course, formats, planning, reporting
+from engine.assessment import (
+    Options,
+    Plan,
+    Step,
+    Try,
+    _verification,
+    baseline,
+    course,
+    formats,
+    planning,
+    reporting,
+)
 from engine.assessment._sarif import Checkout
 from engine.assessment.plan_parts import FINDINGS
 from engine.assessment.plan_scope import Scope
-from engine.assessment.result import Report
-from engine.errors import BadInput, EngineError, Problem
+from engine.assessment.result import Finding, Report
+from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.host import _snapshot
 from engine.inspection import _call_traffic, _calls
 from engine.judge.result import Result, not_started
@@ -51,6 +62,11 @@ def options_of(arguments: Any, fail_on: str = FINDINGS) -> Options:
     if arguments.resume and (arguments.dry_run or options != Options()):
         why = "Continues the plan as it was. Leave out --dry-run, --only, --quick, --tipping-point and --restart."
         raise BadInput([Problem("--resume", why)])
+    if getattr(arguments, "verify", None) and (
+        arguments.resume or replace(options, restart=False) != Options()
+    ):
+        why = "Repeats what showed the finding. Leave out --only, --quick, --resume and --tipping-point."
+        raise BadInput([Problem("--verify", why)])
     return replace(options, fail_on=_fail_on(arguments, fail_on))
 
 
@@ -78,25 +94,52 @@ def conclude(report: Report, arguments: Any, old: Report | None) -> int:
     if (fail_on := _fail_on(arguments, report.fail_on)) != report.fail_on:  # as with --resume
         report = reporting.concluded(replace(report, fail_on=fail_on))
     report = baseline.compared(report, old) if old else report
+    _write(report, arguments)
+    print(f"\n{formats.text(report).rstrip()}")
+    return report.verdict.exit_status
+
+
+def conclude_verification(finding: Finding, report: Report, arguments: Any) -> int:
+    """As `conclude`. The exit status is 0 if the finding is fixed, 1 if it is not, and 2 if the runs can't tell."""
+    report = _verification.concluded(finding, report)
+    _write(report, arguments)
+    print(f"\n{formats.text(replace(report, kinds=())).rstrip()}")
+    return report.verdict.exit_status
+
+
+def _latest(state: Path, file: Path) -> Report:
+    with closing(Journal(state, file)) as journal:
+        try:
+            return reporting.report(journal.resume(), journal.tries)
+        except Refused:
+            remedy = "Assess it first, or add --baseline with the --json of an earlier assessment."
+            raise Refused(f"Can't verify: {file} has not been assessed here.", remedy) from None
+
+
+def _write(report: Report, arguments: Any) -> None:
     for name, written in OUTPUTS.items():
         if path := getattr(arguments, name):
             path.write_text(written(report), "utf-8")
     if path := getattr(arguments, "sarif", None):
         path.write_text(formats.sarif(report, Checkout.around(Path(arguments.file))), "utf-8")
-    print(f"\n{formats.text(report).rstrip()}")
-    return report.verdict.exit_status
 
 
 def assess(arguments: Any) -> int:
     file, state = Path(arguments.file), arguments.state.absolute()
     described, old, wait = Described.read(file), read_baseline(arguments), wait_of(arguments)
     options = options_of(arguments, described.fail_on)
+    if key := getattr(arguments, "verify", None):
+        verified = _verification.finding_of(key, old or _latest(state, file))
+        options = replace(_verification.options_for(verified), restart=options.restart)
     if arguments.dry_run:
         with prepared(described.services, links_only=True):
             print_plan(_plan(described, options, is_dry=True))
         return 0
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # as when a build is canceled
-    with closing(Journal(state, file)) as journal, prepared(described.services, links_only=False):
+    with (
+        closing(Journal(state, file, apart=bool(key))) as journal,
+        prepared(described.services, links_only=False),
+    ):
         if arguments.resume:
             plan = journal.resume()
             refuse_unknown_journeys(described.file, plan)
@@ -114,6 +157,8 @@ def assess(arguments: Any) -> int:
             is_done = _drive(plan, journal, described, state, wait)
         for service in described.services if is_done else ():
             _exited.forget(state, service)
+    if key:
+        return conclude_verification(verified, reporting.report(plan, journal.tries), arguments)
     status = conclude(reporting.report(plan, journal.tries), arguments, old)
     print(f"Files of the runs: {state / 'runs'}")
     if not is_done:

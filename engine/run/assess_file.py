@@ -132,9 +132,12 @@ def _wait_for(service: Target, end: float) -> None:
 
 
 class Journal:
-    """The plan and the tries for one file. It holds a lock until it is closed."""
+    """The plan and the tries for one file. It holds a lock until it is closed.
 
-    def __init__(self, state: Path, file: Path) -> None:
+    One that is `apart`, as for a verification, leaves the latest assessment as it is.
+    """
+
+    def __init__(self, state: Path, file: Path, *, apart: bool = False) -> None:
         self._file = file
         self._folder = state / "assessments" / hashlib.sha256(bytes(file.resolve())).hexdigest()[:16]
         self._folder.mkdir(parents=True, exist_ok=True)
@@ -142,6 +145,9 @@ class Journal:
         if isinstance(lock, str):
             raise Refused(f"{file} is being assessed already.", "Wait until that assessment ends.")
         self._lock = lock
+        if apart:
+            self._folder /= "apart"
+            self._folder.mkdir(exist_ok=True)
         self.tries: list[Try] = []
 
     def begin(self, plan: Plan) -> None:

@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from engine import text
 from engine.assessment import Plan, Step, Try, _duration, _wording, course
 from engine.assessment.course_record import Record
+from engine.assessment.plan_parts import CALLS
 from engine.assessment.question_answers import answers, stays_broken
 from engine.events import Event
 from engine.judge.journey_result import UNAFFECTED
@@ -82,6 +83,8 @@ def print_outcome(step: Step, one: Try) -> None:
 
 
 def _impacts(step: Step, one: Try, question: str) -> str:
+    if one.result.traced_arrows:
+        return next(row.headline for row in one.result.expectations if row.name == CALLS)
     found = {
         f"{journey.name} {what}": None
         for journey in one.result.journeys

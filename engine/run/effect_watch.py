@@ -33,12 +33,15 @@ class EffectWatch:
         self._took = 0.0  # seconds, of the latest reading
         self.state = EffectState()
         self.redelivery = 0.0  # see `Recovery`
+        self.ignored: set[int] = set()  # passes that are judged elsewhere
 
     async def _read(self) -> Numbers:
         began = now_ns()
         found = await self._reader.read()
         self._took = (now_ns() - began) / NS
-        return np.sort(np.array(found, "<i8"))
+        return np.sort(
+            np.array([n for n in found if n not in self.ignored] if self.ignored else found, "<i8")
+        )
 
     async def prove(self, numbers: Sequence[int], journey: str) -> None:
         """Raises EngineError unless the effect lists each of these passes in time, and as often as it should."""

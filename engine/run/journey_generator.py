@@ -9,13 +9,13 @@ ends it at once.
 
 import asyncio
 import contextlib
-import math
 import os
 import sys
+import traceback
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import orjson
 
@@ -26,23 +26,23 @@ from engine.errors import EngineError
 from engine.experiment import Pace
 from engine.experiment import journeys as documents
 from engine.garbage import keep_pauses_short
-from engine.journeys import Journey, _capacity, _obtained, _rate_limits, _requirements, recorded
-from engine.journeys._answer_log import AnswerLog
-from engine.journeys._first_failures import FirstFailures
+from engine.journeys import Journey, _capacity, _rate_limits, recorded
 from engine.journeys._trail import Trail, trace_id_of
-from engine.journeys.effects import EffectReader
-from engine.journeys.marks import Marks
-from engine.journeys.player import Pass, Player
-from engine.journeys.recorded import ACKNOWLEDGED, UNMEASURED, JourneyState, Numbers
+from engine.journeys.player import Pass, Progress
+from engine.journeys.recorded import ACKNOWLEDGED, UNMEASURED
 from engine.journeys.sending import User
 from engine.json_object import Json
 from engine.proxy import file_limit
-from engine.run.effect_watch import EffectWatch
+from engine.run._resend import Resender
+from engine.run._track import Track
 from engine.run.observer_specs import JourneysSpec
 from engine.run.parent_pipe import ParentPipe, say
 from engine.run.ticker import LEAD_IN_NS, Ticker
 from engine.samples import Status, Writer
 from engine.target import Target
+
+if TYPE_CHECKING:
+    from engine.run._each_call.sweep import Sweep
 
 FLUSH_INTERVAL = 0.05  # seconds
 MAX_STALL_NS = NS // 4  # without running, after which a pass says more of this machine than of the service
@@ -50,67 +50,8 @@ MAX_TURNS_NS = NS // 2  # within which each journey begins its first pass
 TRIES = 3  # of each user's first pass; more could lock its account
 RETRY_INTERVAL = 1.0  # seconds
 FIRST_AT_ONCE = 8  # users of one journey that make their first pass at the same time
+RESEND_TIMEOUT = 20.0  # seconds for sending failed passes again
 HURRY_TIMEOUT = 3.0  # seconds for the open passes of a run that ends early, and again for its effects
-
-
-class _Track:
-    """One journey with its users, its marks and its effects."""
-
-    def __init__(
-        self,
-        number: int,
-        journey: Journey,
-        services: Sequence[Target],
-        directory: Path,
-        secrets_pipe: int | None = None,
-    ) -> None:
-        def report(secret: str, user: User) -> None:
-            if secrets_pipe is not None:
-                _obtained.report(secrets_pipe, secret, of_login=user.is_visitor)
-
-        self.number = number
-        self.player = Player(journey, services, on_secret=report)
-        self.marks = Marks.new()
-        self.failures = FirstFailures(number, self.player, directory)
-        self.answers = AnswerLog(number, journey, self.failures, directory)
-        self.readers = [EffectReader(effect, self.player, self.marks) for effect in journey.effects]
-        self.effects = [
-            EffectWatch(reader, recorded.effect_file(directory, number, i))
-            for i, reader in enumerate(self.readers)
-        ]
-        required = _requirements.required(journey, self.player.context.service, self.player.sites)
-        for effect, others in zip(self.effects, required, strict=True):
-            if others:
-                effect.state["requires"] = others
-        self.quickest = math.inf  # seconds, of its good passes before the schedule
-        self._latest = 0
-
-    def unique_now(self) -> int:
-        """The time for a first pass: two in one microsecond would have the same mark."""
-        self._latest = max(now_ns(), self._latest + 1000)
-        return self._latest
-
-    async def read_effects(self, acknowledged: Numbers, rolled_back: int) -> None:
-        """After the last pass. One more, which is not recorded, tells a capped list from a store that lost its data."""
-        await asyncio.gather(*(effect.read_at_end(acknowledged, rolled_back) for effect in self.effects))
-        if doubtful := [effect for effect in self.effects if effect.may_be_capped(acknowledged)]:
-            number = self.marks.number(self.unique_now())
-            await self.player.play(self.marks.mark(number))
-            await asyncio.gather(*(effect.rule_out_cap(number) for effect in doubtful))
-
-    async def settle_effects(self, failed: Numbers, since: int) -> None:
-        for effect in self.effects:
-            if required := [self.effects[i] for i in effect.state.get("requires", ())]:
-                await effect.settle(required, failed, since)
-
-    def state(self) -> JourneyState:
-        effects = [effect.state for effect in self.effects]
-        return {
-            "prefix": self.marks.prefix,
-            "origin": self.marks.origin,
-            "effects": effects,
-            "traced": self.player.traces,
-        }
 
 
 class JourneyGenerator:
@@ -129,9 +70,12 @@ class JourneyGenerator:
         self._rate_factor = rate_factor
         self._tickers: list[Ticker] = []
         self._tracks = [
-            _Track(i, journey, services, directory, secrets_pipe) for i, journey in enumerate(journeys)
+            Track(i, journey, services, directory, secrets_pipe) for i, journey in enumerate(journeys)
         ]
         self._pace = pace
+        self._resenders = {
+            track: Resender(track, directory) for track in self._tracks if pace and track.effects
+        }
         self._own_load: Json = {}  # see `recorded.START`
         for reader in (reader for track in self._tracks for reader in track.readers):
             reader.waits_for_limits = pace is not None
@@ -145,6 +89,15 @@ class JourneyGenerator:
         self._hurry = False
         self._is_paused = False
         self._early: asyncio.Task[None] | None = None
+        self._sweep: Sweep | None = None
+        self._sweeping: asyncio.Task[None] | None = None
+
+    def prepare_sweep(self, state: Path) -> None:
+        """Loads the drivers, which only a run that fails each call needs here."""
+        from engine.run._each_call.sweep import Sweep
+
+        is_slowed = bool(self._pace and self._pace.max_rate)
+        self._sweep = Sweep(self._tracks, self._directory, state, is_slowed=is_slowed)
 
     def follow(self, message: Json) -> None:
         """The parent tells where nodes are now, when faults changed, that the run is over, how long to wait, or the rates."""
@@ -156,6 +109,8 @@ class JourneyGenerator:
             self._hurry = True
         elif "read_early" in message:
             self._early = self._loop.create_task(self._read_early())
+        elif "each_call" in message:
+            self._sweeping = self._loop.create_task(self._each_call(message["each_call"]))
         elif "rate_factor" in message:
             self._rate_factor = message["rate_factor"]
             self._schedule()
@@ -163,6 +118,8 @@ class JourneyGenerator:
             for track in self._tracks:
                 track.failures.faults_changed(message["faults_changed"])
                 track.answers.faults_changed()
+            for resender in self._resenders.values():
+                resender.faults_changed(message["faults_changed"])
         elif "paused" in message:
             self._is_paused = message["paused"]
         elif "patient" in message:
@@ -187,6 +144,8 @@ class JourneyGenerator:
             self._flush(min([*self._open.values(), *(ticker.next for ticker in self._tickers)]))
         for ticker in self._tickers:
             ticker.stop()
+        if self._sweeping:  # it still runs if the run was aborted
+            self._sweeping.cancel()
         await self._end(self._rolled_back)
 
     async def _read_early(self) -> None:
@@ -197,6 +156,20 @@ class JourneyGenerator:
         )
         await asyncio.gather(*readings, return_exceptions=True)  # the judge can do without them
         say("listed")
+
+    async def _each_call(self, order: Json) -> None:
+        assert self._sweep
+        try:
+            if "drain" in order:
+                await asyncio.gather(*self._open)
+            elif "connect" in order:
+                await self._sweep.connect(order["connect"])
+            else:
+                await self._sweep.run(order["run"])
+        except Exception:  # the runner would wait in vain
+            traceback.print_exc()
+            os._exit(1)
+        say("through")
 
     def _schedule(self) -> None:
         """The journeys take turns, so that the outgoing calls of a quick pass can be told from those of the others."""
@@ -209,7 +182,7 @@ class JourneyGenerator:
             for track, every in zip(self._tracks, intervals, strict=True)
         ]
 
-    async def _prove(self, track: _Track) -> None:
+    async def _prove(self, track: Track) -> None:
         """With effects, each user makes a pass: an effect that lists only one user's marks would lose the others."""
         player, turn = track.player, asyncio.Semaphore(FIRST_AT_ONCE)
         first, *others = player.users
@@ -224,7 +197,7 @@ class JourneyGenerator:
             if any(track.readers[i].by for i in effect.state.get("requires", ())):
                 del effect.state["requires"]
 
-    async def _first_pass(self, track: _Track, user: User, turn: asyncio.Semaphore) -> int:
+    async def _first_pass(self, track: Track, user: User, turn: asyncio.Semaphore) -> int:
         """The number of a pass that succeeded."""
         errors: list[str] = []
         pause, pauses = 0.0, _rate_limits.pauses()
@@ -246,7 +219,7 @@ class JourneyGenerator:
         name = track.player.journey.name
         raise EngineError(f"Journey {name} fails at {errors[0]}.", "Fix the service or the journey.")
 
-    async def _unscheduled(self, track: _Track, user: User | None = None) -> tuple[int, Pass]:
+    async def _unscheduled(self, track: Track, user: User | None = None) -> tuple[int, Pass]:
         """Performs a pass that counts only for the effects. Returns its number and its outcome."""
         due = track.unique_now()
         outcome = await track.player.play(track.marks.mark(track.marks.number(due)), user)
@@ -255,7 +228,7 @@ class JourneyGenerator:
             track.quickest = min(track.quickest, took / NS)
         return track.marks.number(due), outcome
 
-    def _pause_for_limit(self, track: _Track, rejected: Pass, pause: float) -> float:
+    def _pause_for_limit(self, track: Track, rejected: Pass, pause: float) -> float:
         """Returns `pause`. Raises EngineError where none is left, or where the limit asks for too long a wait."""
         journey = track.player.journey
         if rejected.request < len(journey.setup):
@@ -292,7 +265,7 @@ class JourneyGenerator:
             self._own_load |= {**more, "retry_after": max(track.player.retry_after for track in self._tracks)}
             files.write_quickly(self._directory / recorded.START, orjson.dumps(self._own_load).decode())
 
-    def _due(self, track: _Track, scheduled: int) -> None:
+    def _due(self, track: Track, scheduled: int) -> None:
         """Passes that this machine let go by are left out: all at once, they would overload the service."""
         if self._is_paused:
             return
@@ -301,11 +274,11 @@ class JourneyGenerator:
         elif not self._gaps or scheduled > self._gaps[-1][1]:
             self._gaps.append((scheduled, self._awake - MAX_STALL_NS))
 
-    async def _play(self, track: _Track, scheduled: int) -> None:
+    async def _play(self, track: Track, scheduled: int) -> None:
         stalled = self._stalled
         mark = track.marks.mark(track.marks.number(scheduled))
         trail = Trail(trace_id_of(mark), steps=[] if track.answers.takes(scheduled) else None)
-        outcome = await track.player.play(mark, trail=trail)
+        outcome = await track.player.play(mark, trail=trail, progress=(progress := Progress()))
         took = self._look_at_clock() - scheduled
         held_up = 2 * (self._stalled - stalled) > took and outcome.status is not Status.BAD
         self._record(track, scheduled, took, outcome, UNMEASURED if held_up else 0)
@@ -313,10 +286,13 @@ class JourneyGenerator:
         if trail.steps:
             track.answers.add(scheduled, scheduled + took, trail.steps)
             trail.steps = None
+        track.failures.note_blame(scheduled + took, outcome, trail)
         if not (outcome.ok or held_up):
+            if track in self._resenders:
+                self._resenders[track].add(scheduled, outcome, trail, progress)
             track.failures.add(scheduled, scheduled + took, outcome, trail)
 
-    def _record(self, track: _Track, due: int, took: int, outcome: Pass, flags: int) -> None:
+    def _record(self, track: Track, due: int, took: int, outcome: Pass, flags: int) -> None:
         flags |= outcome.request | (ACKNOWLEDGED if outcome.acknowledged else 0)
         self._writer.add(due, took, track.number, flags, outcome.status, outcome.error)
 
@@ -352,6 +328,13 @@ class JourneyGenerator:
                 asyncio.gather(*(track.settle_effects(failed[track], since) for track in failed))
             )
         self._save()
+        if not self._hurry:
+            await self._wait_for(self._loop.create_task(self._resend()))
+
+    async def _resend(self) -> None:
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(RESEND_TIMEOUT):
+                await asyncio.gather(*(resender.run() for resender in self._resenders.values()))
 
     async def _wait_for(self, work: "asyncio.Future[Any]") -> None:
         """Until it is done, but not for long once the run is to end early."""
@@ -385,6 +368,8 @@ async def main(pipe: ParentPipe, spec: JourneysSpec) -> None:
         pace,
         spec.get("secrets_pipe"),
     )
+    if state := spec.get("each_call"):
+        generator.prepare_sweep(Path(state))
     pipe.ending(generator.follow).add_done_callback(lambda _: os._exit(0))
     try:
         await generator.run()

@@ -9,6 +9,7 @@ from engine.errors import EngineError
 from engine.experiment import Experiment, _patience
 from engine.journeys._obtained import ObtainedSecrets
 from engine.journeys.effects import READ_TIMEOUT
+from engine.json_object import Json
 from engine.run.effect_watch import LATE_READINGS
 from engine.run.observer_specs import JourneysSpec
 from engine.run.observers import START_TIMEOUT, Child
@@ -26,6 +27,7 @@ class JourneyProcess:
         self._rate_factor = experiment.rate_factor
         self._pace = experiment.pace
         self._redelivery = experiment.recovery.redelivery
+        self._fails_each_call = experiment.fails_each_call
         self._services = services
         self._directory = directory
         self._child: Child | None = None
@@ -48,6 +50,7 @@ class JourneyProcess:
                 "journeys": [journey.to_dict() for journey in self._journeys],
                 "rate_factor": self._rate_factor,
                 "pace": asdict(self._pace) if self._pace else None,
+                "each_call": str(state) if self._fails_each_call else "",
             }
             pipe = spec["secrets_pipe"] = self.secrets.open()
             try:
@@ -67,6 +70,12 @@ class JourneyProcess:
         if self._child and any(journey.effects for journey in self._journeys):
             self._child.tell({"read_early": True})
             self._child.wait_for("listed", self._patience(0), meanwhile)
+
+    def ask(self, order: Json, seconds: float, meanwhile: Callable[[], None]) -> None:
+        """Gives an order about single calls, and waits until the child is through with it. Raises EngineError."""
+        if self._child:
+            self._child.tell({"each_call": order})
+            self._child.wait_for("through", seconds, meanwhile)
 
     def _patience(self, passes: int) -> float:
         """Seconds that the passes and the readings of the effects can take."""

@@ -55,3 +55,4 @@ class JourneysSpec(ObserverSpec):
     secrets_pipe: NotRequired[int]  # see `engine.journeys._obtained`
     rate_factor: float  # until the parent ends the surge
     pace: NotRequired[Json | None]  # the fields of `Pace`
+    each_call: NotRequired[str]  # the state directory, in a run that fails each call

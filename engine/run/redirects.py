@@ -199,7 +199,11 @@ def _outgoing(experiment: Experiment, target: Target) -> list[tuple[Node, Standi
     hows: dict[tuple[str, str], Json] = {}  # by node and destination
     named: dict[str, str] = {}  # the destinations with their addresses
     for i, step in enumerate(experiment.faults):
-        if isinstance(fault := step.addressed(), _LinkFault) and (to := fault.destination):
+        if (
+            isinstance(fault := step.addressed(), _LinkFault)
+            and (to := fault.destination)
+            and not fault.takes_over
+        ):
             named[to.name] = to.text()
             for node in fault.candidates(target):
                 hows.setdefault((node.name, to.name), {})[str(i)] = fault.how()

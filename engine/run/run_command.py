@@ -218,6 +218,6 @@ def _in_words(event: Event) -> str:
         return f"{data['node']}: {sees if data['reachable'] else 'not responding'}"
     if event.kind == "violation":
         return f"{data['kind']}: {data['why']}"
-    if event.kind == "fact" and data["name"] == "effect":
+    if event.kind == "fact" and data["name"] in ("effect", "calls"):
         return ""  # the expectations follow
     return str(data["text"]) if event.kind in ("note", "fact") else ""

@@ -21,6 +21,7 @@ from engine.inspection.checks import TIMEOUT, NodeSeen, unreachable
 from engine.judge.result import Result
 from engine.probes import Probe
 from engine.run import _exited_nodes, refusals, unused_addresses
+from engine.run._each_call.conducting import Conductor
 from engine.run._idle import Idle
 from engine.run._pace_watch import PaceWatch
 from engine.run.aborts import why_abort
@@ -201,6 +202,7 @@ class _Run:
         self.min_steady = self.pace.with_a_check(MIN_STEADY)
         self.load = LoadProcess(experiment, target, directory)
         self.injector = Injector(experiment, target, state, run_id, self.report.fault, permit_fault)
+        self.conductor = Conductor(experiment, (target, *named), directory, self.report)
         documents = [experiment.to_document(), *(service.to_dict() for service in named)]
         self.nodes = NodeWatch(
             self.services,
@@ -208,7 +210,7 @@ class _Run:
             self.injector.active,
             documents,
             self.injector.waits_on,
-            self.injector.injections,
+            lambda: [*self.injector.injections(), *self.conductor.borders],
             obtained=self.journeys.secrets.within,
             others=named,
             permit_reading=permit_reading,
@@ -279,6 +281,10 @@ class _Run:
         if halt := files.halted(self.state):
             raise _Ended("halted", capitalize(str(halt)))
         self.load.refuse_missing()
+        if self.experiment.fails_each_call and not self.experiment.journeys:
+            raise Refused(
+                "Can't fail each call: the experiment has no journey.", "Add one, or remove `each`."
+            )
         for service in (self.target, *self.victims):
             self.injector.ask_permission(service)
         self.prepare_nodes()
@@ -427,6 +433,11 @@ class _Run:
         self.well_before = names - set(self.metrics.unwell(names, self.min_steady))
         self.faults_began = now_ns()
         self.report.phase("fault", "injecting faults")
+        if self.experiment.fails_each_call:
+            idle = Idle(self.journeys, self.observers, self.directory)
+            self.conductor.perform(self.injector, self.journeys, idle, self.tick)
+            self.rolled_back = now_ns()
+            return
         self.inject(self.faults_began)
         while self.injector.held and self.recovers():
             self.inject(self.faults_began)

@@ -34,6 +34,7 @@ OF_NODES = {
 OF_CALLS = {
     "bandwidth": "throttled",
     "disconnect": "disconnected",
+    "fail-call": "failing one by one",
     "grpc-abort": "failing",
     "half-open": "silenced",
     "hang": "hanging",

@@ -12,7 +12,7 @@ from engine.clock import now_ns
 from engine.experiment import journeys
 from engine.journeys import recorded
 from engine.run import effect_watch
-from engine.run.journey_generator import _Track
+from engine.run._track import Track
 from tests.engine.journeys.application import JOURNEY, Answer, Application, Asked
 from tests.support.deadline import DEADLINE
 
@@ -20,16 +20,16 @@ PASSES = np.arange(1, 9)
 
 
 @pytest.fixture
-async def track(app: Application, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[_Track]:
+async def track(app: Application, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Track]:
     monkeypatch.setattr(model, "WITHIN", 0.0)
     monkeypatch.setattr(effect_watch, "MIN_PAUSE", 0.0)
-    track = _Track(0, journeys.read(JOURNEY), [app.service()], tmp_path)
+    track = Track(0, journeys.read(JOURNEY), [app.service()], tmp_path)
     yield track
     await track.player.close()
 
 
 async def test_a_queue_that_drains_late_has_lost_nothing(
-    app: Application, track: _Track, tmp_path: Path
+    app: Application, track: Track, tmp_path: Path
 ) -> None:
     queue = [track.marks.mark(number) for number in PASSES.tolist()]
 
@@ -44,7 +44,7 @@ async def test_a_queue_that_drains_late_has_lost_nothing(
 
 
 async def test_jobs_that_a_broker_holds_back_are_awaited_until_their_redelivery(
-    app: Application, track: _Track, tmp_path: Path
+    app: Application, track: Track, tmp_path: Path
 ) -> None:
     readings = count()
 
@@ -62,7 +62,7 @@ async def test_jobs_that_a_broker_holds_back_are_awaited_until_their_redelivery(
 
 @pytest.mark.parametrize(("shown", "decided"), [(3, False), (100, True)])
 async def test_a_capped_list_is_told_from_lost_data(
-    app: Application, track: _Track, shown: int, decided: bool
+    app: Application, track: Track, shown: int, decided: bool
 ) -> None:
     app.orders += [track.marks.mark(number) for number in PASSES[-3:].tolist()]
     app.routes["GET /orders"] = lambda asked: Answer(200, [{"ref": ref} for ref in app.orders[-shown:]])
@@ -74,7 +74,7 @@ async def test_a_capped_list_is_told_from_lost_data(
 
 
 async def test_a_queue_that_still_drains_at_the_limit_is_undecided(
-    app: Application, track: _Track, monkeypatch: pytest.MonkeyPatch
+    app: Application, track: Track, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def one_more(asked: Asked) -> Answer:
         app.orders.append(track.marks.mark(len(app.orders) + 1))
@@ -93,7 +93,7 @@ async def test_a_total_shows_that_a_list_goes_on(
     app: Application, tmp_path: Path, total: int, has_more: bool
 ) -> None:
     effects = [{"name": "stored", "get": "/orders", "within": "1s"}]
-    track = _Track(0, journeys.read({**JOURNEY, "effects": effects}), [app.service()], tmp_path)
+    track = Track(0, journeys.read({**JOURNEY, "effects": effects}), [app.service()], tmp_path)
     app.routes["GET /orders"] = lambda asked: Answer(200, {"data": [1, 2, 3], "meta": {"totalCount": total}})
 
     await track.read_effects(PASSES[:0], 0)
@@ -103,7 +103,7 @@ async def test_a_total_shows_that_a_list_goes_on(
 
 
 async def test_the_reading_before_the_first_fault_is_kept(
-    app: Application, track: _Track, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    app: Application, track: Track, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(effect_watch, "EARLY_TIMEOUT", 60.0)
     app.orders += [track.marks.mark(7)] * 2

@@ -12,7 +12,7 @@ from engine.journeys import _requirements, recorded
 from engine.journeys.sites import Sites
 from engine.judge import judge
 from engine.run import effect_watch
-from engine.run.journey_generator import _Track
+from engine.run._track import Track
 from engine.target import Node, Target
 from tests.engine.journeys.application import Answer
 from tests.engine.journeys.test_judging import EVERY, between, judged
@@ -66,7 +66,7 @@ async def test_the_reading_waits_for_a_refund_or_a_late_order(app, tmp_path, mon
     monkeypatch.setattr(effect_watch, "MIN_PAUSE", 0.0)
     within = {"within": "50ms" if then == "nothing" else "60s", "times": "at-least-once"}
     journey = order(CHARGED | {"get": "/charges", "requires": "stored"} | within, STORED | within)
-    track = _Track(0, journey, [app.service()], tmp_path)
+    track = Track(0, journey, [app.service()], tmp_path)
     mark, failed = [track.marks.mark(7)], np.array([7])
     app.routes["GET /charges"] = lambda _: Answer(
         200, [] if then == "refund" and len(app.asked) > 9 else mark

@@ -1,0 +1,99 @@
+"""The lines of `call-tries.jsonl`. A later line with the same `id` replaces an earlier one. Times are monotonic ns."""
+
+from collections.abc import Iterable
+from typing import Literal, TypedDict
+
+from engine.journeys.recorded import FailedPass
+from engine.json_object import Json
+
+FILE_NAME = "call-tries.jsonl"
+OPEN_CONNECTIONS = (
+    "Open connections"  # in place of a call, where the reset before the trace broke the application
+)
+
+
+class ArrowState(TypedDict):
+    """The calls from one service to one dependency."""
+
+    id: str  # of the fault that traces them
+    service: str
+    dependency: str
+    is_optional: bool
+    is_traced: bool
+    is_steady: bool  # each pass makes the same calls
+    is_narrowed: bool  # only the entries of `only` are tried
+    stopped: str  # why the tries ended early, as a sentence
+
+
+class Call(TypedDict):
+    id: int
+    arrow: str
+    journey: str  # empty for a background call
+    name: str  # as people see it
+    number: int  # among the calls of this name in one pass, from 1
+    repeats: int  # of a loop that it stands for
+    protocol: str
+    writes: bool
+    at: float  # seconds from the start of the pass
+    took: float | None
+    pass_took: float
+    faults: list[str]  # that are to be tried
+
+
+class Reply(TypedDict):
+    """How a pass ended."""
+
+    ok: bool
+    acknowledged: bool
+    dropped: bool  # the connection ended without an answer
+    blame: str  # as in `Trail`
+    loss: str  # what a good answer lacked, as a key of `LOSSES`
+    request: FailedPass | None
+
+
+class Try(TypedDict):
+    """One fault on one call of one pass. Effects are listed by name."""
+
+    id: int
+    call: int
+    fault: str
+    status: int  # of a server error in HTTP
+    times: int  # that the call was to fail in a row
+    mark: str
+    began: int
+    ended: int
+    is_hit: bool
+    is_isolated: bool  # pauses before and after it keep its log lines apart
+    has_key: bool  # the journey sends an idempotency key
+    has_effects: bool  # that can be read for this pass
+    first: Reply | None
+    again: Reply | None  # the same pass, sent again after it failed
+    present: list[str]
+    missing: list[str]
+    repeated: dict[str, int]
+    alone: dict[str, str]  # present without the effect that it requires
+    is_settled: bool  # the time is over in which effects could still arrive or be reversed
+    outage: float  # seconds for which the following passes failed
+    broken: Literal["", "requests", "effects", "background"]  # what never came back
+
+
+class CallLog:
+    def __init__(self, lines: Iterable[Json] = ()) -> None:
+        self.arrows: dict[str, ArrowState] = {}
+        self.calls: dict[int, Call] = {}
+        self.tries: dict[int, Try] = {}
+        self.borders: list[int] = []  # of the isolated tries
+        self.add(lines)
+
+    def add(self, lines: Iterable[Json]) -> None:
+        for line in lines:
+            if "border" in line:
+                self.borders.append(line["border"])
+            for key, known in (("arrow", self.arrows), ("call", self.calls), ("try", self.tries)):
+                if key in line:
+                    known[line[key]["id"]] = line[key]
+
+
+def entry_of(journey: str, call: str, number: int, fault: str) -> str:
+    """Names one cell of the table in any run: `order: INSERT INTO orders #2: response-lost`."""
+    return f"{journey or 'background'}: {call}{f' #{number}' if number > 1 else ''}: {fault}"

@@ -1,0 +1,6 @@
+"""The table of single calls by faults, from the tries that a run recorded."""
+
+from engine.judge._call_table.rows import judged, periods, rows_of
+from engine.judge._call_table.words import COLUMNS, circumstance
+
+__all__ = ["COLUMNS", "circumstance", "judged", "periods", "rows_of"]

@@ -1,0 +1,207 @@
+"""Joins the tries of each call and fault into one result. A problem counts if all of three tries have it."""
+
+from collections.abc import Callable, Iterator, Sequence
+
+from engine import text
+from engine.journeys._each_call import FILE_NAME, ArrowState, Call, CallLog, Try, checks
+from engine.journeys._each_call.checks import Problem
+from engine.json_object import Json
+from engine.judge import _traced_calls as types
+from engine.judge._call_table import words
+from engine.judge._traced_calls import (
+    DEFECT,
+    DOUBT,
+    RISK,
+    SOUND,
+    UNTESTED,
+    CallArrow,
+    CallProblem,
+    CallResult,
+    TracedCall,
+)
+from engine.judge.journey_result import FailedRequest
+from engine.judge.recording import Recording
+from engine.samples import LineTail
+from engine.verdict import Judgement, Verdict
+
+NAME = "calls"
+LEVELS = (SOUND, UNTESTED, DOUBT, RISK, DEFECT)  # the worst last
+SLOW_RECOVERY = 5.0  # seconds
+SEEN_LATE = 0.3  # seconds by which an exit may be dated after its try
+At = Callable[[int], float]
+
+
+def judged(
+    run: Recording, exits: Sequence[Json]
+) -> tuple[list[TracedCall], list[CallArrow], list[Judgement]]:
+    log = _log(run)
+    if not log.arrows:
+        return [], [], []
+    rows = rows_of(log, run.at, exits)
+    arrows = [
+        CallArrow(
+            a["id"],
+            a["service"],
+            a["dependency"],
+            a["is_traced"],
+            a["is_steady"],
+            a["is_narrowed"],
+            a["stopped"],
+        )
+        for a in log.arrows.values()
+    ]
+    return rows, arrows, [_judgement(rows)]
+
+
+def _log(run: Recording) -> CallLog:
+    return CallLog(LineTail(run.directory / FILE_NAME).read())
+
+
+def periods(run: Recording) -> list[Json]:
+    """The tries whose logs are kept apart, each as a fault that begins and one that follows it."""
+    log, found = _log(run), []
+    for tried in filter(_has_period, log.tries.values()):
+        arrow = log.calls[tried["call"]]["arrow"]
+        found.append({"id": f"{arrow}.{tried['id']}", "injected_at": run.at(tried["began"])})
+        found += [] if tried["broken"] else [{"id": arrow, "injected_at": run.at(tried["ended"])}]
+    return found
+
+
+def _has_period(tried: Try) -> bool:
+    return tried["is_isolated"] or bool(tried["broken"])
+
+
+def _judgement(rows: Sequence[TracedCall]) -> Judgement:
+    results = [(row, each) for row in rows for each in row.results]
+    tried, expected = sum(each.level != UNTESTED for _, each in results), "no defect when one call fails"
+    if defects := [(row, each) for row, each in results if each.level == DEFECT]:
+        row, first = defects[0]
+        headline = f"{first.label} {words.circumstance(row, first)}"
+        return Judgement(
+            NAME, Verdict.VIOLATED, headline, expected, f"{len(defects):,} of {text.count(tried, 'fault')}"
+        )
+    if not tried or any(each.level == DOUBT for _, each in results):
+        why = "the tries of a fault disagree" if tried else "no call of a journey was hit"
+        return Judgement(NAME, Verdict.UNKNOWN, f"Single calls not tested: {why}", expected, "not tested")
+    measured = f"{tried:,} of {text.count(len(results), 'fault')} on {text.count(len(rows), 'call')}"
+    return Judgement(NAME, Verdict.HELD, f"No defect under {measured}", expected, measured)
+
+
+def rows_of(log: CallLog, at: At, exits: Sequence[Json] = (), *, is_over: bool = True) -> list[TracedCall]:
+    by_cell: dict[tuple[int, str], dict[int, list[Try]]] = {}  # and by status
+    for tried in log.tries.values():
+        by_cell.setdefault((tried["call"], tried["fault"]), {}).setdefault(tried["status"], []).append(tried)
+    rows = []
+    for call in log.calls.values():
+        arrow = log.arrows[call["arrow"]]
+        cell, results = _Cell(call, arrow, at, exits, is_over=is_over), []
+        for fault in call["faults"]:
+            each = [cell.result(fault, own) for own in by_cell.get((call["id"], fault), {0: []}).values()]
+            results.append(max(each, key=lambda result: LEVELS.index(result.level)))
+        rows.append(
+            TracedCall(
+                call["id"],
+                call["journey"],
+                arrow["service"],
+                arrow["dependency"],
+                call["name"],
+                call["number"],
+                call["repeats"],
+                call["protocol"],
+                call["writes"],
+                round(call["at"], 6),
+                call["took"] and round(call["took"], 6),
+                round(call["pass_took"], 6),
+                tuple(results),
+            )
+        )
+    return rows
+
+
+class _Cell:
+    def __init__(
+        self, call: Call, arrow: ArrowState, at: At, exits: Sequence[Json], *, is_over: bool
+    ) -> None:
+        self._call, self._arrow, self._at, self._exits, self._is_over = call, arrow, at, exits, is_over
+
+    def result(self, fault: str, every: Sequence[Try]) -> CallResult:
+        most = max((tried["times"] for tried in every if tried["is_hit"]), default=1)
+        tries = [tried for tried in every if tried["broken"]][-1:] or [
+            tried for tried in every if tried["is_hit"] and tried["times"] == most
+        ]
+        if not tries:
+            result = types.NOT_HIT if every else types.LEFT_OUT if self._is_over else types.PENDING
+            return CallResult(fault, result, UNTESTED, words.LABELS[result])
+        shown = next(filter(_has_period, tries), tries[-1])
+        found = sorted(self._problems(tries), key=lambda pair: -LEVELS.index(pair[0].level))
+        result, level = (found[0][0].kind, found[0][0].level) if found else self._sound(tries)
+        reply = shown["again"] if result in (checks.RETRY_REFUSED, checks.NO_RECONNECT) else shown["first"]
+        request = reply["request"] if reply and found else None
+        return CallResult(
+            fault,
+            result,
+            level,
+            found[0][1] if found else words.LABELS[result],
+            len(tries),
+            shown["status"],
+            tuple(problem for problem, _ in found),
+            tuple(tried["mark"] for tried in tries if found and tried["mark"]),
+            f"{self._arrow['id']}.{shown['id']}" if _has_period(shown) else "",
+            round(self._at(shown["began"]), 6),
+            round(self._at(shown["ended"]), 6),
+            request
+            and FailedRequest(
+                self._at(request["ended"]), request["node"], request["text"], request["trace_id"]
+            ),
+        )
+
+    def _problems(self, tries: Sequence[Try]) -> Iterator[tuple[CallProblem, str]]:
+        """Yields each with its label. An exit explains all else that its try shows."""
+        shown: dict[str, list[tuple[Problem, Try]]] = {}
+        for tried in tries:
+            own = checks.problems(tried, self._call, is_optional=self._arrow["is_optional"])
+            if self._crash(tried):
+                own = [Problem(checks.CRASH), *(each for each in own if each.kind != checks.NO_RECONNECT)]
+            for problem in own:
+                shown.setdefault(problem.kind, []).append((problem, tried))
+        for kind, agreeing in shown.items():
+            problem, tried = max(agreeing, key=lambda pair: pair[0].is_risk)
+            is_sure = tried["broken"] or len(agreeing) == len(tries) >= checks.TRIES
+            if crash := self._crash(tried) if kind == checks.CRASH else None:
+                who = f"A worker of {crash['service']}" if crash.get("worker") else crash["service"]
+                sentence = f"{who} {crash.get('how') or 'exited'}"
+            else:
+                sentence = words.sentence(problem, tried, self._call["journey"], self._arrow["service"])
+            level = RISK if problem.is_risk and is_sure else DEFECT if is_sure else DOUBT
+            service = crash["service"] if crash else ""
+            yield (
+                CallProblem(
+                    kind, level, sentence, problem.effect, service, len(agreeing), bool(tried["broken"])
+                ),
+                words.label(problem, tried),
+            )
+
+    def _crash(self, tried: Try) -> Json | None:
+        """A worker that ends with status 0 or by SIGTERM is being recycled."""
+        began, ended = self._at(tried["began"]), self._at(tried["ended"]) + SEEN_LATE
+        for row in self._exits:
+            is_orderly = row.get("status") in (None, 0, 143) and row.get("signal") in (None, "SIGTERM")
+            is_own = began <= row["at"] <= ended and row["service"] != self._arrow["dependency"]
+            if is_own and not (row.get("worker") and is_orderly):
+                return row
+        return None
+
+    def _sound(self, tries: Sequence[Try]) -> tuple[str, str]:
+        last = tries[-1]
+        if not all(tried["is_settled"] for tried in tries):
+            return types.UNSETTLED if self._is_over else types.PENDING, UNTESTED
+        if not (first := last["first"]):
+            return "handled", SOUND
+        if all(tried["outage"] > SLOW_RECOVERY for tried in tries):
+            return "slow-recovery", SOUND
+        if first["ok"]:
+            return "fallback" if first["loss"] else "handled", SOUND
+        is_done_anyway = (
+            last["present"] and not last["missing"] and not (last["again"] and last["again"]["ok"])
+        )
+        return "stored" if is_done_anyway and not first["acknowledged"] else "clean-error", SOUND

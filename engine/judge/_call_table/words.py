@@ -1,0 +1,88 @@
+"""The result of a try in words."""
+
+from engine import text
+from engine.journeys._each_call import OPEN_CONNECTIONS, Try, checks
+from engine.journeys._each_call.checks import Problem
+from engine.judge._traced_calls import LEFT_OUT, NOT_HIT, PENDING, UNSETTLED, CallResult, TracedCall
+from engine.judge.journey_effects import is_participle
+from engine.judge.journey_result import ChangedAnswers
+from engine.target.disturbances import CALL_FAULTS
+
+COLUMNS = dict(
+    zip(CALL_FAULTS, ("Request lost", "Response lost", "Response cut", "Server error"), strict=True)
+)
+LABELS = {
+    "handled": "Handled",
+    "clean-error": "Clean error",
+    "stored": "Error, but stored",
+    "fallback": "Fallback",
+    "slow-recovery": "Slow recovery",
+    PENDING: "Waiting",
+    LEFT_OUT: "Left out",
+    NOT_HIT: "Not hit",
+    UNSETTLED: "Not verified",
+    checks.WRONG_ANSWER: "Wrong answer",
+    checks.RETRY_REFUSED: "Retry refused",
+    checks.NO_RECONNECT: "Stays broken",
+    checks.CRASH: "Crash",
+    checks.BACKGROUND_STOPPED: "Loop stopped",
+}
+
+
+def label(problem: Problem, tried: Try) -> str:
+    effect = problem.effect
+    if problem.kind == checks.DUPLICATE:
+        if tried["again"] and problem.is_risk:
+            return LABELS["stored"]
+        return f"{text.capitalize(effect)} twice" if is_participle(effect) else "Duplicated"
+    if problem.kind == checks.LOST:
+        return f"Never {effect}" if is_participle(effect) else "Lost"
+    if problem.kind == checks.PARTIAL:
+        required = tried["alone"][effect]
+        is_fluent = is_participle(effect) and is_participle(required)
+        return f"{text.capitalize(effect)}, not {required}" if is_fluent else "Half done"
+    if problem.kind == checks.WRONG_STATUS:
+        blame = tried["first"]["blame"] if tried["first"] else ""
+        return {"status 403": "Forbidden", "status 404": "Not found"}.get(blame, "Logged out")
+    return LABELS[problem.kind]
+
+
+def sentence(problem: Problem, tried: Try, journey: str, caller: str) -> str:
+    """What happened, to be followed by the fault."""
+    effect, request, first = problem.effect, f"request of journey {journey}", tried["first"]
+    done = effect if is_participle(effect) else f"in {effect}"
+    if problem.kind == checks.DUPLICATE:
+        copies = tried["repeated"][effect]
+        often = "twice" if copies == 2 else f"{copies:,} times"
+        who = f"A {request} that failed and was sent again" if tried["again"] else f"One {request}"
+        return f"{who} was {done} {often}"
+    if problem.kind == checks.LOST:
+        return f"A {request} was confirmed{' when sent again' if tried['again'] else ''}, but never {done}"
+    if problem.kind == checks.PARTIAL:
+        required = tried["alone"][effect]
+        return f"A failed {request} was {done}, but not {required if is_participle(required) else f'in {required}'}"
+    if problem.kind == checks.RETRY_REFUSED:
+        return f"A failed {request} was refused each time it was sent again{f', and never {done}' if effect else ''},"
+    if problem.kind == checks.WRONG_STATUS:
+        return f"Journey {journey} got {first['blame'] if first else ''} in place of an error"
+    if problem.kind == checks.WRONG_ANSWER:
+        return f"A successful answer to journey {journey} had {ChangedAnswers(0, first['loss'] if first else '', 1, 1).words}"
+    waited = f"{int(tried['outage'])} s"
+    if tried["broken"] == "background":
+        return f"The background calls of {caller} stopped for more than {waited}"
+    what = "had no effect" if tried["broken"] == "effects" else "failed"
+    return f"Journey {journey} {what} for more than {waited}"
+
+
+def circumstance(row: TracedCall, result: CallResult) -> str:
+    """`when the response to POST /charges was lost`."""
+    if row.call == OPEN_CONNECTIONS:
+        return f"after the connections from {row.service} to {row.dependency} were reset once"
+    call = f"{row.call if row.protocol else text.uncapitalize(row.call)}{f' (no. {row.number})' if row.number > 1 else ''}"
+    error = f"status {result.status}" if result.status else "an error"
+    return (
+        f"when {call} did not reach {row.dependency}",
+        f"when the response of {row.dependency} to {call} was lost",
+        f"when the response of {row.dependency} to {call} was cut off",
+        f"when {row.dependency} answered {call} with {error}",
+    )[CALL_FAULTS.index(result.fault)] + f" {result.times} times in a row" * (result.times > 1)

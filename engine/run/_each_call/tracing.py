@@ -1,0 +1,202 @@
+"""Finds the calls of a journey's passes, and those that go on without any request. Times are monotonic ns."""
+
+import asyncio
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import count
+from statistics import median
+
+from engine.clock import NS, now_ns
+from engine.journeys import templates
+from engine.journeys._each_call import Call
+from engine.proxy._exchanges import Exchange
+from engine.run._each_call.arrows import Arrow, exchanges
+from engine.run._each_call.visitor import POLL_INTERVAL, Visit, Visitor
+from engine.target.disturbances import CALL_FAULTS, REQUEST_LOST, RESPONSE_CUT, RESPONSE_LOST, SERVER_ERROR
+
+TRACES, MAX_PASSES = 3, 10
+MAX_CALLS = 500  # of one journey; later ones are not listed
+QUIET, MAX_AFTERMATH = (
+    0.25,
+    3.0,
+)  # seconds without a call that end a trace, and the most that it waits for that
+IDLE = 2.0  # seconds for which background calls are watched
+MIN_PERIOD = 0.2  # seconds between two background calls that are not of one burst
+
+Key = tuple[Arrow, str]  # with the name that the proxy gives an exchange
+_ids = count()
+
+
+@dataclass
+class Traced:
+    """A call, with what is needed to aim at it."""
+
+    call: Call
+    arrow: Arrow
+    visitor: Visitor | None  # None for a background call
+    name: str
+    skip: int = 0
+    marked: bool = False
+
+
+async def watch_idle(arrows: Sequence[Arrow], seconds: float = IDLE) -> dict[Key, list[Exchange]]:
+    began = now_ns()
+    await asyncio.sleep(seconds)
+    seen: dict[Key, list[Exchange]] = {}
+    for arrow, exchange in await exchanges(arrows, began):
+        seen.setdefault((arrow, exchange["name"]), []).append(exchange)
+    return seen
+
+
+def regular(seen: dict[Key, list[Exchange]]) -> dict[Key, Exchange]:
+    return {key: own[0] for key, own in seen.items() if own[-1]["began"] - own[0]["began"] >= MIN_PERIOD * NS}
+
+
+def in_background(key: Key, exchange: Exchange) -> Traced:
+    """What counts is whether the loop survives an error, so the faults on responses would add nothing."""
+    arrow, name = key
+    faults = [REQUEST_LOST, *[SERVER_ERROR] * exchange["refusable"]]
+    shown = "Background call" if arrow.spec["hides_names"] or not name else name
+    return Traced(_call(arrow, "", shown, exchange, faults), arrow, None, name)
+
+
+def reset_of(arrow: Arrow, visitor: Visitor, name: str) -> Traced:
+    """Stands for the reset of the arrow's open connections."""
+    none = Exchange(
+        name="", protocol="", writes=False, refusable=False, marked=False, began=0, ended=0, hit=0
+    )
+    return Traced(_call(arrow, visitor.journey.name, name, none, [REQUEST_LOST]), arrow, visitor, "")
+
+
+async def trace(visitor: Visitor, arrows: Sequence[Arrow], background: set[Key]) -> list[Traced]:
+    """Returns the calls that each pass makes, in order. Notes the arrows on which the passes differ."""
+    traces: list[tuple[Visit, list[tuple[Arrow, Exchange]]]] = []
+    for _ in range(MAX_PASSES):
+        if one := await _one_pass(visitor, arrows, background):
+            traces = [*traces, one][-TRACES:]
+            visitor.learn(one[0])
+        if len(traces) == TRACES and not _differing(traces):
+            break
+    for arrow in _differing(traces) if len(traces) == TRACES else arrows:
+        arrow.state["is_steady"] = False
+    return list(_common(visitor, traces)) if len(traces) == TRACES else []
+
+
+async def _one_pass(
+    visitor: Visitor, arrows: Sequence[Arrow], background: set[Key]
+) -> tuple[Visit, list[tuple[Arrow, Exchange]]] | None:
+    """Reads the effects only afterwards, since an application may make calls to list them."""
+    visit = visitor.new()
+    await asyncio.gather(*(arrow.aim(None, visit.mark) for arrow in arrows))
+    if not (await visitor.send(visit)).outcome.ok or visit.trail.blame:
+        return None
+    await asyncio.sleep(visitor.delay)
+    while True:
+        await asyncio.sleep(2 * POLL_INTERVAL)
+        own = [
+            (arrow, each)
+            for arrow, each in await exchanges(arrows, visit.began)
+            if (arrow, each["name"]) not in background or each["marked"] or each["began"] <= visit.ended
+        ]
+        latest = max([visit.ended, *(each["began"] for _, each in own)])
+        if now_ns() > min(latest + QUIET * NS, visit.ended + (visitor.delay + MAX_AFTERMATH) * NS):
+            break
+    if not await visitor.has_arrived([visit.number]):
+        visitor.delay = min(2 * visitor.delay + QUIET, max(e.patience for e in visitor.journey.effects))
+        await asyncio.sleep(visitor.delay)
+        return None
+    return visit, own
+
+
+def _differing(traces: Sequence[tuple[Visit, list[tuple[Arrow, Exchange]]]]) -> set[Arrow]:
+    """A loop may grow from pass to pass. Exchanges without a name can only be counted."""
+    counts = [Counter((arrow, each["name"]) for arrow, each in own) for _, own in traces]
+    keys = {key for own in counts for key in own}
+    return {key[0] for key in keys if len({min(own[key], 1) if key[1] else own[key] for own in counts}) > 1}
+
+
+def _common(
+    visitor: Visitor, traces: Sequence[tuple[Visit, list[tuple[Arrow, Exchange]]]]
+) -> Iterator[Traced]:
+    """A loop of equal calls counts as its first and its last."""
+    samples: dict[tuple[Key, int], list[tuple[Visit, Exchange]]] = {}
+    for visit, own in reversed(traces):
+        numbers: Counter[Key] = Counter()
+        for arrow, each in own:
+            numbers[key := (arrow, each["name"])] += 1
+            samples.setdefault((key, numbers[key]), []).append((visit, each))
+    common = {place: own for place, own in samples.items() if len(own) == len(traces)}
+    loops: dict[tuple[Key, object], list[int]] = {}  # by the call, and the different one before it
+    before: dict[Arrow, tuple[str, str]] = {}
+    for key, number in common:
+        arrow, name = key
+        earlier, latest = before.get(arrow, ("", ""))
+        before[arrow] = (earlier, latest) if name == latest else (latest, name)
+        loops.setdefault((key, before[arrow][0] if name else number), []).append(number)
+    repeats = {(key, n): len(own) for (key, _), own in loops.items() for n in (own[0], own[-1])}
+    values, took = _values_of(visitor), median((visit.ended - visit.began) / NS for visit, _ in traces)
+    places: Counter[Arrow] = Counter()
+    shown: Counter[Key] = Counter()
+    for (key, number), seen in [each for each in common.items() if each[0] in repeats][:MAX_CALLS]:
+        (arrow, name), exchange = key, seen[0][1]
+        places[arrow] += 1
+        is_answered = all(each["ended"] for _, each in seen)
+        unfit = [
+            *[SERVER_ERROR] * (not exchange["refusable"]),
+            *[RESPONSE_LOST, RESPONSE_CUT] * (not is_answered),
+        ]
+        title = _shown(name, values) if name and not arrow.spec["hides_names"] else f"Call {places[arrow]}"
+        call = _call(arrow, visitor.journey.name, title, exchange, [f for f in CALL_FAULTS if f not in unfit])
+        shown[arrow, title] += 1
+        call["number"], call["repeats"], call["pass_took"] = shown[arrow, title], repeats[key, number], took
+        call["at"] = median((each["began"] - visit.began) / NS for visit, each in seen)
+        call["took"] = (
+            median((each["ended"] - each["began"]) / NS for _, each in seen) if is_answered else None
+        )
+        is_marked = all(each["marked"] for n in range(1, number + 1) for _, each in common[key, n])
+        yield Traced(call, arrow, visitor, name, number - 1, is_marked)
+
+
+def _call(arrow: Arrow, journey: str, name: str, exchange: Exchange, faults: list[str]) -> Call:
+    return {
+        "id": next(_ids),
+        "arrow": arrow.state["id"],
+        "journey": journey,
+        "name": name,
+        "number": 1,
+        "repeats": 1,
+        "protocol": exchange["protocol"],
+        "writes": exchange["writes"],
+        "at": 0.0,
+        "took": None,
+        "pass_took": 0.0,
+        "faults": faults,
+    }
+
+
+def _values_of(visitor: Visitor) -> set[str]:
+    """A value that is a plain word looks like a part of a name. Those of the journey and its user are known."""
+    player = visitor.track.player
+    bodies = [(each.json, each.form) for each in visitor.journey.requests]
+    return {
+        *player.context.secrets(player.users[0], {}),
+        *map(str, player.users[0].values.values()),
+        *_texts(bodies),
+    }
+
+
+def _texts(value: object) -> Iterator[str]:
+    if isinstance(value, str) and not templates.has_secret(value):
+        yield value
+    for part in (
+        value.values() if isinstance(value, dict) else value if isinstance(value, list | tuple) else ()
+    ):
+        yield from _texts(part)
+
+
+def _shown(name: str, values: set[str]) -> str:
+    return re.sub(
+        r"(?<=[/:])[^/: ;]+|(?<= )[^/: ;]+(?=:)", lambda part: "?" if part[0] in values else part[0], name
+    )

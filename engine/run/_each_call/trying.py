@@ -1,0 +1,215 @@
+"""Fails one call of one pass, and notes what the user and the effects show. Times are monotonic ns."""
+
+import asyncio
+from collections.abc import Collection, Sequence
+from itertools import count
+
+from engine.clock import NS, now_ns
+from engine.journeys._each_call import Try
+from engine.journeys.player import is_past_redirect
+from engine.proxy._exchanges import Aim
+from engine.run._each_call.arrows import Arrow, Recorder, exchanges
+from engine.run._each_call.tracing import Key, Traced
+from engine.run._each_call.visitor import PATIENCE, POLL_INTERVAL, Stop, Visit, Visitor
+
+ISOLATION = 0.35  # seconds, which is longer than the logs are polled
+RETRY_PAUSES = (0.0, 0.1, 0.5)  # seconds before a failed pass is sent again
+NEXT_HIT = 5.0  # seconds for a caller to repeat a call, or for a background call to come
+
+
+class Trier:
+    """No try goes on beyond `end`."""
+
+    def __init__(self, arrows: Sequence[Arrow], recorder: Recorder) -> None:
+        self.end = 0
+        self.redelivery = 0.0
+        self._arrows, self._recorder = arrows, recorder
+        self._ids = count(1)
+        self._open: dict[Visitor, list[tuple[Try, Visit]]] = {}
+
+    def blank(self, traced: Traced, fault: str, status: int = 0, times: int = 1) -> Try:
+        steps = traced.visitor.journey.steps if traced.visitor else ()
+        return {
+            "id": next(self._ids),
+            "call": traced.call["id"],
+            "fault": fault,
+            "status": status,
+            "times": times,
+            "mark": "",
+            "began": now_ns(),
+            "ended": now_ns(),
+            "is_hit": False,
+            "is_isolated": False,
+            "has_key": any("idempotency" in name.lower() for step in steps for name in step.headers),
+            "has_effects": False,
+            "first": None,
+            "again": None,
+            "present": [],
+            "missing": [],
+            "repeated": {},
+            "alone": {},
+            "is_settled": True,
+            "outage": 0.0,
+            "broken": "",
+        }
+
+    async def of_pass(self, traced: Traced, tried: Try, *, isolated: bool) -> None:
+        """Raises Stop where the time runs out."""
+        visitor = traced.visitor
+        assert visitor
+        visit = visitor.new()
+        if isolated:
+            self._recorder.write("border", now_ns() + int(ISOLATION * NS))
+            await asyncio.sleep(ISOLATION)
+        await visitor.wait_for_turn()
+        tried["mark"], tried["began"], tried["is_isolated"] = visit.mark, now_ns(), isolated
+        await traced.arrow.aim(_aim(traced, tried), visit.mark)
+        await visitor.send(visit)
+        is_late = (
+            bool(visitor.delay) or traced.call["at"] + (traced.call["took"] or 0) > traced.call["pass_took"]
+        )
+        await self._wait_for_hits(
+            traced, tried, 2 * (visitor.delay + traced.call["at"]) + 1 if is_late else 0.2
+        )
+        tried["first"] = first = visitor.reply(visit)
+        if tried["is_hit"]:
+            self._open.setdefault(visitor, []).append((tried, visit))
+            if not first["ok"] and not first["acknowledged"]:
+                await self._send_again(visitor, tried, visit)
+        if is_late or visitor.delay or not (tried["again"] and tried["again"]["ok"]):
+            await self.check_health(visitor, tried)
+            first["blame"] = first["blame"] or visitor.blame
+        if isolated:
+            await asyncio.sleep(ISOLATION)
+            self._recorder.write("border", now_ns())
+        tried["ended"] = now_ns()
+        await self.read(visitor)
+        self._recorder.write("try", tried)
+
+    async def check_health(self, visitor: Visitor, tried: Try, *, with_effects: bool = False) -> None:
+        with_effects = bool(visitor.journey.effects) and (with_effects or bool(visitor.delay))
+        tried["outage"], tried["broken"] = await visitor.recover(self.end, with_effects=with_effects)
+        if tried["outage"] and tried["again"] and not tried["again"]["ok"]:
+            tried["again"] = None  # every pass failed then, so this one was not singled out
+        if tried["broken"] == "requests" and visitor.failed:
+            tried["again"] = visitor.reply(visitor.failed)
+
+    async def _wait_for_hits(self, traced: Traced, tried: Try, patience: float) -> None:
+        hits, end = 0, now_ns() + int(patience * NS)
+        while True:
+            if (seen := sum(bool(each["hit"]) for each in await traced.arrow.since(tried["began"]))) > hits:
+                hits, end = seen, now_ns() + int(NEXT_HIT * NS)
+            if hits >= tried["times"] or now_ns() > end:
+                break
+            await asyncio.sleep(POLL_INTERVAL)
+        await traced.arrow.aim(None)
+        tried["is_hit"] = hits > 0
+
+    async def _send_again(self, visitor: Visitor, tried: Try, visit: Visit) -> None:
+        """Not where an effect lacks one that it requires: the retry would hide that."""
+        if is_past_redirect(visitor.journey, visit.outcome, visit.trail):
+            return
+        if any(effect.state.get("requires") for effect in visitor.track.effects):
+            await self.read(visitor)
+        for pause in () if tried["alone"] else RETRY_PAUSES:
+            await asyncio.sleep(pause)
+            tried["again"] = visitor.reply(await visitor.send(visit), compares=False)
+            if tried["first"] and visit.outcome.ok:
+                tried["first"]["blame"] = tried["first"]["blame"] or visit.trail.blame
+            if visit.outcome.acknowledged or 0 < visit.status < 500:
+                return
+
+    async def send_refused_again(self) -> None:
+        """A lock on the first request may have expired by now."""
+        for visitor, own in self._open.items():
+            for tried, visit in own:
+                is_refused = tried["again"] and not tried["again"]["acknowledged"] and not tried["broken"]
+                if is_refused and now_ns() < self.end and (await visitor.send(visit)).outcome.acknowledged:
+                    tried["again"], tried["ended"] = visitor.reply(visit, compares=False), now_ns()
+                    self._recorder.write("try", tried)
+
+    async def read(self, visitor: Visitor) -> None:
+        """Brings the effects of all its tries up to date."""
+        own, began = self._open.get(visitor, []), now_ns()
+        if not visitor.journey.effects:
+            return
+        is_read = await visitor.read([visit.number for _, visit in own[-1:]])
+        patience = max(
+            [self.redelivery * bool(visitor.delay), *(e.patience for e in visitor.journey.effects)]
+        )
+        for tried, visit in own if is_read else own[-1:]:
+            before = dict(tried)
+            if is_read:
+                _count(visitor, tried, visit)
+            tried["is_settled"] = is_read and (not _is_open(tried) or began > tried["ended"] + patience * NS)
+            if tried != before:
+                self._recorder.write("try", tried)
+
+    async def settle(self, *, is_broken: bool = False) -> None:
+        """Waits for the effects that may still arrive or be reversed. A broken worker would never deliver them."""
+        for visitor, own in self._open.items():
+            await asyncio.sleep(min(2 * visitor.delay, 2.0))  # for late duplicates
+            while not (is_broken and visitor.delay) and now_ns() < self.end:
+                await self.read(visitor)
+                if all(tried["is_settled"] for tried, _ in own):
+                    break
+                await asyncio.sleep(0.5)
+
+    async def of_background(self, traced: Traced, tried: Try, regular: Collection[Key]) -> None:
+        """The loop has stopped if one of the arrow's regular calls no longer comes. Raises Stop."""
+        await traced.arrow.aim(_aim(traced, tried))
+        await self._wait_for_hits(traced, tried, NEXT_HIT)
+        since, awaited = now_ns(), {key for key in regular if key[0] is traced.arrow}
+        while tried["is_hit"] and awaited:
+            await asyncio.sleep(2 * POLL_INTERVAL)
+            awaited -= {(arrow, each["name"]) for arrow, each in await exchanges(self._arrows, since)}
+            tried["outage"] = (now_ns() - since) / NS
+            if awaited and tried["outage"] >= PATIENCE:
+                tried["broken"] = "background"
+                break
+            if awaited and now_ns() > self.end:
+                raise Stop(
+                    f"The time ran out while the background calls of {traced.arrow.spec['service']} paused."
+                )
+        tried["ended"] = now_ns()
+        self._recorder.write("try", tried)
+
+
+def _aim(traced: Traced, tried: Try) -> Aim:
+    return {
+        "name": traced.name,
+        "how": tried["fault"],
+        "status": tried["status"],
+        "skip": traced.skip,
+        "times": tried["times"],
+        "marked": traced.marked,
+    }
+
+
+def _count(visitor: Visitor, tried: Try, visit: Visit) -> None:
+    """An effect that finds a pass by an id can't see one that failed before it had the id."""
+    journey, track = visitor.journey, visitor.track
+    is_done = any(reply and reply["acknowledged"] for reply in (tried["first"], tried["again"]))
+    counts = {
+        i: visitor.counts[i][visit.number]
+        for i, effect in enumerate(journey.effects)
+        if is_done or not (journey.ids_of(effect) or track.readers[i].by)
+    }
+    effects, may_lack = journey.effects, not visitor.is_whole and bool(visitor.delay)
+    tried["has_effects"] = bool(journey.effects)
+    tried["present"] = [effects[i].name for i, n in counts.items() if n]
+    tried["missing"] = [
+        effects[i].name for i, n in counts.items() if not (n or effects[i].may_be_lost or may_lack)
+    ]
+    tried["repeated"] = {effects[i].name: n for i, n in counts.items() if n > 1 and not effects[i].may_repeat}
+    required = {i: track.effects[i].state.get("requires", []) for i, n in counts.items() if n and not is_done}
+    tried["alone"] = {
+        effects[i].name: effects[others[0]].name
+        for i, others in required.items()
+        if others and all(counts.get(other) == 0 for other in others)
+    }
+
+
+def _is_open(tried: Try) -> bool:
+    is_awaited = tried["again"] or (tried["first"] and tried["first"]["acknowledged"])
+    return bool(tried["alone"] or (is_awaited and tried["missing"]))

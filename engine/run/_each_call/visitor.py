@@ -1,0 +1,165 @@
+"""One user who sends the passes of a journey one at a time, and reads their effects. Times are monotonic ns."""
+
+import asyncio
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Literal
+
+from engine.clock import NS, now_ns
+from engine.journeys import RATE
+from engine.journeys._answers import LOSSES, Shapes
+from engine.journeys._each_call import Reply
+from engine.journeys._trail import Trail, trace_id_of
+from engine.journeys.player import Pass, Progress
+from engine.journeys.sending import Failure
+from engine.run._track import Track
+from engine.samples import Status
+
+SPEED_UP = 3  # times its rate, for a journey that nobody has slowed down
+PATIENCE = 60.0  # seconds after which the application counts as broken
+NEXT_PASS = 5.0  # seconds without an effect, after which a further pass is sent
+POLL_INTERVAL = 0.05  # seconds
+TOO_MANY_REQUESTS = 429
+
+
+class Stop(Exception):
+    """No further call can be tried. The text says why."""
+
+
+@dataclass
+class Visit:
+    """One pass. It can be sent again with the same mark."""
+
+    number: int
+    mark: str
+    progress: Progress = field(default_factory=Progress)
+    began: int = 0
+    ended: int = 0
+    outcome: Pass = field(default=Pass(Status.BAD, False))
+    trail: Trail = field(default_factory=lambda: Trail(""))
+
+    @property
+    def status(self) -> int:
+        return self.trail.answer.status if self.trail.answer else 0
+
+
+class Visitor:
+    def __init__(self, track: Track, *, is_slowed: bool) -> None:
+        self.track, self.journey = track, track.player.journey
+        self.delay = 0.0  # the most seconds by which an effect came after the answer
+        self.counts: list[Counter[int]] = [Counter() for _ in track.readers]  # by effect, of each pass
+        self.is_whole = True  # no effect has dropped its oldest entries
+        self.blame = ""  # of the latest check of health
+        self.failed: Visit | None = None  # the last pass of an application that stayed broken
+        self._first: int | None = None  # a pass that all effects have listed
+        self._interval = 1 / self.journey.rate / (1 if is_slowed or self.journey.rate < RATE else SPEED_UP)
+        self._next = 0
+        self._shapes: dict[int, Shapes] = {}
+        self._varying: Counter[int] = Counter()  # by step, the bits that differ without a fault
+
+    def new(self) -> Visit:
+        number = self.track.marks.number(self.track.unique_now())
+        for effect in self.track.effects:
+            effect.ignored.add(number)
+        return Visit(number, self.track.marks.mark(number))
+
+    async def wait_for_turn(self) -> None:
+        await asyncio.sleep(max(0, self._next - now_ns()) / NS)
+
+    async def send(self, visit: Visit) -> Visit:
+        await self.wait_for_turn()
+        player = self.track.player
+        visit.began, visit.trail = now_ns(), Trail(trace_id_of(visit.mark), steps=[])
+        self._next = visit.began + int(self._interval * NS)
+        visit.outcome = await player.play(visit.mark, player.users[0], visit.trail, progress=visit.progress)
+        visit.ended = now_ns()
+        return visit
+
+    def learn(self, visit: Visit) -> None:
+        """Notes what the answers of an undisturbed pass look like."""
+        for i, trail in enumerate(visit.trail.steps or ()):
+            if trail.answer and trail.answer.status < 300:
+                shapes = self._shapes.setdefault(i, Shapes(self.journey.steps[i], trail.answer))
+                self._varying[i] |= shapes.of(trail.answer) or 0
+
+    def reply(self, visit: Visit, *, compares: bool = True) -> Reply:
+        outcome, trail, failures = visit.outcome, visit.trail, self.track.failures
+        loss, request = "", None if outcome.ok else failures.shown(visit.began, visit.ended, outcome, trail)
+        for i, step in enumerate(trail.steps or () if compares and outcome.ok else ()):
+            if step.answer and i in self._shapes:
+                if (shape := self._shapes[i].of(step.answer)) is None:  # a queued write
+                    break
+                if loss := next(
+                    (name for name, bits in LOSSES.items() if shape & bits & ~self._varying[i]), ""
+                ):
+                    request = failures.shown_answer(visit.began, visit.ended, i, step)
+                    break
+        return {
+            "ok": outcome.ok,
+            "acknowledged": outcome.acknowledged,
+            "dropped": outcome.status is Status.CONNECTION,
+            "blame": trail.blame,
+            "loss": loss,
+            "request": request,
+        }
+
+    async def read(self, awaited: Sequence[int] = ()) -> bool:
+        """Updates `counts`. Returns whether each effect could be read."""
+        for reader in self.track.readers:
+            reader.awaited = [*awaited, *([] if self._first is None else [self._first])]
+        try:
+            read = [Counter(await reader.read()) for reader in self.track.readers]
+        except Failure:
+            return False
+        self.is_whole &= self._first is None or all(counts[self._first] for counts in read)
+        self.counts = (
+            read if self.is_whole else [old | new for old, new in zip(self.counts, read, strict=True)]
+        )
+        return True
+
+    async def has_arrived(self, numbers: Sequence[int]) -> bool:
+        """Whether each effect lists one of these passes."""
+        if not await self.read(numbers) or not all(any(own[n] for n in numbers) for own in self.counts):
+            return False
+        if self._first is None:
+            self._first = next((n for n in numbers if all(own[n] for own in self.counts)), None)
+        return True
+
+    async def recover(
+        self, end: int, *, with_effects: bool
+    ) -> tuple[float, Literal["", "requests", "effects"]]:
+        """Sends passes until one works. Returns the seconds that this took, and what still failed after PATIENCE.
+
+        Raises Stop at `end`, and where a rate limit is to blame.
+        """
+        began, pause, self.blame = now_ns(), POLL_INTERVAL, ""
+        patience = max([PATIENCE, *(2 * effect.patience for effect in self.journey.effects)])
+        good: list[int] = []
+        while True:
+            is_first = not good and pause == POLL_INTERVAL
+            visit = await self.send(self.new())
+            self.blame = visit.trail.blame if is_first and visit.outcome.ok else self.blame
+            if visit.outcome.ok:
+                good.append(visit.number)
+                if not with_effects or await self._wait_for_effects(good, visit.ended):
+                    return 0.0 if is_first else (visit.began - began) / NS, ""
+            elif visit.status == TOO_MANY_REQUESTS:
+                self._interval = min(2 * self._interval, 2 / self.journey.rate)
+            if (waited := (now_ns() - began) / NS) >= patience and visit.status != TOO_MANY_REQUESTS:
+                self.failed = visit
+                return waited, "effects" if visit.outcome.ok else "requests"
+            if now_ns() >= end or waited >= patience:
+                why = "A rate limit rejected" if visit.status == TOO_MANY_REQUESTS else "The time ran out for"
+                raise Stop(f"{why} journey {self.journey.name}.")
+            await asyncio.sleep(pause := min(2 * pause, 1.0))
+
+    async def _wait_for_effects(self, numbers: Sequence[int], since: int) -> bool:
+        pause = 0.0
+        while not await self.has_arrived(numbers):
+            if now_ns() > since + max(NEXT_PASS, 3 * self.delay) * NS:
+                return False
+            await asyncio.sleep(pause := min(pause + POLL_INTERVAL, 0.5))  # nothing announces an effect
+        if pause and not self._shapes:  # after the trace, a fault may be what delayed it
+            self.delay = max(self.delay, min((now_ns() - since) / NS, NEXT_PASS))
+        return True
