@@ -5,12 +5,16 @@ from typing import NamedTuple
 
 from engine import text
 from engine.assessment import sign
-from engine.assessment.kinds import NO_TIMEOUT
+from engine.assessment._each_call import outcomes as of_table
+from engine.assessment._each_call.observed import Part
+from engine.assessment.kinds import NO_TIMEOUT, severity
 from engine.assessment.observations import Observation
 from engine.assessment.questions import LIFECYCLE, MIN_CALLS, Trait
 from engine.assessment.result import DEFECT, RISK, Cleared
 from engine.assessment.rules import REGISTRY, Clear, Found, History, NotMeasured, Outcome
 from engine.assessment.sign import Sign
+
+HARM_IN_DOUBT = 15  # of one lost or repeated call that no application could avoid
 
 
 class Checked(NamedTuple):
@@ -34,7 +38,9 @@ def last_runs(checks: list[Checked]) -> list[Checked]:
 
 
 def check(observation: Observation, history: History, *kinds: str) -> Checked:
-    signs, gaps = [], []
+    if observation.part:
+        return _of_table(observation, observation.part)
+    signs, gaps, history = [], [], [other for other in history if not other.part]
     clear: dict[tuple[tuple[str, ...], tuple[str, ...], bool], list[str]] = {}  # kinds, by scope
     for kind in kinds:
         try:
@@ -63,6 +69,15 @@ def check(observation: Observation, history: History, *kinds: str) -> Checked:
         for (names, effects, only_effects), own in clear.items()
     ]
     return Checked(observation, [_with_causes(each, signs) for each in signs], cleared, gaps)
+
+
+def _of_table(observation: Observation, part: Part) -> Checked:
+    if part.shown:
+        signs = [_sign(kind, observation, found) for kind, found in of_table.found(observation, part)]
+        return Checked(observation, signs, [], [])
+    return Checked(
+        observation, [], [*of_table.cleared(observation, part)], [*of_table.gaps(observation, part)]
+    )
 
 
 def _with_causes(symptom: Sign, signs: list[Sign]) -> Sign:
@@ -96,11 +111,15 @@ def _sign(kind: str, observation: Observation, found: Found) -> Sign:
     finding = replace(
         finding,
         dependency=dependency,
-        key=sign.key(kind, found.service, dependency),
+        key=sign.key(kind, found.service, dependency, is_in_doubt=found.is_risk and bool(found.call)),
+        call=found.call,
+        shown_by=found.shown_by,
         fix=found.fix or finding.fix,
         chart=found.chart or finding.chart,
         effect=found.effect,
         marks=found.marks,
         class_=RISK if found.is_risk else DEFECT,
     )
+    if found.call and found.is_risk:
+        finding = replace(finding, harm=HARM_IN_DOUBT, severity=severity(HARM_IN_DOUBT))
     return Sign(finding, found.is_certain or found.is_risk, found.symptom_of, directness=found.directness)

@@ -2,13 +2,15 @@
 
 from collections.abc import Sequence
 
+from engine import text
 from engine.assessment._checking import Checked
 from engine.assessment.kinds import NO_TIMEOUT
+from engine.assessment.observations import Observation
 from engine.assessment.plan_parts import Plan
 from engine.assessment.questions import Trait, named
 from engine.assessment.reading import Reading
-from engine.assessment.result import CLEAR, FOUND, NOT_TESTED, KindState
-from engine.assessment.rules import REGISTRY
+from engine.assessment.result import CLEAR, FOUND, NOT_TESTED, Cleared, KindState
+from engine.assessment.rules import DATA, REGISTRY, Rule
 
 QUICK, SELECTED = "Not covered by this quick assessment", "Not covered by the selected faults"
 
@@ -40,7 +42,24 @@ def _state(
         is_answered = finding.kind == NO_TIMEOUT and finding.dependency in answered
         if not is_answered and any(key.partition(":")[0] == kind for key in finding.covers):
             return KindState(kind, NOT_TESTED, f"Hidden by {finding.kind}")
-    if any(map(rule.is_tested_by, clear)):
-        return KindState(kind, CLEAR)
+    own = (
+        (checked.observation, each) for checked in latest for each in checked.cleared if kind in each.kinds
+    )
+    if covered := [(o, each) for o, each in own if (each.calls if o.part else rule.is_tested_by(o))]:
+        return KindState(kind, CLEAR, scope=_scope(rule, covered))
     may_be_left_out = any(not rule.provoked_by or traits & rule.provoked_by for traits in left_out)
     return KindState(kind, NOT_TESTED, why if may_be_left_out else f"Needs {rule.needs}")
+
+
+def _scope(rule: Rule, clear: Sequence[tuple[Observation, Cleared]]) -> str:
+    """Data that no effect reads may have been lost all the same."""
+    parts = []
+    if rule.category == DATA and (
+        effects := list(dict.fromkeys(name for _, each in clear for name in each.effects))
+    ):
+        parts.append(f"for the effect{'s' * (len(effects) > 1)} {text.join(effects)}")
+    if all(observation.part for observation, _ in clear):
+        calls = sum(each.calls for _, each in clear)
+        is_each = calls > 1 and not any(each.entries for _, each in clear)
+        parts.append(f"on {'each of ' * is_each}{text.count(calls, 'call')}")
+    return ", ".join(parts)

@@ -95,6 +95,7 @@ def _finding(entry: dict[str, Any], place: str) -> Finding:
     if not service and not dependency:
         raise _Wrong(f"`{place}service` is missing")
     covers, duration = entry.get("covers"), entry.get("fault_duration")
+    call, shown_by = _text(entry, "call", place), entry.get("shown_by")
     location, fix, severity = str(entry.get("location")), entry.get("fix"), entry.get("severity")
     return Finding(
         kind,
@@ -103,7 +104,9 @@ def _finding(entry: dict[str, Any], place: str) -> Finding:
         journey,
         sentence,
         run="",
-        key=key(kind, service, dependency),
+        key=key(kind, service, dependency, is_in_doubt=entry.get("class") == RISK and bool(call)),
+        call=call,
+        shown_by=tuple(map(str, shown_by)) if isinstance(shown_by, list) else (),
         step=_text(entry, "step", place),
         question=_text(entry, "question", place),
         covers=tuple(map(str, covers)) if isinstance(covers, list) else (),

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 
 from engine import text
 from engine.assessment import _quick, reading
+from engine.assessment._each_call import steps as each_call
 from engine.assessment._stopped import first_stop
 from engine.assessment.course_record import Record, has_begun
 from engine.assessment.observations import observations
@@ -116,7 +117,7 @@ def _repair(plan: Plan, record: Record) -> Action | None:
         (check, checks[-1]),
     )
     left = [fault.text for fault in last.faults if fault.state == "unverified" and fault.text]
-    suspects = (cause.service,) if left else cause.callers or (cause.service,)
+    suspects = (cause.service,) if left else each_call.left_broken(last) or cause.callers or (cause.service,)
     restarted = {step.service for step, _ in since if _is_restart(step)}
     why = f"{plan.entry} is still broken" + (f" after “{cause.title}”" if cause.questions else "")
     why += f": {left[0].rstrip('.')}" if left else ""

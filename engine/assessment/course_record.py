@@ -6,9 +6,10 @@ from dataclasses import dataclass, field
 from itertools import zip_longest
 
 from engine.assessment import paths
+from engine.assessment._each_call import steps as each_call
 from engine.assessment._pace import RAISE_LIMIT, Pacing
 from engine.assessment._stopped import first_stop
-from engine.assessment.plan_parts import CHECK, Plan, Step, Try
+from engine.assessment.plan_parts import CHECK, LOST_RESPONSE, Plan, Step, Try
 from engine.assessment.question_answers import NO_EFFECT, RATE_LIMIT, answers, left_exited, stays_broken
 from engine.judge.result import Result
 
@@ -47,16 +48,18 @@ class Record:
             worked = has_begun(after[1]) if after and after[0].key == CHECK else None
             self._count(step, result, was_broken=worked is False)
             worked = worked and not left_exited(result)
-            if step.questions and stays_broken(result) and not worked:
+            # After a failed single call and a restart, the other questions may still show more.
+            may_break = step.questions and not each_call.is_step(step)
+            if may_break and stays_broken(result) and not worked:
                 self._breaking.append((step, not any(list(answers(step, result).values())[-1:])))
             elif (
-                step.questions
-                and worked is False
-                and (first_stop(result) or (was_checked and not result.started))
+                may_break and worked is False and (first_stop(result) or (was_checked and not result.started))
             ):
                 # The second case: resetting connections before the baseline was enough to break the application.
                 self._breaking.append((step, True))
             was_checked = step.key == CHECK and has_begun(result)
+        for step in each_call.replaced(plan, self.tries):
+            self.of(step, LOST_RESPONSE).is_answered = True
 
     def of(self, step: Step, question: str) -> Asked:
         return self._asked.setdefault((step.whole, question), Asked())

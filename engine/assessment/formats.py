@@ -53,7 +53,8 @@ def _details(finding: Finding) -> list[str]:
             *(f"  | {line}" for line in abridged(excerpt.text, finding.location)),
         ]
         lines += [f"  Trace: {trace_link(excerpt)}"] if excerpt.trace_id else []
-    return [*lines, f"Run: {finding.run}"]
+    check = [f"Verify a fix with: --verify {shlex.quote(finding.key)}"] if finding.step else []
+    return [*lines, *check, f"Run: {finding.run}"]
 
 
 def _explanation(finding: Finding) -> list[str]:
@@ -73,6 +74,7 @@ def text(report: Report) -> str:
             result = f"{_wording.label(cell, report).text}: {', '.join(figures(cell))}".removesuffix(": ")
             lines.append(f"    {cell.journey:<{width}}  {result}")
     for title, listed in (
+        ("Calls", list(_wording.call_lines(report.calls))),
         ("Kinds of findings", [f"  {state}: {names}" for state, names in _kinds(report, reasons=False)]),
         ("Not tested", list(_wording.gap_lines(report.not_tested))),
         ("Seen once, not confirmed", [f"  {f.kind}: {f.text}" for f in report.unconfirmed]),
@@ -92,9 +94,8 @@ def _kinds(report: Report, *, reasons: bool) -> list[tuple[str, str]]:
     """Each state with its kinds. With `reasons`, those that were not tested have a row for each."""
     names: dict[tuple[str, str], list[str]] = {}
     for each in report.kinds:
-        names.setdefault((words.capitalize(each.state.replace("-", " ")), each.reason * reasons), []).append(
-            each.kind
-        )
+        state = f"{words.capitalize(each.state.replace('-', ' '))} {each.scope}".strip()
+        names.setdefault((state, each.reason * reasons), []).append(each.kind)
     return [(state, ", ".join(own) + (why and f". {why}.")) for (state, why), own in names.items()]
 
 
@@ -122,7 +123,7 @@ def issue(finding: Finding, url: str = "") -> str:
         "Run": plain(finding.run),
         "Details": url and autolink(url),
         "Run again": finding.step
-        and with_code(f"`chaosboard assess FILE_OR_SERVICE --only {shlex.quote(finding.step)}`"),
+        and with_code(f"`chaosboard assess FILE_OR_SERVICE --verify {shlex.quote(finding.key)}`"),
     }
     lines = [
         f"## {plain(finding.title)}: {plain(_place(finding.service, finding.dependency))}",

@@ -20,6 +20,7 @@ WHOLE = call_signs.WHOLE
 
 def cells(plan: Plan, every: Sequence[Observation]) -> Iterator[Cell]:
     """For each journey and each call that a step tests, or that could not be tested."""
+    every = [seen for seen in every if not seen.part]
     checks = [
         checked for checked in _checking.check_all(every) if not questions.is_search(checked.observation.step)
     ]

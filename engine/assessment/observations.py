@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from engine import units
 from engine.assessment import _pace, paths, questions
+from engine.assessment._each_call import observed
 from engine.assessment.plan_parts import CHECK, Plan, Step, Try
 from engine.assessment.question_answers import answers, left_exited
 from engine.assessment.questions import Trait
@@ -57,6 +58,7 @@ class Observation:
     fault: Fault
     journeys: tuple[Seen, ...]  # those with passes meanwhile
     healed_idle: bool = False  # the next run found the application well, although nothing was restarted
+    part: observed.Part | None = None  # of a run that failed each call; its table stands in for the rules
 
     @property
     def question(self) -> str:
@@ -127,6 +129,8 @@ class Observation:
     @property
     def needed(self) -> float:
         """The planned seconds of the fault with all its pulses, or fewer where it had its answer sooner."""
+        if self.part:
+            return 0.0
         limit = units.parse(self._planned["for"], "duration")
         return round(min(limit, self.duration), 1) if "until" in self._planned else limit
 
@@ -255,6 +259,9 @@ def _of_run(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
         plan = _pace.as_run(plan, tried.result)
         step = plan.step(step.key)
     result, spoiled = tried.result, answers(step, tried.result)
+    if result.traced_arrows:
+        yield from _of_table(plan, step, tried) if not any(spoiled.values()) else ()
+        return
     last = {step.question(fault.id): fault for fault in result.faults}
     for fault in sorted(result.faults, key=lambda fault: fault.injected_at):
         question = step.question(fault.id)
@@ -268,6 +275,18 @@ def _of_run(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
             yield seen
         if not all(journey.under.recovered for journey in seen.journeys):
             return
+
+
+def _of_table(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
+    for part in observed.parts(tried.result):
+        result, (caller, dependency) = part.result(tried.result), (part.arrow.service, part.arrow.dependency)
+        fault = result.faults[0]
+        journeys = (
+            Seen(whole.name, whole.service or result.target, whole, part.under(whole.name, fault.id), ())
+            for whole in result.journeys
+        )
+        own = replace(step, service=caller, dependency=dependency, callers=(caller,))
+        yield Observation(plan, own, tried.run, result, fault, tuple(journeys), part=part)
 
 
 def _journeys(step: Step, result: Result, fault: Fault) -> Iterator[Seen]:
@@ -324,4 +343,7 @@ def _proves_something(seen: Observation) -> bool:
 
 def latest_of(every: Sequence[Observation]) -> list[Observation]:
     """The last one for each question at the usual load."""
-    return list({seen.again: seen for seen in every if not questions.is_search(seen.step)}.values())
+    usual = [
+        seen for seen in every if not questions.is_search(seen.step) and not (seen.part and seen.part.shown)
+    ]
+    return list({(seen.again, seen.part and seen.part.arrow.fault): seen for seen in usual}.values())

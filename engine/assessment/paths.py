@@ -2,7 +2,7 @@
 
 from collections import deque
 
-from engine.assessment.plan_parts import Plan, Service
+from engine.assessment.plan_parts import EACH_CALL, Plan, Service
 
 Call = tuple[str, str]  # the caller and its dependency
 
@@ -15,7 +15,8 @@ def service(plan: Plan, name: str) -> Service:
 def calls(plan: Plan) -> list[Call]:
     """Every arrow of the map, and those that only a step names."""
     declared = [(s.name, name) for s in plan.services for name in (*s.depends_on, *s.optional)]
-    return list(dict.fromkeys([*declared, *((c, s.dependency) for s in plan.steps for c in s.callers)]))
+    named = [(caller, step.dependency) for step in plan.steps if step.key != EACH_CALL for caller in step.callers]
+    return list(dict.fromkeys([*declared, *named]))
 
 
 def is_optional(plan: Plan, call: Call) -> bool:

@@ -20,6 +20,7 @@ FAIL_ON = (FINDINGS, DEFECTS)
 PART = "#"  # in the key of a part of a step, before its questions
 ALL_CALLS = "all -> "  # begins the key of a step that asks about calls at the dependency's own nodes
 CHECK = "(check)"  # the key of the step that tells whether the application works
+CALLS, EACH_CALL = "calls", "(calls)"  # the question that fails each call, and the key of its step
 # What a page can offer for a fault that was not tested
 CONTINUE, JOURNEY, DRIVER, DEPENDENCY, SETTINGS = "continue", "journey", "driver", "dependency", "settings"
 ENDS_NODES = {
@@ -59,6 +60,10 @@ class Options(JsonObject):
     )
     fail_on: Annotated[str, "findings, or defects to let risks pass"] = FINDINGS
     quick: Annotated[bool, "ask only the most telling questions, in about 3 minutes"] = False
+    calls: Annotated[
+        tuple[str, ...],
+        "try only these entries of a finding's `shown_by`, on the calls of the services in `only`",
+    ] = ()
 
 
 @dataclass(frozen=True)

@@ -9,8 +9,10 @@ from dataclasses import replace
 from engine.assessment import _duration, _quick, _seen_calls, plan_choice, questions
 from engine.assessment.plan_parts import (
     ALL_CALLS,
+    CALLS,
     CHECK,
     DEPENDENCY,
+    EACH_CALL,
     JOURNEY,
     FullPlan,
     NotTested,
@@ -47,6 +49,8 @@ from engine.wire.words import without_secrets
 
 Allow = Callable[[Json], object]
 START_AND_END = 7.0  # seconds of a run before its baseline and after its recovery
+ALONE = 4  # times as long may single calls be tried, if a person has selected that question
+AFTER_EACH_CALL = "20s"  # the recovery timeout of that step, which has waited for a broken application itself
 
 
 @_snapshot.taken()
@@ -75,13 +79,14 @@ def plan(
     for service in scope.services:
         planner.add_calls_to(service)
         planner.add_nodes_of(service)
+    planner.add_each_call()
     steps = sorted(planner.steps, key=lambda step: _rank(step, scope))
     steps += [
         step for search in questions.searches() for step in search.steps(steps, scope.journeys, options)
     ]
     unlisted = list(_seen_calls.unlisted(calls, scope))
     gaps = [*unlisted, *_lacking(scope, has_calls=bool(unlisted)), *planner.not_tested]
-    chosen, not_tested = plan_choice.chosen(steps, gaps, options.only)
+    chosen, not_tested = plan_choice.chosen(steps, gaps, options.only, options.calls)
     if options.quick:
         steps, gaps = list(chosen), list(not_tested)
         chosen, not_tested = _quick.chosen(chosen, not_tested)
@@ -139,6 +144,8 @@ def _lacking(scope: Scope, *, has_calls: bool) -> list[NotTested]:
 def _rank(step: Step, scope: Scope) -> int:
     """A caller that never reconnects to a store ends the assessment, unless it is restarted. So stores come late."""
     dependency, of_nodes = scope.known[step.dependency], questions.named(step.asked[0]).of_nodes
+    if step.key == EACH_CALL:  # it is quick, and spares later steps their lost responses
+        return -1
     if questions.named(step.asked[0]).own_step:
         return 7
     if dependency.kind in (*SPEAKS_HTTP, WORKER):
@@ -194,7 +201,7 @@ class _Planner:
         refused: dict[str, dict[str, EngineError]] = {}  # by question and caller
         for caller in self._scope.callers_of(dependency):
             asked = {}
-            for question in self._of_calls:
+            for question in (name for name in self._of_calls if name != CALLS):
                 try:
                     asked[question] = self._scenario(question, dependency, caller)
                 except EngineError as error:
@@ -255,6 +262,33 @@ class _Planner:
             apart,
             [caller.name],
         )
+
+    def add_each_call(self) -> None:
+        """One step for all callers, so that a trace has the calls of a pass in their order."""
+        scope, ways, callers = self._scope, [], {}
+        factor = ALONE if CALLS in self._options.only else 1
+        for dependency in (service for service in scope.services if service.kind != WORKER):
+            for caller in scope.callers_of(dependency):
+                try:
+                    for way in self._scenario(CALLS, dependency, caller):
+                        ways.append(way._replace(service=caller.name, longest=factor * way.longest))
+                        callers[caller.name] = None
+                except EngineError as error:
+                    self.not_tested.append(_why(caller.name, dependency.name, CALLS, error))
+        self._add(EACH_CALL, "Each call of a request", scope.entry, scope.entry, {CALLS: ways}, list(callers))
+        if ways:
+            step = self.steps.pop()
+            recovery = {**step.document["recovery"], "timeout": AFTER_EACH_CALL}
+            duration = step.duration - (len(ways) - 2) * scope.recovery  # the faults overlap
+            longest = round(duration + max(map(active_limit, step.document["faults"])), 1)
+            document = {**step.document, "recovery": recovery}
+            try:
+                self._allow(document)
+                self.steps.append(
+                    replace(step, document=document, duration=round(duration, 1), longest=longest)
+                )
+            except EngineError as error:
+                self.not_tested.append(_why(scope.entry.name, scope.entry.name, CALLS, error))
 
     def add_nodes_of(self, service: Target) -> None:
         callers, asked = [caller.name for caller in self._scope.callers_of(service)], {}

@@ -31,6 +31,8 @@ def answers(step: Step, result: Result) -> dict[str, str]:
 def _why_spoiled(pulses: Sequence[Fault], result: Result) -> str:
     if result.ending != "finished":
         return f"The run ended early: {text.uncapitalize(result.ending_reason.rstrip('.'))}."
+    if result.traced_arrows:  # the table has its own gaps
+        return ""
     last = pulses[-1]
     if last == result.faults[-1] and (ban := left_blocked(result)):
         return ban

@@ -109,6 +109,7 @@ def _joined(own: Sequence[Sign], covers: Sequence[str]) -> Finding:
         shown,
         journeys=tuple(dict.fromkeys(name for found in every for name in found.journeys)),
         runs=tuple(dict.fromkeys(found.run for found in every)),
+        shown_by=tuple(dict.fromkeys(entry for found in every for entry in found.shown_by if shown.call)),
         covers=tuple(dict.fromkeys(covers)),
     )
 

@@ -17,7 +17,8 @@ from engine.assessment import (
     reading,
     rules,
 )
-from engine.assessment.plan_parts import CONTINUE, Plan, Try
+from engine.assessment._each_call import steps as each_call
+from engine.assessment.plan_parts import CONTINUE, LOST_RESPONSE, NotTested, Plan, Try
 from engine.assessment.result import Report
 from engine.verdict import Verdict
 
@@ -27,6 +28,9 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
     findings, unconfirmed = read = reading.read(every)
     cells = tuple(matrix.cells(plan, every))
     answered = {seen.step.whole for seen in every if not seen.is_hardly_hit}
+    replaced = list(each_call.replaced(plan, tries))
+    answered |= {step.whole for step in replaced if len(step.asked) == 1}
+    needless = [NotTested(step.service, step.dependency, LOST_RESPONSE, "") for step in replaced]
     lasting = [found for found in findings if rules.named(found.kind).category == rules.RECOVERY]
     breaking = {seen.dependency for seen in every if any(seen.run in found.runs for found in lasting)}
     pacing = _pace.Pacing(plan, tries)
@@ -34,10 +38,11 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
     not_tested = [
         *plan.not_tested,
         *left_out,
-        *gaps.unproven(plan, every, left_out),
+        *gaps.unproven(plan, every, [*left_out, *needless]),
         *gaps.of_measurements(plan, every),
         *(gap for search in questions.searches() for gap in search.not_tested(pacing.plan, pacing.tries)),
     ]
+    traced = [seen for seen in every if seen.part][-1:]
     latest = _checking.last_runs(_checking.check_all(every))
     is_undecided = any(found.dependency not in breaking for found in unconfirmed) or any(
         gap.is_inconclusive for checked in latest for gap in checked.gaps
@@ -59,6 +64,7 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
             kinds=_coverage.states(read, latest, plan),
             fail_on=plan.fail_on,
             cleared=tuple(dict.fromkeys(cleared for checked in latest for cleared in checked.cleared)),
+            calls=tuple(row.public() for seen in traced for row in seen.result.traced_calls),
         )
     )
 
@@ -67,7 +73,9 @@ def _misses_all_calls(plan: Plan) -> bool:
     """Whether calls were to be tested, and only the nodes of the entry service can be."""
     impossible = (gap for gap in plan.not_tested if gap not in plan.unlisted and gap.action != CONTINUE)
     has_calls = any(gap.service != gap.dependency for gap in impossible)
-    return has_calls and all(step.dependency == plan.entry for step in plan.steps)
+    return has_calls and all(
+        step.dependency == plan.entry and not each_call.is_step(step) for step in plan.steps
+    )
 
 
 def concluded(report: Report) -> Report:

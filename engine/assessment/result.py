@@ -8,6 +8,7 @@ from typing import Annotated, Any, Self
 from engine.assessment import kinds, questions, rules
 from engine.assessment.plan_parts import DEFECTS, FINDINGS, NotTested
 from engine.json_object import JsonObject
+from engine.judge._traced_calls import TracedCall
 from engine.verdict import Verdict
 
 HARD, OPTIONAL = "hard", "optional"
@@ -71,6 +72,10 @@ class Finding(JsonObject):
     label: Annotated[str, "its title, if no rule has its kind"] = ""
     limit: Annotated[str, "of a run: the missed limit, which a later run must meet"] = ""
     fault_kinds: Annotated[tuple[str, ...], "without a `step`: the faults that showed it, such as kill"] = ()
+    call: Annotated[str, "the single call whose fault showed it, such as `POST /v1/charges`"] = ""
+    shown_by: Annotated[
+        tuple[str, ...], "each journey, call and fault that did; a verification repeats these"
+    ] = ()
 
     @classmethod
     def from_dict(cls, data: Mapping[str, Any]) -> Self:
@@ -120,9 +125,14 @@ class Cleared(JsonObject):
     effects: Annotated[tuple[str, ...], "of these journeys, which were counted"] = ()
     cut_after: Annotated[float | None, "the fault's limit, if that ended it"] = None
     only_effects: Annotated[bool, "whether it closes only findings about these effects"] = False
+    dependency: Annotated[str, "of the question calls: whose calls failed"] = ""
+    calls: Annotated[int, "how many of these were tried"] = 0
+    entries: Annotated[tuple[str, ...], "as in `shown_by`, those that were tried; empty if all were"] = ()
 
     def closes(self, finding: Finding) -> bool:
-        return (
+        if self.entries and not (finding.shown_by and {*finding.shown_by} <= {*self.entries}):
+            return False
+        return self.dependency in ("", finding.dependency) and (
             self.step in (finding.step, f"{finding.step}#{finding.question}")  # it may have gained questions
             and finding.kind in self.kinds
             and finding.journey in ("", *self.journeys)
@@ -138,6 +148,7 @@ class KindState(JsonObject):
     kind: str
     state: Annotated[str, "found, clear or not-tested"]
     reason: Annotated[str, "why it was not tested"] = ""
+    scope: Annotated[str, "what a clear result covers, such as `for the effect stored`"] = ""
 
     @property
     def title(self) -> str:
@@ -245,6 +256,7 @@ class Report(JsonObject):
     pace: Annotated[str, "to what the load was lowered, and why; empty where it ran as planned"] = ""
     kinds: Annotated[tuple[KindState, ...], "one for each rule; empty in reports of earlier releases"] = ()
     still_open: Annotated[tuple[Finding, ...], "of the baseline, neither found again nor ruled out"] = ()
+    calls: Annotated[tuple[TracedCall, ...], "each call of each journey, and what each fault on it did"] = ()
 
     @property
     def coverage(self) -> str:

@@ -20,11 +20,14 @@ class Sign(NamedTuple):
     directness: int = 0  # of several signs of one weakness, the most direct one is shown
 
 
-def key(kind: str, service: str, dependency: str) -> str:
-    """Names only what stays the same whichever fault shows the weakness."""
+def key(kind: str, service: str, dependency: str, *, is_in_doubt: bool = False) -> str:
+    """Names only what stays the same whichever fault shows the weakness.
+
+    The risk of a call in doubt has a key of its own, so that it neither hides a defect nor keeps one open.
+    """
     parts = {"service": service, "dependency": dependency}
     identity = ":".join(parts[name] for name in rules.named(kind).identity)
-    return f"{kind}:{identity or service}"
+    return f"{kind}:{identity or service}{':risk' * is_in_doubt}"
 
 
 def finding(

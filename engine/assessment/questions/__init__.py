@@ -50,6 +50,9 @@ class Trait(Flag):
     DEPLOYS = auto()  # the service restarts gracefully, with work open
     STARTS_CALLER = auto()  # the caller starts while the dependency is away
     INTERRUPTS_JOBS = auto()  # the caller is killed with a job of its broker open
+    ONE_CALL = (
+        auto()
+    )  # single calls fail in turn. One step does that for all callers, and its table is judged
 
 
 # These faults break the caller on purpose, so only the rules that they provoke judge them.

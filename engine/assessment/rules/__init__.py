@@ -32,6 +32,8 @@ class Found:
     is_certain: bool = False  # no busy machine can cause it, so it needs no second run
     symptom_of: tuple[str, ...] = ()  # keys of the findings that explain it, if the same fault shows them
     directness: int = 0  # where several faults show one weakness, the finding quotes the highest
+    call: str = ""  # the single call whose fault showed it
+    shown_by: tuple[str, ...] = ()  # all cells of the table of calls that did
 
 
 @dataclass(frozen=True)

@@ -1,0 +1,82 @@
+"""Splits the run that failed each call: one part for each caller and dependency, and one for each finding."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import NamedTuple
+
+from engine.assessment._each_call.steps import rows_of
+from engine.judge._traced_calls import DEFECT, RISK, CallArrow, CallProblem, CallResult, TracedCall
+from engine.judge.journey_result import FAILED, UNAFFECTED, JourneyUnderFault
+from engine.judge.result import Fault, Result
+
+
+class Shown(NamedTuple):
+    """A problem in one cell of the table."""
+
+    row: TracedCall
+    result: CallResult
+    problem: CallProblem
+
+
+class Part(NamedTuple):
+    """`shown` are all cells with one confirmed problem, the most telling first. Without any, it is the whole arrow."""
+
+    arrow: CallArrow
+    shown: tuple[Shown, ...] = ()
+
+    def fault(self, result: Result) -> Fault:
+        """A finding's fault is the one try whose logs were kept apart."""
+        whole = next(fault for fault in result.faults if fault.id == self.arrow.fault)
+        if not self.shown:
+            return whole
+        row, cell, _ = self.shown[0]
+        id = cell.period or f"{whole.id}.{row.id}-{cell.fault}"
+        return replace(whole, id=id, injected_at=cell.began, healing_at=cell.began, healed_at=cell.began)
+
+    def result(self, whole: Result) -> Result:
+        """Leaves out the exits of other tries."""
+        cells = [each.result for each in self.shown[:1]]
+        exits = [
+            row
+            for row in whole.measurements.get("exits", ())
+            if any(cell.began <= row["at"] <= cell.ended + 1 for cell in cells)
+        ]
+        return replace(
+            whole, faults=(self.fault(whole),), calls=(), measurements=whole.measurements | {"exits": exits}
+        )
+
+    def under(self, journey: str, fault: str) -> JourneyUnderFault:
+        own = [each for each in self.shown if each.row.journey == journey][:1]
+        request = own[0].result.request if own else None
+        return JourneyUnderFault(
+            fault,
+            FAILED if own else UNAFFECTED,
+            passes=sum(each.result.tries for each in own),
+            availability=0.0 if own else 1.0,
+            p50=None,
+            p99=None,
+            recovered=not any(each.problem.is_lasting for each in own),
+            time_to_recover_from_injected=None,
+            time_to_recover_from_healed=None,
+            lost=0,
+            duplicated=0,
+            probes_stayed_up=None,
+            first_failure=request,
+            changed_answer=request,
+        )
+
+
+def parts(result: Result) -> Iterator[Part]:
+    for arrow in result.traced_arrows:
+        yield Part(arrow)
+        groups: dict[tuple[str, str, str], list[Shown]] = {}
+        for row in rows_of(arrow, result):
+            for cell in row.results:
+                for problem in (each for each in cell.problems if each.level in (DEFECT, RISK)):
+                    groups.setdefault((problem.kind, problem.level, problem.service), []).append(
+                        Shown(row, cell, problem)
+                    )
+        for (kind, level, service), own in groups.items():
+            if level == DEFECT or (kind, DEFECT, service) not in groups:  # the defect's fix comes first
+                own.sort(key=lambda each: (not each.result.period, each.result.began))
+                yield Part(arrow, tuple(own))

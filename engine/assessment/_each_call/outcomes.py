@@ -1,0 +1,150 @@
+"""What the table of single calls says about each kind of finding."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from engine import text
+from engine.assessment import _logged, paths
+from engine.assessment._each_call import steps
+from engine.assessment._each_call.observed import Part
+from engine.assessment.observations import Observation
+from engine.assessment.plan_parts import LOST_RESPONSE, PART
+from engine.assessment.result import Cleared
+from engine.assessment.rules import Found, NotMeasured
+from engine.journeys._each_call import checks
+from engine.judge._call_table import circumstance
+from engine.judge._traced_calls import DEFECT, DOUBT, LEFT_OUT, NOT_HIT, RISK, UNSETTLED, UNTESTED, TracedCall
+
+DIRECTNESS = 5  # above that of any other question: it names the call
+MAX_NAMED = 3  # calls in one sentence
+ALWAYS = (checks.WRONG_STATUS, checks.WRONG_ANSWER, checks.RETRY_REFUSED, checks.NO_RECONNECT, checks.CRASH)
+OF_EFFECTS = (checks.LOST, checks.DUPLICATE)
+ENDLESS_MAIL = (
+    "SMTP has no idempotency key. Make {service} note that a mail may have been sent before it waits for the answer. "
+    "Send it again at most once, with the same Message-ID."
+)
+MAIL_IN_DOUBT = (
+    "SMTP has no idempotency key, so {service} must lose or repeat a mail whose answer is missing. "
+    "Choose the smaller harm, and log each such mail."
+)
+SENT_AGAIN = (
+    "Let clients send an idempotency key to {service}, or reject the second write with a unique constraint."
+)
+REPEATED_WRITE = (
+    "Give the write a unique key, so that its repeat changes nothing. Otherwise don't repeat a write whose answer is "
+    "missing."
+)
+GAPS = {
+    LEFT_OUT: (
+        "The time limit left out {count}",
+        "Select the question calls alone, which allows four times as long.",
+    ),
+    NOT_HIT: ("{count} found no such call", ""),
+    UNSETTLED: ("The effects of {count} could not be read in time", "See the run for the cause."),
+}
+
+
+def found(observation: Observation, part: Part) -> Iterator[tuple[str, Found]]:
+    """Yields the kind and the finding of a part that has one."""
+    for row, cell, problem in part.shown[:1]:
+        kind, service = problem.kind, problem.service or row.service
+        if kind == checks.NO_RECONNECT and not cell.request and _logged.ended_threads(observation, service):
+            kind = checks.BACKGROUND_STOPPED
+        tries = f" ({problem.agreeing} of {cell.tries} tries)" if cell.tries > 1 else ""
+        sentence = f"{problem.text} {circumstance(row, cell)}{tries}"
+        for report in _logged.ended_threads(observation, service)[: kind == checks.BACKGROUND_STOPPED]:
+            sentence = f"{text.capitalize(_logged.thread_name(report))} of {service} ended. {sentence}"
+        names = list(dict.fromkeys(each.row.journey for each in part.shown))
+        journeys = [j for name in names for j in observation.journeys if j.name == name]
+        yield (
+            kind,
+            Found(
+                service,
+                sentence,
+                journeys,
+                share=float(problem.is_lasting),
+                fix=_fix(row, problem.kind, is_risk=problem.level == RISK).format(service=service),
+                effect=problem.effect,
+                marks=cell.marks,
+                is_risk=problem.level == RISK,
+                is_certain=True,
+                directness=DIRECTNESS + bool(cell.period),
+                call=row.call,
+                shown_by=tuple(each.row.entry(each.result.fault) for each in part.shown),
+            ),
+        )
+
+
+def _fix(row: TracedCall, kind: str, *, is_risk: bool) -> str:
+    is_mail = row.protocol == "smtp" and row.writes
+    if is_risk:
+        return MAIL_IN_DOUBT if is_mail else SENT_AGAIN
+    if kind != checks.DUPLICATE or row.protocol in ("", "http"):
+        return ""
+    return ENDLESS_MAIL if row.protocol == "smtp" else REPEATED_WRITE
+
+
+def gaps(observation: Observation, part: Part) -> Iterator[NotMeasured]:
+    arrow, rows = part.arrow, steps.rows_of(part.arrow, observation.result)
+    if arrow.stopped and (not arrow.traced or _with_result(rows, LEFT_OUT)):
+        yield NotMeasured(
+            f"Not all calls were tried: {text.uncapitalize(arrow.stopped)}", "Fix that, and assess again."
+        )
+    elif not any(row.journey for row in rows) and not arrow.narrowed:
+        why = "No journey makes a call" if arrow.steady else "No call is the same in each request"
+        yield NotMeasured(f"{why} from {arrow.service} to {arrow.dependency}")
+    for result, (reason, remedy) in GAPS.items():
+        if (own := _with_result(rows, result)) and not (arrow.stopped and result == LEFT_OUT):
+            count = f"{text.count(len(own), 'fault')} on {_named(own)}"
+            yield NotMeasured(text.capitalize(reason.format(count=count)), remedy)
+    problems = [(row, p) for row in rows for each in row.results for p in each.problems]
+    confirmed = {p.kind for _, p in problems if p.level != DOUBT}
+    for kind in dict.fromkeys(p.kind for _, p in problems if p.kind not in confirmed):
+        own = [row for row, p in problems if p.kind == kind]
+        yield NotMeasured(f"Only some tries showed {kind}, on {_named(own)}", "See the run for these tries.")
+
+
+def _with_result(rows: Sequence[TracedCall], result: str) -> list[TracedCall]:
+    return [row for row in rows for each in row.results if each.result == result]
+
+
+def _named(rows: Sequence[TracedCall]) -> str:
+    names = list(dict.fromkeys(row.call for row in rows))
+    return text.join(names) if len(names) <= MAX_NAMED else text.count(len({row.id for row in rows}), "call")
+
+
+def cleared(observation: Observation, part: Part) -> Iterator[Cleared]:
+    """A table with gaps closes only the findings whose own cells it has."""
+    arrow, result = part.arrow, observation.result
+    rows = [row for row in steps.rows_of(arrow, result) if row.results]
+    cells = [(row, each) for row in rows for each in row.results]
+    tried = [row for row, each in cells if each.level != UNTESTED]
+    if not tried:
+        return
+    journeys = [j for j in observation.journeys if any(row.journey == j.name for row in tried)]
+    effects = [effect for journey in journeys for effect in journey.whole.effects]
+    kinds = [*ALWAYS * bool(journeys), *OF_EFFECTS * bool(effects)]
+    kinds += [checks.PARTIAL] * any(effect.requires for effect in effects)
+    kinds += [checks.BACKGROUND_STOPPED] * any(not row.journey for row in tried)
+    unclear = {p.kind for _, each in cells for p in each.problems if p.level in (DEFECT, DOUBT)}
+    unclear |= set() if paths.service(observation.plan, arrow.service).has_driver else {checks.CRASH}
+    is_whole = len(tried) == len(cells) and not arrow.narrowed and not arrow.stopped
+    of_run = result.traced_calls if arrow.narrowed else rows
+    entries = (row.entry(each.fault) for row in of_run for each in row.results if each.level != UNTESTED)
+    own = Cleared(
+        observation.again,
+        tuple(kind for kind in kinds if kind not in unclear),
+        tuple(journey.name for journey in journeys),
+        tuple(effect.name for effect in effects),
+        dependency=arrow.dependency,
+        entries=() if is_whole else tuple(entries),
+        calls=len({row.id for row in tried}),
+    )
+    yield own
+    if steps.replaces_lost_response(arrow, rows):
+        key = f"{arrow.service} -> {arrow.dependency}"
+        is_prompt = not arrow.stopped and all(each.result != "slow-recovery" for _, each in cells)
+        also = replace(own, kinds=(*own.kinds, *["slow-recovery"] * is_prompt), entries=(), calls=0)
+        yield from (
+            replace(also, step=f"{step}{PART}{LOST_RESPONSE}") for step in (key, f"{key} (responses)")
+        )

@@ -1,0 +1,44 @@
+"""Verifies the fix of one finding: repeats only what showed it."""
+
+from dataclasses import replace
+
+from engine.assessment import baseline, rules
+from engine.assessment.plan_parts import DEFECTS, FINDINGS, PART, TIPPING_POINT, Options
+from engine.assessment.result import Finding, Report
+from engine.errors import BadInput, Problem, suggest
+from engine.verdict import Verdict
+
+
+def finding_of(key: str, report: Report) -> Finding:
+    """Raises BadInput if the report lacks it, or does not say what showed it."""
+    known = {finding.key: finding for finding in report.findings}
+    if key not in known:
+        hint = suggest(key, known) if known else "it has no findings"
+        raise BadInput([Problem("--verify", f"The earlier assessment has no finding {key!r}; {hint}")])
+    if not known[key].step:
+        raise BadInput(
+            [Problem("--verify", f"The baseline lacks the `step` of {key}. Use the whole --json file.")]
+        )
+    return known[key]
+
+
+def options_for(finding: Finding) -> Options:
+    fail_on = FINDINGS if finding.is_risk else DEFECTS
+    if finding.shown_by:
+        is_of_one = "dependency" in rules.named(finding.kind).identity
+        only = (finding.dependency,) if is_of_one else (finding.service, finding.dependency)
+        return Options(only, fail_on=fail_on, calls=finding.shown_by)
+    step = f"{finding.step}{PART}"  # its key alone may be the name of a service
+    return Options((step,), tipping_point=finding.question == TIPPING_POINT, fail_on=fail_on)
+
+
+def concluded(finding: Finding, report: Report) -> Report:
+    """The verdict is about this finding alone."""
+    report = baseline.compared(report, Report(report.entry, (finding,)))
+    if report.fixed:
+        return replace(report, verdict=Verdict.HELD, headline=f"{finding.key} is fixed")
+    if report.still_open:
+        return replace(
+            report, verdict=Verdict.UNKNOWN, headline=f"{finding.key} was neither found nor ruled out"
+        )
+    return replace(report, verdict=Verdict.VIOLATED, headline=f"{finding.key} is not fixed")

@@ -1,0 +1,57 @@
+"""The table of single calls by faults."""
+
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+
+from engine import text
+from engine.judge._call_table import COLUMNS
+from engine.judge._traced_calls import DEFECT, DOUBT, LEFT_OUT, RISK, CallResult, TracedCall
+
+MAX_ROWS = 20  # of one journey in a terminal, beside those with a problem
+SIGNS = {DEFECT: "! ", RISK: "~ ", DOUBT: "? "}
+
+
+def columns_of(rows: Sequence[TracedCall]) -> dict[str, str]:
+    """The titles of the faults that apply to any of the calls."""
+    used = {each.fault for row in rows for each in row.results}
+    return {fault: title for fault, title in COLUMNS.items() if fault in used}
+
+
+def call_title(row: TracedCall) -> str:
+    """`SELECT … FROM carts (no. 2)`, `GET item:? (loop of 40)`."""
+    notes = [f"no. {row.number}"] * (row.number > 1 and row.repeats < 3) + [f"loop of {row.repeats:,}"] * (
+        row.repeats > 2
+    )
+    return f"{row.call} ({notes[0]})" if notes else row.call
+
+
+def call_lines(calls: Sequence[TracedCall]) -> Iterator[str]:
+    """For a terminal."""
+    for journey, own in groupby((row for row in calls if row.results), lambda row: row.journey):
+        rows = list(own)
+        size = (
+            f": {text.count(len(rows), 'call')} in {text.seconds(rows[0].pass_took)}"
+            if rows[0].pass_took
+            else ""
+        )
+        tried = [row for row in rows if any(each.result != LEFT_OUT for each in row.results)][:MAX_ROWS]
+        shown = [row for row in rows if row in tried or any(each.problems for each in row.results)]
+        columns = columns_of(rows)
+        table = [[f"Journey {journey}{size}" if journey else "In the background", "At", *columns.values()]]
+        for row in shown:
+            cells = {each.fault: _cell(each) for each in row.results}
+            at = text.seconds(row.at) if journey else ""
+            table.append(
+                [f"  {row.dependency}  {call_title(row)}", at, *(cells.get(fault, "–") for fault in columns)]
+            )
+        widths = [max(map(len, column)) for column in zip(*table, strict=True)]
+        yield from (f"  {'  '.join(map(str.ljust, line, widths))}".rstrip() for line in table)
+        if more := len(rows) - len(shown):
+            yield f"    {text.count(more, 'more call')} without a problem or left out: see --json"
+    if signs := {each.level for row in calls for each in row.results} & SIGNS.keys():
+        names = {DEFECT: "defect", RISK: "risk", DOUBT: "not confirmed"}
+        yield "  " + ", ".join(f"{SIGNS[level]}{name}" for level, name in names.items() if level in signs)
+
+
+def _cell(result: CallResult) -> str:
+    return f"{SIGNS.get(result.level, '')}{result.label}"

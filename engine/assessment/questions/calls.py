@@ -1,0 +1,25 @@
+import math
+
+from engine.assessment.questions import Asking, Question, Scenario, Subject, Trait
+
+USUAL = 6.0  # seconds for the calls to one dependency
+LONGEST = (
+    160.0  # seconds; a quarter is for first tries, and the rest for repeats and for a broken application
+)
+
+
+class Calls(Question):
+    """Each call of each journey fails once in each of four ways, one request at a time.
+
+    It replaces `lost-response` for the calls that are the same in each pass.
+    """
+
+    circumstance = "when a call to {dependency} failed"
+    order = 5
+    quick = 1
+    traits = Trait.ONE_CALL
+
+    def scenarios(self, subject: Subject) -> list[Scenario]:
+        if not subject.at_caller or subject.timing.rate == math.inf:  # the plan lists the lack of a journey
+            return []
+        return [[Asking("fail-call", {**subject.calls, "each": True}, USUAL, LONGEST)]]

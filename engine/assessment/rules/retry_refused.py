@@ -1,0 +1,45 @@
+from collections.abc import Iterator
+
+from engine.assessment.observations import Observation
+from engine.assessment.questions import Trait
+from engine.assessment.rules import DATA, Clear, Found, History, Outcome, Rule
+from engine.journeys._each_call.checks import TRIES
+from engine.judge.journey_effects import is_participle
+
+
+class RetryRefused(Rule):
+    """A request fails, and is refused when the user sends it again, although its work is not done.
+
+    A refusal is sound if each effect of the first attempt has arrived.
+
+    Cause: The service stores a record or a key before the step that fails, and nothing removes it or finishes the work.
+
+    Example: A sign-up saves the account, and then fails to send the activation mail. The next attempt gets "already
+    exists", and the mail never comes.
+    """
+
+    title = "Retry refused"
+    harm = 65
+    fix = (
+        "Make {service} undo its earlier steps when the call to {dependency} fails, or finish the work when the same "
+        "request comes again."
+    )
+    category = DATA
+    provoked_by = Trait.UNAVAILABLE
+    needs = "a journey that changes data, and a dependency that fails"
+
+    def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
+        for journey in observation.journeys:
+            under = journey.under
+            if under.refused >= TRIES:
+                effect = under.never_done
+                sentence = (
+                    f"{under.refused} of {under.sent_again} requests of journey {journey.name} that failed "
+                    f"{observation.circumstance} were refused when sent again, and never "
+                    f"{effect if is_participle(effect) else f'in {effect}'}"
+                )
+                yield Found(observation.caller(journey), sentence, [journey], is_certain=True)
+            elif (
+                not under.refused and (under.sent_again or under.availability == 1) and journey.whole.effects
+            ):
+                yield Clear([journey])

@@ -1,0 +1,46 @@
+from collections.abc import Iterator
+
+from engine import text
+from engine.assessment.observations import Observation
+from engine.assessment.questions import Trait
+from engine.assessment.rules import OUTAGE, Clear, Found, History, Outcome, Rule
+
+MIN_BLAMED = 2  # passes; a single login may have expired by chance
+
+
+class WrongStatus(Rule):
+    """A dependency fails, and the user gets status 401, 403 or 404, or the login page, in place of an error.
+
+    It counts even if a new login gets past it. A journey that meets such answers without a fault is not judged.
+
+    Cause: The code takes a failed lookup for one that found nothing.
+
+    Example: The session store is down for a moment. Each user is logged out, and a client deletes its token.
+    """
+
+    title = "Wrong status"
+    harm = 50
+    fix = (
+        "Make {service} tell an error of {dependency} from an empty result. Answer the error with status 503, "
+        "and keep the session."
+    )
+    category = OUTAGE
+    provoked_by = Trait.UNAVAILABLE
+    needs = "a journey, and a dependency that fails"
+
+    def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
+        if not observation.has(Trait.UNAVAILABLE) or observation.has(
+            Trait.ENDS_NODE
+        ):  # a store may come back empty
+            return
+        for journey in observation.journeys:
+            blamed, under = journey.under.blamed, journey.under
+            if blamed is None or journey.whole.usually_blamed:
+                continue
+            if blamed >= MIN_BLAMED:
+                requests = f"{min(blamed, under.passes):,} of {text.count(under.passes, 'request')} of journey {journey.name}"
+                sentence = f"{requests} got {under.blame} in place of an error {observation.circumstance}"
+                share = blamed / max(under.passes, 1)
+                yield Found(observation.caller(journey), sentence, [journey], share=share)
+            elif not blamed:
+                yield Clear([journey])
