@@ -168,7 +168,7 @@ class CallMap:
         listener, address = places.listener(connect), places.address(connect)
         if listed := next((name for name in own if places.leads_to(connect, name)), ""):
             return self._plain(listed)
-        if listener and not {*listener.pids}.isdisjoint(caller.pids):
+        if listener and (not {*listener.pids}.isdisjoint(caller.pids) or _is_port_mapper(listener)):
             return caller
         if endpoints := places.endpoints(connect):
             return self._of_endpoints(endpoints, listener)
@@ -274,6 +274,13 @@ def _caller(connect: Connect, owners: dict[int, Party]) -> Party | None:
 
 def _addresses(service: Target) -> list[str]:
     return [address for node in service.nodes_and_entry for address in drivers.addresses(node)]
+
+
+def _is_port_mapper(listener: Listener) -> bool:
+    """An Erlang node, as of RabbitMQ, starts `epmd` as a daemon outside its own processes."""
+    with suppress(psutil.Error):
+        return any(psutil.Process(pid).name() == "epmd" for pid in listener.pids[:1])
+    return False
 
 
 def _is_peer(caller: Party, connect: Connect) -> bool:

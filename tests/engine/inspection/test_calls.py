@@ -18,7 +18,7 @@ from engine import ROOT
 from engine.errors import BadInput
 from engine.host import networks as host_networks
 from engine.host import ports, processes
-from engine.host._call_record import Connect, Record
+from engine.host._call_record import Connect, Listener, Record
 from engine.host._first_packets import server_name
 from engine.inspection import Discovered, _backends, _calls, discover, discovery
 from engine.inspection._call_map import _runs_code_of
@@ -163,6 +163,22 @@ def test_a_connection_of_a_process_to_itself_is_no_dependency() -> None:
         node = Node("n1", f"127.0.0.1:{port}", control="process", control_params={"port": port})
         watch = _calls.Watch(Target("web", (node,)), (), record=Record(connects))
         assert [each.name for each in _calls.learn(watch, ask=False).dependencies] == ["127.0.0.1:9"]
+
+
+def test_the_port_mapper_of_an_erlang_node_is_no_dependency(tmp_path: Path) -> None:
+    (tmp_path / "epmd").symlink_to("/bin/cat")
+    (port,), home = ports.choose(1), host_networks.home("self")
+    with (
+        stack.started("store", port) as process,
+        subprocess.Popen([tmp_path / "epmd"], stdin=subprocess.PIPE) as mapper,
+    ):
+        until(lambda: psutil.Process(mapper.pid).name() == "epmd")
+        record = Record(
+            (Connect([process.pid], home, "127.0.0.1", 9),), (Listener([mapper.pid], home, "127.0.0.1", 9),)
+        )
+        node = Node("n1", f"127.0.0.1:{port}", control="process", control_params={"port": port})
+        watch = _calls.Watch(Target("broker", (node,)), (), record=record)
+        assert not _calls.learn(watch, ask=False).dependencies
 
 
 def test_the_name_in_a_client_hello_is_read_and_never_a_part_of_it() -> None:
