@@ -11,6 +11,7 @@ from engine.judge.call_result import DeadConnections
 from engine.kinds import of as kind_of
 
 FAILURES_EACH = 2  # of one stale connection: some clients notice only at their second error
+AT_ONCE = 0.5  # seconds
 DISCARD = "Make {} close a connection to {} when a call on it times out, or set `TCP_USER_TIMEOUT` on it."
 LISTEN = "Enable TCP keepalive on the connections from {} to {}, or send pings and reconnect if one gets no answer."
 _HITS = re.compile(r"hit ([\d,]+) connection")
@@ -77,12 +78,20 @@ def _in_background(observation: Observation) -> Found | None:
     """A loop with a connection of its own may fail once and connect again. That harms no request."""
     name = observation.dependency
     for caller in observation.step.callers:
-        logs = _logged.logs(observation, caller)
+        if paths.in_background(observation.plan, caller):  # a worker may have been in the middle of a job
+            continue
+        logs = [log for log in _logged.logs(observation, caller) if not _was_in_use(observation, log)]
         errors = [log for log in logs if log.row["level"] == "error" and not _WARNING.match(log.row["text"])]
         if errors and (_emptied_pool(observation, errors) or _used_up_connections(observation, errors)):
             sentence = f"A background call of {caller} failed after {name} was back, on a connection that broke while idle"
             return Found(caller, sentence, directness=1)
     return None
+
+
+def _was_in_use(observation: Observation, log: _logged.Source) -> bool:
+    """Where calls take long, an error right after the reset is that of a call under way."""
+    longest = (observation.calls and observation.calls.longest_wait) or 0.0
+    return bool(log.row["at"] - observation.fault.injected_at < AT_ONCE < longest)
 
 
 def _emptied_pool(observation: Observation, errors: list[_logged.Source]) -> bool:

@@ -177,11 +177,11 @@ def test_a_dependency_that_answered_only_at_the_end_proves_nothing_of_its_caller
     assert any("db answered only 3.10 s before" in gap.reason for gap in found.not_tested)
 
 
-def after_idle_reset(logs: list[Row], hits: int, connections: int = 1) -> Report:
+def after_idle_reset(logs: list[Row], hits: int, connections: int = 1, longest: float = 0.01) -> Report:
     """No request fails, in two runs."""
     plan = replace(shop_plan(), steps=(step("api", "db", ["idle-reset"]),))
     runs = [tried(plan, "api -> db", {"api -> db": Taken(effect=f"hit {hits} connections")}, n) for n in "12"]
-    calls = (replace(runs[0].result.calls[0], connections=connections),)
+    calls = (replace(runs[0].result.calls[0], connections=connections, longest_wait=longest),)
     return report(plan, [changed(run, calls=calls, measurements={"logs": logs}) for run in runs])
 
 
@@ -211,6 +211,11 @@ def test_an_error_that_no_request_could_get_is_no_stale_connection(
     log: str, hits: int, connections: int
 ) -> None:
     assert states(after_idle_reset(logged(log), hits, connections))["stale-connection"] == "clear"
+
+
+def test_a_long_call_that_the_reset_interrupted_is_no_stale_connection() -> None:
+    assert after_idle_reset(logged(POOLED, at=3.2), 5).defects
+    assert not after_idle_reset(logged(POOLED, at=3.2), 5, longest=2.0).defects
 
 
 def test_a_missing_timeout_does_not_hide_that_idle_connections_are_checked() -> None:
