@@ -8,6 +8,7 @@ from engine import text
 from engine.assessment import _lasting_errors, _libraries, _liveness, _logged, kinds, paths, rules
 from engine.assessment._logged import Source
 from engine.assessment.observations import Observation
+from engine.assessment.outage_signs import back_at
 from engine.assessment.questions import Trait
 from engine.assessment.result import Excerpt, Finding
 from engine.assessment.rules.crash import is_abnormal
@@ -179,10 +180,17 @@ def _responses(finding: Finding, observation: Observation) -> Iterator[Excerpt]:
         failure = (is_recovery and journey.under.first_failure_after) or journey.under.first_failure
         if finding.kind == kinds.WRONG_ANSWER:
             failure = journey.under.changed_answer
+        if failure and finding.kind == kinds.NO_RECONNECT and _met_start(observation, failure.at):
+            continue
         if failure and journey.name == finding.journey:
             yield Excerpt(
                 "response", failure.node, failure.at, failure.text, journey.service, 1, failure.trace_id
             )
+
+
+def _met_start(observation: Observation, at: float) -> bool:
+    """Whether a request failed while the dependency was still starting. Its error is not the one that lasts."""
+    return observation.end <= at < back_at(observation) - _logged.STILL_FAILING
 
 
 def _limited(excerpts: Sequence[Excerpt]) -> tuple[Excerpt, ...]:
