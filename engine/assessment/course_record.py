@@ -9,7 +9,7 @@ from engine.assessment import paths
 from engine.assessment._each_call import steps as each_call
 from engine.assessment._pace import RAISE_LIMIT, Pacing
 from engine.assessment._stopped import first_stop
-from engine.assessment.plan_parts import CHECK, LOST_RESPONSE, Plan, Step, Try
+from engine.assessment.plan_parts import CHECK, Plan, Step, Try
 from engine.assessment.question_answers import NO_EFFECT, RATE_LIMIT, answers, left_exited, stays_broken
 from engine.judge.result import Result
 
@@ -58,8 +58,8 @@ class Record:
                 # The second case: resetting connections before the baseline was enough to break the application.
                 self._breaking.append((step, True))
             was_checked = step.key == CHECK and has_begun(result)
-        for step in each_call.replaced(plan, self.tries):
-            self.of(step, LOST_RESPONSE).is_answered = True
+        for step, question in each_call.replaced(plan, self.tries):
+            self.of(step, question).is_answered = True
 
     def of(self, step: Step, question: str) -> Asked:
         return self._asked.setdefault((step.whole, question), Asked())

@@ -3,23 +3,23 @@
 from collections.abc import Sequence
 
 from engine.assessment._each_call import steps as each_call
-from engine.assessment.plan_parts import CALLS, PART, NotTested, Plan, Step
-from engine.assessment.questions import REGISTRY
+from engine.assessment.plan_parts import PART, NotTested, Plan, Step
+from engine.assessment.questions import REGISTRY, Trait, named
 from engine.errors import BadInput, Problem, suggest
 
 
 def chosen(
-    steps: Sequence[Step], not_tested: Sequence[NotTested], only: Sequence[str], calls: Sequence[str] = ()
+    steps: Sequence[Step], not_tested: Sequence[NotTested], only: Sequence[str], entries: Sequence[str] = ()
 ) -> tuple[tuple[Step, ...], tuple[NotTested, ...]]:
     """The steps and services that `only` names, with the questions that it names. Raises BadInput for another word."""
     if not only:
         return tuple(steps), tuple(not_tested)
-    if calls:
-        narrowed = [each_call.narrowed(step, only, calls) for step in steps if each_call.is_step(step)]
-        gaps = [
-            gap for gap in not_tested if gap.question == CALLS and {gap.service, gap.dependency} & {*only}
-        ]
-        return tuple(filter(None, narrowed)), tuple(gaps)
+    if entries:
+        narrowed = (each_call.narrowed(step, only, entries) for step in steps if each_call.is_step(step))
+        gaps = (gap for gap in not_tested if Trait.ONE_CALL in named(gap.question).traits)
+        return tuple(filter(None, narrowed)), tuple(
+            gap for gap in gaps if {gap.service, gap.dependency} & {*only}
+        )
     every: list[Step | NotTested] = [*steps, *not_tested]
     names = {name: None for one in every for name in (one.service, one.dependency)}
     questions = {word for word in only if word in REGISTRY and word not in names}
@@ -34,7 +34,12 @@ def chosen(
         return {q for whole in wholes for q in whole.questions.values() if q in (questions or REGISTRY)}
 
     def part_of(step: Step) -> Step | None:
-        if each_call.is_step(step) and services and step not in parts and CALLS in (questions or REGISTRY):
+        if (
+            each_call.is_step(step)
+            and services
+            and step not in parts
+            and step.asked[0] in (questions or REGISTRY)
+        ):
             return each_call.narrowed(step, services)
         return step.only(kept) if (kept := asked(step)) else None
 

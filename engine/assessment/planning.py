@@ -7,9 +7,9 @@ from contextlib import suppress
 from dataclasses import replace
 
 from engine.assessment import _duration, _quick, _seen_calls, plan_choice, questions
+from engine.assessment._each_call import steps as each_call
 from engine.assessment.plan_parts import (
     ALL_CALLS,
-    CALLS,
     CHECK,
     DEPENDENCY,
     EACH_CALL,
@@ -50,7 +50,6 @@ from engine.wire.words import without_secrets
 Allow = Callable[[Json], object]
 START_AND_END = 7.0  # seconds of a run before its baseline and after its recovery
 ALONE = 4  # times as long may single calls be tried, if a person has selected that question
-AFTER_EACH_CALL = "20s"  # the recovery timeout of that step, which has waited for a broken application itself
 
 
 @_snapshot.taken()
@@ -79,7 +78,8 @@ def plan(
     for service in scope.services:
         planner.add_calls_to(service)
         planner.add_nodes_of(service)
-    planner.add_each_call()
+    for name in filter(_fails_single_calls, questions.in_order()):
+        planner.add_each_call(name)
     steps = sorted(planner.steps, key=lambda step: _rank(step, scope))
     steps += [
         step for search in questions.searches() for step in search.steps(steps, scope.journeys, options)
@@ -161,6 +161,10 @@ def _loses_responses(question: str) -> bool:
     return Trait.LOSES_RESPONSES in questions.named(question).traits
 
 
+def _fails_single_calls(question: str) -> bool:
+    return Trait.ONE_CALL in questions.named(question).traits
+
+
 def _failovers(services: Sequence[Target], *, live: bool) -> dict[str, Failover]:
     """Asks all clusters at once, since each may take half a second."""
     clusters = [service for service in services if shape_of(service) == CLUSTER]
@@ -201,7 +205,7 @@ class _Planner:
         refused: dict[str, dict[str, EngineError]] = {}  # by question and caller
         for caller in self._scope.callers_of(dependency):
             asked = {}
-            for question in (name for name in self._of_calls if name != CALLS):
+            for question in (name for name in self._of_calls if not _fails_single_calls(name)):
                 try:
                     asked[question] = self._scenario(question, dependency, caller)
                 except EngineError as error:
@@ -263,32 +267,27 @@ class _Planner:
             [caller.name],
         )
 
-    def add_each_call(self) -> None:
+    def add_each_call(self, question: str) -> None:
         """One step for all callers, so that a trace has the calls of a pass in their order."""
-        scope, ways, callers = self._scope, [], {}
-        factor = ALONE if CALLS in self._options.only else 1
+        scope, ways, entry = self._scope, [], self._scope.entry
+        factor = ALONE if question in self._options.only else 1
         for dependency in (service for service in scope.services if service.kind != WORKER):
             for caller in scope.callers_of(dependency):
                 try:
-                    for way in self._scenario(CALLS, dependency, caller):
-                        ways.append(way._replace(service=caller.name, longest=factor * way.longest))
-                        callers[caller.name] = None
+                    own = self._scenario(question, dependency, caller)
+                    ways += [way._replace(service=caller.name, longest=factor * way.longest) for way in own]
                 except EngineError as error:
-                    self.not_tested.append(_why(caller.name, dependency.name, CALLS, error))
-        self._add(EACH_CALL, "Each call of a request", scope.entry, scope.entry, {CALLS: ways}, list(callers))
-        if ways:
-            step = self.steps.pop()
-            recovery = {**step.document["recovery"], "timeout": AFTER_EACH_CALL}
-            duration = step.duration - (len(ways) - 2) * scope.recovery  # the faults overlap
-            longest = round(duration + max(map(active_limit, step.document["faults"])), 1)
-            document = {**step.document, "recovery": recovery}
-            try:
-                self._allow(document)
-                self.steps.append(
-                    replace(step, document=document, duration=round(duration, 1), longest=longest)
-                )
-            except EngineError as error:
-                self.not_tested.append(_why(scope.entry.name, scope.entry.name, CALLS, error))
+                    self.not_tested.append(_why(caller.name, dependency.name, question, error))
+        if not ways:
+            return
+        callers = list(dict.fromkeys(way.service for way in ways))
+        self._add(EACH_CALL, "Each call of a request", entry, entry, {question: ways}, callers)
+        step = each_call.overlapping(self.steps.pop(), scope.recovery)
+        try:
+            self._allow(step.document)
+            self.steps.append(step)
+        except EngineError as error:
+            self.not_tested.append(_why(entry.name, entry.name, question, error))
 
     def add_nodes_of(self, service: Target) -> None:
         callers, asked = [caller.name for caller in self._scope.callers_of(service)], {}

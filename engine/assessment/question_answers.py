@@ -25,14 +25,15 @@ def answers(step: Step, result: Result) -> dict[str, str]:
     for fault in result.faults:
         if question := step.question(fault.id):
             faults.setdefault(question, []).append(fault)
+    if result.traced_arrows and result.ending == "finished":  # the table lists its own gaps
+        is_part = len(result.traced_arrows) < len(step.questions) and not result.traced_arrows[0].stopped
+        return dict.fromkeys(faults, "The run had only a selection of the calls." if is_part else "")
     return {question: _why_spoiled(pulses, result) for question, pulses in faults.items()}
 
 
 def _why_spoiled(pulses: Sequence[Fault], result: Result) -> str:
     if result.ending != "finished":
         return f"The run ended early: {text.uncapitalize(result.ending_reason.rstrip('.'))}."
-    if result.traced_arrows:  # the table has its own gaps
-        return ""
     last = pulses[-1]
     if last == result.faults[-1] and (ban := left_blocked(result)):
         return ban

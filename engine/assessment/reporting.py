@@ -18,7 +18,7 @@ from engine.assessment import (
     rules,
 )
 from engine.assessment._each_call import steps as each_call
-from engine.assessment.plan_parts import CONTINUE, LOST_RESPONSE, NotTested, Plan, Try
+from engine.assessment.plan_parts import CONTINUE, NotTested, Plan, Try
 from engine.assessment.result import Report
 from engine.verdict import Verdict
 
@@ -29,8 +29,8 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
     cells = tuple(matrix.cells(plan, every))
     answered = {seen.step.whole for seen in every if not seen.is_hardly_hit}
     replaced = list(each_call.replaced(plan, tries))
-    answered |= {step.whole for step in replaced if len(step.asked) == 1}
-    needless = [NotTested(step.service, step.dependency, LOST_RESPONSE, "") for step in replaced]
+    answered |= {step.whole for step, _ in replaced if len(step.asked) == 1}
+    needless = [NotTested(step.service, step.dependency, question, "") for step, question in replaced]
     lasting = [found for found in findings if rules.named(found.kind).category == rules.RECOVERY]
     breaking = {seen.dependency for seen in every if any(seen.run in found.runs for found in lasting)}
     pacing = _pace.Pacing(plan, tries)

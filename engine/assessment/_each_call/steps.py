@@ -3,13 +3,14 @@
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from engine.assessment.plan_parts import EACH_CALL, LOST_RESPONSE, Plan, Step, Try
+from engine.assessment.plan_parts import EACH_CALL, LOST_RESPONSE, Plan, Step, Try, active_limit
 from engine.json_object import Json
 from engine.judge._traced_calls import DOUBT, UNTESTED, CallArrow, TracedCall
 from engine.judge.result import Result
 from engine.target.disturbances import RESPONSE_LOST
 
 FAULT = "fail-call"
+RECOVERY_TIMEOUT = "20s"  # the tries have waited for a broken application themselves
 
 
 def is_step(step: Step) -> bool:
@@ -18,6 +19,17 @@ def is_step(step: Step) -> bool:
 
 def arrow_of(step: Step, fault: Json) -> tuple[str, str]:
     return fault.get("service", step.service), fault[FAULT]["to"]
+
+
+def overlapping(step: Step, recovery: float) -> Step:
+    """Its faults are active together, so they share one limit and one wait of `recovery` seconds."""
+    duration = round(step.duration - (len(step.questions) - 2) * recovery, 1)
+    return replace(
+        step,
+        document={**step.document, "recovery": {**step.document["recovery"], "timeout": RECOVERY_TIMEOUT}},
+        duration=duration,
+        longest=round(duration + max(map(active_limit, step.document["faults"])), 1),
+    )
 
 
 def narrowed(step: Step, services: Collection[str], entries: Sequence[str] = ()) -> Step | None:
@@ -54,8 +66,8 @@ def replaces_lost_response(arrow: CallArrow, rows: Sequence[TracedCall]) -> bool
     return bool(own) and arrow.steady and not arrow.narrowed and is_decided
 
 
-def replaced(plan: Plan, tries: Iterable[Try]) -> Iterator[Step]:
-    """Yields the steps whose question `lost-response` needs no run."""
+def replaced(plan: Plan, tries: Iterable[Try]) -> Iterator[tuple[Step, str]]:
+    """Yields each step with its question that needs no run."""
     arrows = {
         (arrow.service, arrow.dependency)
         for one in tries
@@ -63,7 +75,8 @@ def replaced(plan: Plan, tries: Iterable[Try]) -> Iterator[Step]:
         for arrow in one.result.traced_arrows
         if replaces_lost_response(arrow, rows_of(arrow, one.result))
     }
-    return (s for s in plan.steps if (s.service, s.dependency) in arrows and LOST_RESPONSE in s.asked)
+    steps = (step for step in plan.steps if (step.service, step.dependency) in arrows)
+    return ((step, LOST_RESPONSE) for step in steps if LOST_RESPONSE in step.asked)
 
 
 def left_broken(result: Result) -> tuple[str, ...]:

@@ -2,7 +2,7 @@ from collections.abc import Iterator
 
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.rules import DATA, Clear, Found, History, Outcome, Rule
+from engine.assessment.rules import DATA, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.journeys._each_call.checks import TRIES
 from engine.judge.journey_effects import is_participle
 
@@ -39,7 +39,9 @@ class RetryRefused(Rule):
                     f"{effect if is_participle(effect) else f'in {effect}'}"
                 )
                 yield Found(observation.caller(journey), sentence, [journey], is_certain=True)
-            elif (
-                not under.refused and (under.sent_again or under.availability == 1) and journey.whole.effects
-            ):
+            elif under.refused:
+                yield NotMeasured(
+                    f"Retry: only {under.refused} of {TRIES} failed requests were refused when sent again"
+                )
+            elif journey.whole.effects and (under.sent_again or under.availability == 1):
                 yield Clear([journey])

@@ -3,7 +3,7 @@ from collections.abc import Iterator
 from engine import text
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.rules import OUTAGE, Clear, Found, History, Outcome, Rule
+from engine.assessment.rules import OUTAGE, Clear, Found, History, NotMeasured, Outcome, Rule
 
 MIN_BLAMED = 2  # passes; a single login may have expired by chance
 
@@ -35,9 +35,14 @@ class WrongStatus(Rule):
             return
         for journey in observation.journeys:
             blamed, under = journey.under.blamed, journey.under
-            if blamed is None or journey.whole.usually_blamed:
+            if blamed is None:
                 continue
-            if blamed >= MIN_BLAMED:
+            if journey.whole.usually_blamed:
+                reason = f"Wrong status: journey {journey.name} is refused or logged out without a fault too"
+                yield NotMeasured(
+                    reason, "Let its logins last longer.", place=(journey.service, journey.service, "")
+                )
+            elif blamed >= MIN_BLAMED:
                 requests = f"{min(blamed, under.passes):,} of {text.count(under.passes, 'request')} of journey {journey.name}"
                 sentence = f"{requests} got {under.blame} in place of an error {observation.circumstance}"
                 share = blamed / max(under.passes, 1)

@@ -153,6 +153,7 @@ class _Cell:
             and FailedRequest(
                 self._at(request["ended"]), request["node"], request["text"], request["trace_id"]
             ),
+            most,
         )
 
     def _problems(self, tries: Sequence[Try]) -> Iterator[tuple[CallProblem, str]]:

@@ -9,7 +9,9 @@ MAX_PARTS = 3  # commands or statements of one exchange that its name lists
 MAX_NAME = 120  # characters
 MAX_SQL = 16_384  # characters that are read of a statement
 
-_WORD = re.compile(r"(?:[A-Z]?[a-z]{2,20}[._-]?){1,4}|[._]?[a-z]{1,20}|v\d{1,2}(?:\.\d)?|oauth2")
+_WORD = re.compile(
+    r"[._]?[A-Za-z][a-z]{0,19}(?:(?:[._-][A-Za-z]|[A-Z][a-z])[a-z]{1,19}){0,3}|v\d{1,2}(?:\.\d)?|oauth2"
+)
 _LITERAL = re.compile(
     r"""[Ee]'(?:[^'\\]|\\.|'')*'?|'(?:[^'\\]|\\.|'')*'?|/\*.*?(?:\*/|\Z)|--[^\n]*|(\$\w*\$).*?(?:\1|\Z)""",
     re.DOTALL,

@@ -29,6 +29,7 @@ def reasons(plan: Plan) -> dict[str, str]:
 
 def test_each_arrow_and_each_service_is_asked_and_stores_come_late() -> None:
     assert list(asked(usual()).items()) == [
+        ("(calls)", "calls"),
         ("api -> pay", "slow half-open unreachable hanging down idle-reset dns lost-response"),
         (
             "api -> ads",
@@ -142,7 +143,7 @@ def test_a_guard_rail_is_the_reason_where_it_forbids_the_only_way() -> None:
 @pytest.mark.parametrize(
     ("only", "keys"),
     [
-        (("model",), ["ads -> model", "model", STARTS[-1]]),
+        (("model",), ["(calls)", "ads -> model", "model", STARTS[-1]]),
         (("pay", "model", "hanging"), ["api -> pay#hanging", "ads -> model#hanging"]),
         (("api -> db#down", "api -> db#slow", "mailer"), None),
         (("model#",), ["model"]),
@@ -152,7 +153,7 @@ def test_a_guard_rail_is_the_reason_where_it_forbids_the_only_way() -> None:
 )
 def test_only_selects_services_questions_and_steps(only: tuple[str, ...], keys: list[str] | None) -> None:
     steps, _ = plan_choice.chosen(usual().steps, (), only)
-    mixed = ["mailer", "api -> db#slow,down", "mailer -> queue", "mailer -> queue (responses)"]
+    mixed = ["(calls)", "mailer", "api -> db#slow,down", "mailer -> queue", "mailer -> queue (responses)"]
     assert [step.key for step in steps] == (keys or [*mixed, STARTS[2]])
     assert [Plan("api", steps).step(step.key) for step in steps] == list(steps)
 
@@ -166,6 +167,7 @@ def test_a_cycle_in_the_map_and_a_journey_named_as_a_service_are_planned() -> No
     api, ads = replace(shop()["api"], depends_on=("ads",), journeys=()), service("ads", depends_on=["api"])
     plan = planning.plan(api, [ads], [{**ORDER, "name": "api"}], rehearse=False)
     assert {step.key: step.journeys for step in plan.steps if "cold-start" not in step.asked} == {
+        "(calls)": {},
         "ads -> api": {"api 2": "api"},
         "api -> ads": {},
         "api": {},

@@ -115,7 +115,7 @@ def outcomes(kind, plan, run):
     return [name for name in ("signs", "cleared", "gaps") if getattr(checked, name)]
 
 
-OF_SINGLE_CALLS = ("retry-refused", "wrong-status")  # their cases need a traced run
+OF_SINGLE_CALLS = ("retry-refused", "wrong-status")  # see test_each_call.py
 
 
 @pytest.mark.parametrize("kind", [k for k in rules.REGISTRY.built_in() if k not in OF_SINGLE_CALLS])

@@ -1,0 +1,200 @@
+"""The four checks on single calls, the findings that they make, and what closes these."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from engine.assessment import Options, _verification, baseline, course, formats, reading
+from engine.assessment.plan_parts import EACH_CALL
+from engine.assessment.reporting import report
+from engine.errors import BadInput
+from engine.verdict import Verdict
+from tests.support.applications import planned
+from tests.support.assessed import BOTH, Taken, tried
+from tests.support.traced import CALLS, FAILED, GOOD, plan_with_calls, traced_run
+
+PLAN = plan_with_calls()
+LOST = "POST /charges", "response-lost"
+TWICE = {"repeated": {"charged": 2}}
+MAIL = (CALLS[0], ("payments", "DATA", "smtp"))
+
+
+def findings(cells, **more):
+    found = report(PLAN, [traced_run(PLAN, cells, **more)]).findings
+    return [(finding.kind, finding.class_) for finding in found]
+
+
+def read_back(whole):
+    return baseline.parse(formats.as_json(whole).encode())
+
+
+@pytest.mark.parametrize(
+    ("changes", "expected"),
+    [
+        (TWICE, ("duplicate-effect", "defect")),
+        ({"missing": ["charged"]}, ("lost-effect", "defect")),
+        ({"first": GOOD | {"loss": "list"}}, ("wrong-answer", "defect")),
+        ({"first": FAILED, "alone": {"charged": "stored"}}, ("partial-effect", "defect")),
+        ({"first": FAILED, "again": FAILED, "missing": ["mailed"]}, ("retry-refused", "defect")),
+        ({"first": GOOD | {"blame": "status 401"}}, ("wrong-status", "defect")),
+        ({"first": FAILED, "again": GOOD, **TWICE}, ("duplicate-effect", "risk")),
+        ({"first": FAILED, "again": GOOD, "has_key": True, **TWICE}, ("duplicate-effect", "defect")),
+        ({"first": FAILED, "again": GOOD}, None),
+        ({"first": FAILED, "again": FAILED, "present": ["stored"]}, None),
+        ({"first": FAILED, "again": FAILED, "has_effects": False}, None),
+        ({"missing": ["charged"], "is_settled": False}, None),
+        ({"is_hit": False, **TWICE}, None),
+    ],
+)
+def test_three_tries_that_agree_make_a_finding(changes, expected):
+    assert findings({LOST: [changes] * 3}) == ([expected] if expected else [])
+
+
+def test_without_an_effect_a_retry_must_be_accepted_if_a_write_never_arrived():
+    refused = [{"first": FAILED, "again": FAILED, "has_effects": False}] * 3
+    assert findings({("POST /charges", "request-lost"): refused}) == [("retry-refused", "defect")]
+
+
+def test_tries_that_disagree_are_neither_a_finding_nor_clear():
+    whole = report(PLAN, [traced_run(PLAN, {LOST: [TWICE, TWICE, {}]})])
+    assert not whole.findings
+    assert "Only some tries showed duplicate-effect, on POST /charges" in [
+        gap.reason for gap in whole.not_tested
+    ]
+    assert not any(
+        "duplicate-effect" in each.kinds for each in whole.cleared if each.dependency == "payments"
+    )
+
+
+@pytest.mark.parametrize(("copies", "times", "level"), [(2, 1, "risk"), (3, 5, "risk"), (6, 5, "defect")])
+def test_a_mail_in_doubt_may_be_repeated_but_not_without_end(copies, times, level):
+    tries = [{"repeated": {"mailed": copies}, "times": times}] * 3
+    assert findings({("DATA", "response-lost"): tries}, calls=MAIL) == [("duplicate-effect", level)]
+
+
+@pytest.mark.parametrize(
+    ("broken", "exits", "kind"),
+    [
+        ("requests", [], "no-reconnect"),
+        ("background", [], "background-stopped"),
+        ("requests", [{"at": 6.0, "status": 1, "how": "exited with status 1"}], "crash"),
+    ],
+)
+def test_an_application_that_stays_broken_needs_no_second_try(broken, exits, kind):
+    assert findings({LOST: [{"broken": broken, "outage": 60.0}]}, exits=exits) == [(kind, "defect")]
+
+
+def test_a_recycled_worker_is_no_crash():
+    exits = [{"at": at, "status": 0, "worker": True} for at in (6.0, 7.0, 8.0)]
+    assert not findings({LOST: [{}] * 3}, exits=exits)
+
+
+def test_a_finding_names_its_call_and_clear_names_what_it_covers():
+    whole = report(PLAN, [traced_run(PLAN, {LOST: [TWICE] * 3})])
+    (found,) = whole.findings
+    assert (found.key, found.call) == ("duplicate-effect:api:payments", "POST /charges")
+    assert found.text == (
+        "One request of journey order was charged twice when the response of payments to POST /charges was lost "
+        "(3 of 3 tries)."
+    )
+    scopes = {each.kind: each.scope for each in whole.kinds}
+    assert scopes["wrong-status"] == "on each of 2 calls"
+    assert scopes["lost-effect"].startswith("for the effects ")
+    assert "! Charged twice" in formats.text(whole)
+    assert all(cell.service != cell.dependency for cell in whole.matrix)
+
+
+@pytest.mark.parametrize(
+    ("cells", "steady", "is_asked"),
+    [({}, True, False), ({}, False, True), ({LOST: []}, True, True), ({LOST: [TWICE, {}]}, True, True)],
+)
+def test_lost_response_is_asked_only_where_the_table_cannot_stand_in(cells, steady, is_asked):
+    plan = replace(PLAN, steps=(PLAN.steps[0], PLAN.step("api -> payments")))
+    upcoming = course.next_action(plan, [traced_run(plan, cells, steady=steady)]).step
+    assert ("lost-response" in upcoming.asked) is is_asked
+
+
+def test_an_assessment_is_complete_without_the_question_that_was_replaced():
+    plan = replace(PLAN, steps=(PLAN.steps[0], PLAN.step("api -> payments#lost-response")), not_tested=())
+    whole = report(plan, [traced_run(plan)])
+    assert (whole.verdict, whole.not_tested) == (Verdict.HELD, ())
+
+
+def test_a_stored_finding_of_lost_response_closes_by_the_table():
+    key = "api -> payments#lost-response"
+    old = report(PLAN, [tried(PLAN, key, {key: Taken(duplicated={"charged": 3})}, "1")])
+    (found,) = old.findings
+    assert reading.passed(found, PLAN, [traced_run(PLAN, run="2")])
+    assert not reading.passed(found, PLAN, [traced_run(PLAN, {LOST: []}, run="2")])
+    assert [
+        each.key for each in baseline.compared(report(PLAN, [traced_run(PLAN)]), read_back(old)).fixed
+    ] == [found.key]
+
+
+@pytest.mark.parametrize(
+    ("later", "verdict"),
+    [
+        ({"only": [LOST]}, Verdict.HELD),
+        ({"only": [LOST], "cells": {LOST: [TWICE] * 3}}, Verdict.VIOLATED),
+        ({"only": [LOST], "cells": {LOST: [{"is_hit": False}]}}, Verdict.UNKNOWN),
+        ({"only": [("POST /charges", "request-lost")]}, Verdict.UNKNOWN),
+        ({"only": [LOST], "cells": {LOST: [{"first": FAILED, "again": GOOD, **TWICE}] * 3}}, Verdict.HELD),
+        ({"calls": (CALLS[0], ("payments", "PUT /charges/?", "http"))}, Verdict.HELD),
+    ],
+)
+def test_a_verification_needs_the_cells_of_the_finding_or_the_whole_table(later, verdict):
+    old = read_back(report(PLAN, [traced_run(PLAN, {LOST: [TWICE] * 3})]))
+    found = _verification.finding_of("duplicate-effect:api:payments", old)
+    assert _verification.concluded(found, report(PLAN, [traced_run(PLAN, **later)])).verdict is verdict
+
+
+def test_a_verification_plans_only_the_calls_that_showed_the_finding():
+    found = report(PLAN, [traced_run(PLAN, {("INSERT INTO orders", "server-error"): [TWICE] * 3})]).findings[
+        0
+    ]
+    (step,) = planned(_verification.options_for(found)).steps
+    assert [fault["fail-call"] for fault in step.document["faults"]] == [
+        {"nodes": "all", "to": "db", "each": True, "only": ["order: INSERT INTO orders: server-error"]}
+    ]
+    with pytest.raises(BadInput, match="did you mean 'duplicate-effect:api:db'"):
+        _verification.finding_of("duplicate-effect:api:d", replace(report(PLAN, []), findings=(found,)))
+
+
+def test_the_question_comes_first_also_in_a_quick_assessment_and_keeps_to_guard_rails():
+    step = planned(Options(quick=True, max_durations={"api": 40.0})).steps[0]
+    assert step.key == EACH_CALL
+    assert {(fault.get("service", "api"), fault["for"]) for fault in step.document["faults"]} == {
+        ("api", "40s"), ("ads", "160s"), ("mailer", "160s"),
+    }  # fmt: skip
+
+
+def under_down(usually_blamed=0, **changes):
+    """The outcome of a run of `down` in which the journey order has these figures."""
+    key = "api -> db#down"
+    run = tried(PLAN, key, {key: Taken(failing=BOTH)}, "1")
+    journeys = [
+        replace(j, usually_blamed=usually_blamed, faults=(replace(j.faults[0], **changes),))
+        if j.name == "order"
+        else j
+        for j in run.result.journeys
+    ]
+    runs = [replace(run, run=id, result=replace(run.result, journeys=tuple(journeys))) for id in "12"]
+    whole = json.loads(formats.as_json(report(PLAN, runs)))
+    return {each["kind"]: each["state"] for each in whole["kinds"]}
+
+
+@pytest.mark.parametrize(
+    ("kind", "changes", "state"),
+    [
+        ("wrong-status", {"blamed": 9, "blame": "status 401"}, "found"),
+        ("wrong-status", {"blamed": 0}, "clear"),
+        ("wrong-status", {"blamed": 9, "usually_blamed": 1}, "not-tested"),
+        ("wrong-status", {}, "not-tested"),
+        ("retry-refused", {"sent_again": 3, "refused": 3, "never_done": "mailed"}, "found"),
+        ("retry-refused", {"sent_again": 1}, "clear"),
+        ("retry-refused", {"sent_again": 2, "refused": 2, "never_done": "mailed"}, "not-tested"),
+    ],
+)
+def test_the_other_questions_check_the_status_and_the_retry_too(kind, changes, state):
+    assert under_down(**changes)[kind] == state

@@ -1,0 +1,138 @@
+"""`assess --only calls` on a real application, `--verify` after its fix, and a kill -9 in the middle of the tries."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+from contextlib import ExitStack
+
+import httpx
+import pytest
+
+from engine import ROOT
+from engine.host import actor, nft, ports
+from engine.host.processes import listeners
+from tests.support.deadline import until
+from tests.support.root import needs_root
+from tests.support.valkey import Server
+from tests.support.wardens import end_warden
+
+pytestmark = needs_root
+APP = ROOT / "tests" / "support" / "checkout_app.py"
+TWICE = "duplicate-effect:shop:pay"
+
+
+@pytest.fixture
+def shop(tmp_path):
+    """The port of the shop, which `app.yaml` describes."""
+    (web, pay), store = ports.choose(2), Server()
+    store.start()
+    with ExitStack() as stack:
+        stack.callback(store.kill)
+        stack.callback(end_warden, tmp_path / "state")
+        (tmp_path / "app.py").write_text(APP.read_text())
+        for words in (("provider", pay), ("shop", web, store.port, pay)):
+            log = stack.enter_context((tmp_path / f"{words[0]}.log").open("w"))
+            argv = [sys.executable, "app.py", *map(str, words)]
+            stack.callback(
+                stack.enter_context(subprocess.Popen(argv, cwd=tmp_path, stdout=log, stderr=log)).kill
+            )
+            until(lambda words=words: listeners(words[1]))
+        node = {"address": f"127.0.0.1:{web}", "driver": {"process": {"port": web}}}
+        document = {
+            "target": "shop",
+            "connection": {"path": "/health"},
+            "targets": [
+                {"name": "shop", "kind": "http", "depends_on": ["store", "pay"], "nodes": [node]},
+                {"name": "store", "kind": "redis", "nodes": [{"address": f"127.0.0.1:{store.port}"}]},
+                {"name": "pay", "kind": "http", "nodes": [{"address": f"127.0.0.1:{pay}"}]},
+            ],
+            "journeys": [{
+                "name": "order",
+                "setup": [{"post": "/login", "keep": {"token": "token"}}],
+                "steps": [{"post": "/orders", "json": {"ref": "{mark}"}, "headers": {"X-Session": "{token}"}}],
+                "effects": [
+                    {"name": "stored", "service": "store", "redis": "SMEMBERS orders"},
+                    {"name": "charged", "get": f"http://127.0.0.1:{pay}/charges"},
+                ],
+            }],
+        }  # fmt: skip
+        (tmp_path / "app.yaml").write_text(json.dumps(document))
+        yield web
+
+
+def assess(folder, *words):
+    env = {**os.environ, "CHAOSBOARD_STATE": str(folder / "state"), "CHAOSBOARD_DISCOVERY_PORTS": "1"}
+    argv = [
+        sys.executable,
+        "-m",
+        "engine",
+        "assess",
+        str(folder / "app.yaml"),
+        "--json",
+        str(folder / "out.json"),
+    ]
+    return subprocess.Popen(
+        [*argv, *words], cwd=ROOT, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+    )
+
+
+def result(folder, *words):
+    with assess(folder, *words) as command:
+        said = command.communicate()[0]
+    assert (folder / "out.json").exists(), said
+    return command.returncode, json.loads((folder / "out.json").read_text()), said
+
+
+def line_of(text):
+    return 1 + next(i for i, line in enumerate(APP.read_text().splitlines()) if text in line)
+
+
+def test_each_defect_names_its_call_and_its_line_and_a_fix_is_verified(shop, tmp_path):
+    status, report, said = result(tmp_path, "--only", "calls")
+    assert [(row["dependency"], row["call"]) for row in report["calls"]] == [
+        ("store", "GET session:?"),
+        ("store", "SADD orders"),
+        ("pay", "POST /charges"),
+    ], said
+    assert {each["key"]: (each["call"], each["location"]) for each in report["findings"]} == {
+        TWICE: ("POST /charges", f"app.py:{line_of('requests.post')}"),
+        "wrong-status:shop:store": ("GET session:?", f"app.py:{line_of('store.get')}"),
+    }, said
+    assert [each["label"] for each in report["calls"][2]["results"]] == [
+        "Handled",
+        *["Charged twice"] * 2,
+        "Handled",
+    ]
+    assert {each["label"] for each in report["calls"][1]["results"]} == {"Clean error"}
+    assert (status, "! Charged twice" in said) == (1, True)
+
+    (tmp_path / "fixed").touch()
+    status, report, said = result(tmp_path, "--verify", TWICE)
+    assert (status, report["headline"]) == (0, f"{TWICE} is fixed"), said
+    assert [each["fault"] for row in report["calls"] for each in row["results"]] == [
+        "response-lost",
+        "response-cut",
+    ]
+
+
+def test_the_calls_are_undisturbed_after_a_kill_in_the_middle_of_the_tries(shop, tmp_path):
+    def tries():
+        return [
+            file for file in tmp_path.glob("state/runs/*/call-tries.jsonl") if b'"try"' in file.read_bytes()
+        ]
+
+    with assess(tmp_path, "--only", "calls") as command:
+        until(tries, 120)
+        marks = {file.stem for file in (tmp_path / "state" / "undo").glob("*.json")}
+        assert len(marks) == 2
+        assert marks <= set(nft.marks())
+        command.send_signal(signal.SIGKILL)
+    until(lambda: marks.isdisjoint(nft.marks()) and not any(map(actor.left, marks)))
+    with httpx.Client(base_url=f"http://127.0.0.1:{shop}", trust_env=False) as client:
+        token = until(lambda: (answer := client.post("/login")).is_success and answer.json()["token"])
+        orders = [
+            client.post("/orders", json={"ref": f"r{i}"}, headers={"X-Session": token}) for i in range(20)
+        ]
+    assert {answer.status_code for answer in orders} == {201}
