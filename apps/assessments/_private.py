@@ -2,19 +2,37 @@
 
 from collections.abc import Collection
 
+from apps.runs import _call_names
 from engine.assessment import rules
+from engine.assessment.plan_parts import CALLS
 from engine.json_object import Json
 
 WITHHELD = "Only the team of the service sees its logs and code."
+UNTRIED = "Some calls were not tested. Only the teams of both services see which."
 LISTS = ("findings", "unconfirmed", "fixed", "still_open")  # the keys of a report that hold findings
 
 
 def of_report(stored: Json, seen: Collection[str]) -> Json:
-    return stored | {key: [of_finding(one, seen) for one in stored[key]] for key in LISTS if key in stored}
+    shown = stored | {key: [of_finding(one, seen) for one in stored[key]] for key in LISTS if key in stored}
+    if hidden := [row for row in stored.get("calls", ()) if not _is_between(row, seen)]:
+        arrows = {(CALLS, row["service"], row["dependency"]) for row in hidden}
+        shown["not_tested"] = [
+            gap | {"reason": UNTRIED}
+            if (gap["question"], gap["service"], gap["dependency"]) in arrows
+            else gap
+            for gap in stored["not_tested"]
+        ]
+    return shown
+
+
+def _is_between(part: Json, seen: Collection[str]) -> bool:
+    return part["service"] in seen and (part["dependency"] or part["service"]) in seen
 
 
 def of_finding(stored: Json, seen: Collection[str]) -> Json:
     """Keeps only what comes from the services that are named in `seen`."""
+    if not _is_between(stored, seen):
+        stored = stored | {"text": _call_names.in_text(stored["text"]), "call": "", "shown_by": []}
     service, evidence = stored["service"], stored.get("evidence", ())
     hidden = [excerpt for excerpt in evidence if (excerpt.get("service") or service) not in seen]
     shown = stored | {"evidence": [excerpt for excerpt in evidence if excerpt not in hidden]}

@@ -13,7 +13,9 @@ MAX_LISTED = 10  # new findings
 
 
 def ended(assessment: Assessment) -> None:
-    new = [row.shown.text for row in assessment.new_findings.filter(state=Finding.State.OPEN)]
+    rows = list(assessment.new_findings.filter(state=Finding.State.OPEN))
+    with as_team_of(assessment.target):
+        new = [row.shown.text for row in rows]
     closed = assessment.closed_findings.count()
     is_conclusive = assessment.verdict in (Verdict.HELD, Verdict.VIOLATED)
     if assessment.state == Assessment.State.STOPPED:

@@ -9,6 +9,7 @@ from typing import Any
 
 from apps.accounts.visibility import is_limited, once
 from apps.assessments import _private
+from apps.runs import _call_names
 from apps.runs.involved import Involved
 from apps.runs.veil import Veil
 from engine.assessment.result import Finding
@@ -21,6 +22,7 @@ FIXED = frozenset({
     "verdict", "kinds", "class", "fail_on", "type", "trace_id", "location", "library",
     "label", "experiment", "fault_kinds", "action",
 })  # fmt: skip
+HIDDEN_CALL = "(hidden)"
 
 
 def veil_of(row: Any) -> Veil:
@@ -38,7 +40,13 @@ def column(row: Any, stored: Any) -> Any:
 
 def report(row: Any, stored: Json) -> Any:
     """For `per_reader`."""
-    return column(row, _private.of_report(stored, _seen(row)))
+    shown = column(row, _private.of_report(stored, _seen(row)) | {"calls": []})
+    return shown | {"calls": veil_of(row).calls(stored.get("calls", ()))}
+
+
+def options(row: Any, stored: Json) -> Any:
+    """For `per_reader`."""
+    return column(row, stored | {"calls": []}) if veil_of(row) else stored
 
 
 def finding(row: Any, stored: Json) -> Any:
@@ -82,7 +90,11 @@ def _shown(value: Any, veil: Veil, key: str = "") -> Any:
     if key in FIXED:
         return value
     if isinstance(value, str):
-        return veil.error(value) if key in ("reason", "pace") else veil.text(value)
+        return veil.error(_call_names.in_text(value)) if key in ("reason", "pace") else veil.text(value)
+    if key == "entries":  # without any, it would claim that all calls were tried
+        return [HIDDEN_CALL] * bool(value)
+    if key == "fail-call":
+        value = {name: item for name, item in value.items() if name != "only"}
     if isinstance(value, list):
         return [_shown(item, veil, "services" if key == "services" else "") for item in value]
     if key == "document":  # its probes and journeys have details that no name reveals

@@ -24,7 +24,7 @@ def ended(run: Run, result: Json, *, schedule_only: bool = False) -> None:
     word = shown(verdict if ending == "finished" else ending or "unknown")
     title = f"{word if result.get('started', True) else 'Not started'}: {run.name}"
     with as_team_of(run.target):
-        lines = [run.veil.text(result.get("headline", ""))]
+        lines = [run.veil.headline(result.get("headline", ""))]
     if change := _change(run, verdict):
         direction = "worse" if change["worse"] else "better"
         since = f" with version {change['version']}" if change["version"] else ""

@@ -1,8 +1,9 @@
-"""A run as a shared link shows it: without the logs, stacks and responses of any service."""
+"""A run as a shared link shows it: without the logs, stacks, responses and single calls of any service."""
 
 from collections import Counter
 from typing import Any
 
+from apps.runs import _call_names
 from apps.runs.veil import FAILED_REQUESTS, Veil, numbers_of
 from engine.json_object import Json
 from engine.wire._bodies import status_only, without_bodies
@@ -14,8 +15,11 @@ class PublicVeil(Veil):
     def text(self, text: str) -> str:
         return without_bodies(super().text(text))
 
+    def headline(self, text: str) -> str:
+        return self.text(_call_names.in_text(text))
+
     def result(self, stored: Json) -> Json:
-        result = super().result(stored)
+        result = _call_names.in_headlines(super().result(stored | {"traced_calls": []}))
         measurements = {
             name: [row if name == "exits" else _without_text(row) for row in rows if isinstance(row, dict)]
             for name, rows in result.get("measurements", {}).items()
@@ -24,7 +28,9 @@ class PublicVeil(Veil):
         return {**_withheld(result), "measurements": measurements, "load_output": ""}
 
     def event(self, kind: str, data: Json) -> Json:
-        shown = super().event(kind, data)
+        if _call_names.is_table(kind, data):
+            return {**data, "value": []}
+        shown = super().event(kind, _call_names.in_headlines(data) if kind == "verdict" else data)
         if kind != "interval":
             return shown if shown.get("by") else dict(_withheld(shown))
         errors: Counter[str] = Counter()

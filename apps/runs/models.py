@@ -46,7 +46,7 @@ class Runs(VisibleManager):
 
 
 @per_reader(
-    headline=lambda run, text: run.veil.text(text),
+    headline=lambda run, text: run.veil.headline(text),
     result=lambda run, result: run.veil.result(result),
     target_document=lambda run, document: run.veil.target(document),
 )
@@ -427,7 +427,7 @@ class Outcome(models.Model):
 
 
 @per_reader(
-    headline=lambda earlier, text: earlier.run.veil.text(text),
+    headline=lambda earlier, text: earlier.run.veil.headline(text),
     result=lambda earlier, result: earlier.run.veil.result(result),
 )
 class Judgement(models.Model):

@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any
 
+from apps.runs import _call_names
 from apps.runs.involved import Involved
 from apps.targets.hidden import NEUTRAL, is_hidden, neutral
 from engine.events import StoredEvent
@@ -91,6 +92,14 @@ class Veil:
         )
         return self._cut(shown) if shown.startswith(ERRORS) else shown
 
+    def headline(self, text: str) -> str:
+        """A headline does not say who made the call that it names, so any hidden service hides that name."""
+        return self.text(_call_names.in_text(text)) if self else text
+
+    def calls(self, rows: Iterable[Json]) -> list[Json]:
+        """Rows of the table of calls."""
+        return list(self._walk(_call_names.rows_without(rows, self.names)) if self else rows)
+
     def fault(self, text: str) -> str:
         """A sentence about a fault, which may name a service as its `to`."""
         return str(self._destinations(text, "line")) if self else text
@@ -110,7 +119,10 @@ class Veil:
     def result(self, stored: Json) -> Json:
         if not self:
             return stored
-        result: Json = self._walk({key: value for key, value in stored.items() if key != "measurements"})
+        walked = {key: value for key, value in stored.items() if key not in ("measurements", "traced_calls")}
+        result: Json = self._walk(_call_names.in_headlines(walked))
+        if "traced_calls" in stored:
+            result["traced_calls"] = self.calls(stored["traced_calls"])
         result |= {key: stored[key] for key in ("name",) if key in stored}
         if "measurements" in stored:
             result["measurements"] = {
@@ -163,7 +175,9 @@ class Veil:
             return dict(self._destinations(data))
         if kind == "interval":
             return self._interval(data)
-        shown: Json = self._walk(data)
+        if _call_names.is_table(kind, data):
+            return {**data, "value": self.calls(data["value"])}
+        shown: Json = self._walk(_call_names.in_headlines(data))
         if kind == "run" or (kind == "fact" and data.get("name") != "effect"):
             shown |= {key: data[key] for key in ("name", "nodes", "value") if key in data}
         elif kind == "note" and not data.get("by"):

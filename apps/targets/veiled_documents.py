@@ -27,6 +27,7 @@ def document(row: object, stored: Json) -> Json:
     calling["faults"] = [
         _without_nodes(f) if f.get("service") in names else f for f in calling["faults"] or ()
     ]
+    calling["faults"] = [_without_entries(fault) for fault in calling["faults"]]
     parts = {
         **_renamed(calling, names),
         "watch": [
@@ -79,8 +80,15 @@ def _without_nodes(fault: Json) -> Json:
     return {
         key: _without_nodes(part) if isinstance(part, dict) else part
         for key, part in fault.items()
-        if key not in ("nodes", "topology", "links")
+        if key not in ("nodes", "topology", "links", "call")
     }
+
+
+def _without_entries(fault: Json) -> Json:
+    """Each fault of a verification lists the calls of all its services."""
+    if not isinstance(parameters := fault.get("fail-call"), dict):
+        return fault
+    return fault | {"fail-call": {key: value for key, value in parameters.items() if key != "only"}}
 
 
 def _of(entry: Json, names: dict[str, str]) -> Json:

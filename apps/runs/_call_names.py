@@ -1,0 +1,44 @@
+"""Removes the names of single calls. They tell of a service's code and tables, so only readers of its logs see them."""
+
+import re
+from collections.abc import Collection, Iterable
+from typing import Any
+
+from engine.json_object import Json
+
+HEADLINES = ("headline", "details")  # keys of a result or a verdict whose sentences may name a call
+# The sentences of `engine.judge._call_table.circumstance`, and a headline that is cut off within one
+_NAMED = (
+    (re.compile(r"(?<= when ).+?(?= did not reach )"), "a call"),
+    (re.compile(r"( when the response of .+? to ).+?(?= was (?:lost|cut off))"), r"\1a call"),
+    (re.compile(r"( when .+? answered ).+?(?= with (?:status \d|an error))"), r"\1a call"),
+    (re.compile(r"(?<= when )(?:(?! when ).)*…(?=\.?$|; \+| \()"), "…"),
+)
+
+
+def is_table(kind: str, data: Json) -> bool:
+    """Whether an event has rows of the table of calls."""
+    return kind == "fact" and data.get("name") == "calls"
+
+
+def rows_without(rows: Iterable[Json], hidden: Collection[str]) -> list[Json]:
+    """Leaves out the calls from or to a `hidden` service, and the answers that users got."""
+    return [
+        row | {"results": [result | {"request": None} for result in row["results"]]}
+        for row in rows
+        if row["service"] not in hidden and row["dependency"] not in hidden
+    ]
+
+
+def in_text(text: str) -> str:
+    for pattern, neutral in _NAMED:
+        text = pattern.sub(neutral, text)
+    return text
+
+
+def in_headlines(value: Any, key: str = "") -> Any:
+    if isinstance(value, dict):
+        return {name: in_headlines(item, name) for name, item in value.items()}
+    if isinstance(value, list):
+        return [in_headlines(item) for item in value]
+    return in_text(value) if key in HEADLINES and isinstance(value, str) else value
