@@ -9,6 +9,7 @@ from apps.experiments.services import add_version, check, free_name
 from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
 from engine.assessment import Step
+from engine.assessment.plan_parts import EACH_CALL
 from engine.document import dump
 from engine.experiment import Experiment as Definition
 
@@ -21,7 +22,7 @@ def of_step(assessment: Assessment, step: Step, by: str) -> Experiment:
     with as_team_of(target):  # whose members read this name in its runs
         involved = sorted(assessment.involved, key=lambda service: service["key"] != target.pk)
         title = veiled.shown(step.document["name"], involved)
-    asked = f": {', '.join(step.questions.values())}" if step.questions else ""
+    asked = f": {', '.join(step.questions.values())}" if step.questions and step.key != EACH_CALL else ""
     origin = f"{ASSESSED}{assessment.target_id}/{hashlib.sha256(step.key.encode()).hexdigest()[:16]}"
     return _stored(target, origin, f"{title}{asked}", definition, by)
 

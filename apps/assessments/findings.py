@@ -17,13 +17,14 @@ from apps.runs.involved import Involved
 from apps.runs.models import Run
 from apps.targets.models import Target
 from engine.assessment import Plan, Try, reading
+from engine.assessment.plan_parts import CALLS, EACH_CALL
 from engine.assessment.result import Finding as Found
 from engine.assessment.result import Report
 from engine.errors import BadInput, Problem, Refused
 from engine.json_object import Json
 
 MAX_REASON = 1000  # characters
-NAMING = ("key", "step", "service", "dependency", "affected", "text", "fix")  # fields with names of services
+NAMING = ("step", "service", "dependency", "affected", "text", "fix")  # fields with names of services
 
 State = Finding.State
 
@@ -75,13 +76,16 @@ def _seen(row: Finding | None, found: Found, assessment: Assessment, tries: Sequ
     row = row or Finding(key=found.key)
     row.target = assessment.target  # also of one that only ordinary runs have shown so far
     faults = (fault for tried in tries if tried.run == found.run for fault in tried.result.faults)
+    fault_id = (
+        found.fault.partition(".")[0] if found.question == CALLS else found.fault
+    )  # f0.7 is a try of f0
     source = Source(
         is_assessment=True,
         run=run,
         seen_at=_sources.began(run),
         data=found.to_dict(),
         involved=assessment.involved,
-        fault=next((fault.name for fault in faults if fault.id == found.fault), ""),
+        fault=next((fault.name for fault in faults if fault.id == fault_id), ""),
     )
     _sources.add(row, source, assessment)
 
@@ -101,6 +105,9 @@ def as_named(row: Finding | Source, wanted: Mapping[int, str]) -> Found:
     """What the row shows, with these names for its services."""
     found, names = Found.from_dict(row.data), other_names(row, wanted)
     texts: Json = {name: renamed(found[name], names) for name in (*NAMING, "general_fix")}
+    texts["key"] = renamed_key(found, names)
+    if found.step == EACH_CALL:  # a service may be named calls
+        texts["step"] = EACH_CALL
     # The service of an excerpt decides who may read it.
     texts["evidence"] = tuple(replace(e, service=names.get(e.service, e.service)) for e in found.evidence)
     return replace(found, covers=tuple(renamed(key, names) for key in found.covers), **texts)
@@ -131,6 +138,12 @@ def by_key(involved: Sequence[Involved]) -> dict[int, str]:
 def other_names(row: Finding | Source, names: Mapping[int, str]) -> dict[str, str]:
     """Those of `names` that differ from the finding's, by these."""
     return {s["name"]: names[s["key"]] for s in row.involved if names.get(s["key"], s["name"]) != s["name"]}
+
+
+def renamed_key(found: Found, names: Mapping[str, str]) -> str:
+    """The key of a risk that one call showed ends in `:risk`, which names no service."""
+    stem = found.key.removesuffix(":risk") if found.question == CALLS and found.is_risk else found.key
+    return renamed(stem, names) + found.key.removeprefix(stem)
 
 
 def renamed(text: str, names: Mapping[str, str]) -> str:

@@ -12,6 +12,7 @@ from apps.reports.charts import Chart, charts
 from apps.runs.models import Run
 from apps.targets import _colors
 from engine.assessment import kinds, rules
+from engine.assessment.plan_parts import CALLS
 from engine.assessment.result import Finding
 from engine.events import Interval
 from engine.judge.result import Fault, Result
@@ -27,8 +28,8 @@ class Drawing(NamedTuple):
 
 
 def drawings(findings: Iterable[Finding], most: int = MAX_CHARTS) -> dict[str, Drawing]:
-    """By the key of each finding whose run still has its events."""
-    first = [finding for finding in findings if finding.run.isdecimal()][:most]
+    """By the key of each finding whose run still has its events. No chart has the requests whose single call failed."""
+    first = [finding for finding in findings if finding.run.isdecimal() and finding.question != CALLS][:most]
     runs = Run.objects.select_related("version__experiment", "target").in_bulk({f.run for f in first})
     drawn, colors = {}, _colors.tones()
     for pk, run in runs.items():

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from engine.assessment import _wording, formats
+from engine.assessment.plan_parts import CALLS
 from engine.assessment.result import HARD, OPTIONAL, Answer, Cell, Report
 from engine.judge.journey_result import FAILED, SLOWER, UNAFFECTED
 
@@ -58,7 +59,7 @@ def strength(declared: str, measured: str) -> str:
 
 
 def fault_name(question: str) -> str:
-    return question.replace("-", " ")
+    return "single calls fail" if question == CALLS else question.replace("-", " ")
 
 
 def _tile(journey: str, cell: Cell | None, report: Report, fixed: Mapping[str, Report | None]) -> Tile:

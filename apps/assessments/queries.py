@@ -57,7 +57,10 @@ def findings_of(assessment: Assessment) -> list[tuple[Found, Finding | None]]:
     """Those of its report, each with its row. A new one gets its row when the assessment ends or waits."""
     then, stored = findings.names_in(assessment), Finding.objects.filter(target=assessment.target_id)
     # A row follows renamed services and a report does not. The newer row may be about a namesake.
-    rows = {findings.renamed(row.key, findings.other_names(row, then)): row for row in stored.order_by("-pk")}
+    rows = {
+        findings.renamed_key(row.shown, names) if (names := findings.other_names(row, then)) else row.key: row
+        for row in stored.order_by("-pk")
+    }
     return [(found, rows.get(found.key)) for found in report_of(assessment).findings]
 
 

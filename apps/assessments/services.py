@@ -31,9 +31,9 @@ from apps.runs.models import Approval
 from apps.runs.services import abort, refuse_while_halted
 from apps.targets import guard_rails
 from apps.targets.models import Target
-from engine.assessment import Options, Plan, reporting
+from engine.assessment import Options, Plan, _verification, reporting
 from engine.assessment.course import OPEN, next_action
-from engine.assessment.plan_parts import CHECK, DEFECTS, FINDINGS, PART, TIPPING_POINT
+from engine.assessment.plan_parts import CHECK
 from engine.errors import BadInput, Refused
 
 __all__ = [
@@ -170,6 +170,7 @@ def _go_on(assessment: Assessment) -> None:
         "steps": assessment.steps,
         **{name: value for name, value in assessment.options.items() if value and value != USUAL.get(name)},
     }
+    details.pop("calls", None)  # readers of the audit log may belong to another team
     changes = {name: [None, value] for name, value in details.items()} if is_new else {}
     record(action, "assessment", str(assessment), changes, by=assessment.by)
     if assessment.state != State.WAITING:
@@ -300,15 +301,10 @@ def _without_new_kills(prepared: Planned, row: Finding, question: str) -> Planne
 
 
 def run_again(row: Finding, by: By, confirmation: str = "", trigger: str = "hand") -> Assessment:
-    """An assessment of the one question that showed the finding. It closes the finding if that passes."""
+    """An assessment of the one question, or the single calls, that showed the finding. It closes the finding if that passes."""
     with everything():
         found = findings.as_assessed(row)
-        step = f"{found.step}{PART}"  # its key alone may be the name of a service
-        options = Options(
-            only=(step,),
-            tipping_point=found.question == TIPPING_POINT,
-            fail_on=FINDINGS if found.is_risk else DEFECTS,
-        )
+        options = _verification.options_for(found)
     try:
         prepared = prepare(row.target, options, by)
     except BadInput:

@@ -10,7 +10,7 @@ from ninja import Field, Query, Router, Schema, Status
 
 from apps.assessments import paper, services
 from apps.assessments.models import Assessment as Row
-from apps.assessments.options import options_from
+from apps.assessments.options import KEYS, options_from
 from apps.runs.approvals import ApprovalNeeded
 from apps.targets.models import Target
 from chaosboard.api.answers import Listed, Page, body, request_schema, response_schema
@@ -22,7 +22,7 @@ from engine.errors import BadInput, Problem
 from engine.json_object import schema
 
 router = Router()
-OPTIONS = {name: part for name, part in schema(Options)["properties"].items() if name != "max_durations"}
+OPTIONS = {name: part for name, part in schema(Options)["properties"].items() if name in KEYS}
 FORMATS = {
     "json": (formats.as_json, "application/json"),
     "junit": (formats.junit, "application/xml"),

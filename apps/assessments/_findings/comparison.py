@@ -11,6 +11,8 @@ from apps.runs.models import Run
 from engine import text
 from engine.assessment import formats
 from engine.assessment.result import Finding as Found
+from engine.assessment.result import Report
+from engine.judge._call_table import circumstance
 
 FIGURES = {
     "recovery": "Recovery time",
@@ -42,7 +44,11 @@ def _afterwards(row: Finding, run: Run | None) -> Found:
     """The finding with the run, the fault and the measurement that closed it."""
     sentence = run.headline if run and not run.assessment_id else "The test passed"
     found = replace(row.shown, run=str(row.closed_by_id or ""), text=f"{sentence}.")
-    for cell in queries.report_of(row.closed_in).matrix if row.closed_in else ():
+    report = queries.report_of(row.closed_in) if row.closed_in else Report("")
+    for call in (call for call in report.calls if call.dependency == found.dependency):
+        for result in (each for each in call.results if call.entry(each.fault) in found.shown_by[:1]):
+            return replace(found, text=f"{result.label} {circumstance(call, result)}.")
+    for cell in report.matrix:
         for answer in cell.answers:
             if (answer.run, answer.question, cell.journey) == (found.run, found.question, found.journey):
                 measured = ", ".join(formats.figures(cell)) or f"journey {cell.journey} {answer.impact}"

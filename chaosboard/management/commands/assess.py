@@ -6,6 +6,7 @@ import sys
 import traceback
 from argparse import Namespace
 from contextlib import suppress
+from dataclasses import replace
 from time import monotonic, sleep
 from typing import Any
 
@@ -13,14 +14,16 @@ from django.core.management.base import CommandParser
 from django.db import DatabaseError
 
 from apps import _links
-from apps.assessments import course, services
-from apps.assessments.models import Assessment
+from apps.assessments import course, findings, services
+from apps.assessments.models import Assessment, Finding
 from apps.live import presence
 from apps.live.answers import BROKER_ERRORS
 from apps.runs.approvals import ApprovalNeeded
 from apps.targets.models import Target
 from chaosboard.management.verdicts import VerdictCommand
-from engine.assessment import Plan
+from engine.assessment import Plan, _verification
+from engine.assessment.result import Finding as Found
+from engine.assessment.result import Report
 from engine.crash import BAD_INPUT
 from engine.errors import BadInput, EngineError, Problem, Refused, suggest
 from engine.run import assess_command, assess_progress
@@ -62,13 +65,18 @@ def _assess(arguments: Namespace) -> int:
     target, by = _service(arguments.file), getpass.getuser()
     old, wait = assess_command.read_baseline(arguments), assess_command.wait_of(arguments)
     options = assess_command.options_of(arguments)
+    verified, row = _to_verify(target, arguments.verify, old) if arguments.verify else (None, None)
+    if verified:
+        options = replace(_verification.options_for(verified), restart=options.restart)
     if arguments.dry_run:
         assess_progress.print_plan(services.preview(target, options, by=by))
         return 0
     if arguments.resume:
         assessment = _resumed(target, by, arguments.confirm)
     else:
-        assessment = services.begin(target, options, by=by, trigger="command", confirmation=arguments.confirm)
+        assessment = services.begin(
+            target, options, by=by, trigger="command", confirmation=arguments.confirm, finding=row
+        )
         assess_progress.print_plan(services.plan_of(assessment))
     if assessment.state == State.ASKED and assessment.approval:
         raise Refused(str(ApprovalNeeded(assessment.approval)), "Then add --resume to follow it.")
@@ -76,6 +84,8 @@ def _assess(arguments: Namespace) -> int:
     if assessment.active and not _has_worker():
         print(f"warning: {NO_WORKER}", file=sys.stderr)
     _follow_to_end(assessment, by, wait)
+    if verified:
+        return assess_command.conclude_verification(verified, services.report_of(assessment), arguments)
     status = assess_command.conclude(services.report_of(assessment), arguments, old)
     if assessment.state != State.DONE:
         print("The assessment is not finished. Add --resume to continue it.", file=sys.stderr)
@@ -94,6 +104,14 @@ def _service(name: str) -> Target:
         raise BadInput([Problem("", f"{name!r} is no file and no service; {suggest(name, names)}")])
     target: Target = Target.objects.get(name=name)
     return target
+
+
+def _to_verify(target: Target, key: str, old: Report | None) -> tuple[Found, Finding | None]:
+    """Returns the finding of the baseline or of the board, with its row unless that is closed. Raises BadInput."""
+    rows = list(target.findings.exclude(assessment=None))
+    known = old or Report(target.name, tuple(map(findings.as_assessed, rows)))
+    unclosed = (row for row in rows if row.key == key and row.state != Finding.State.CLOSED)
+    return _verification.finding_of(key, known), next(unclosed, None)
 
 
 def _resumed(target: Target, by: str, confirmation: str) -> Assessment:
