@@ -89,6 +89,7 @@ SCENES = {
     "half-open": Scene("link", _hit("connection")),
     "disconnect": Scene("link", _hit("connection")),
     "lose-response": Scene("link", _hit("request")),
+    "fail-call": Scene("link", _hit("request")),
     "grpc-abort": Scene("grpc", _hit("request")),
     "isolate": Scene("container", r"."),
     "throttle": Scene("container", r"\d", {"cpu": 0.01}, "3s"),
