@@ -9,6 +9,7 @@ from django.views.decorators.http import require_POST, require_safe
 
 from apps import paging
 from apps.assessments import _findings, pages, pages_charts, services
+from apps.assessments._page import traced
 from apps.assessments.models import Finding, FindingEvent
 from apps.experiments import _risk, outgoing
 from apps.experiments.models import Experiment
@@ -71,6 +72,7 @@ def finding(request: HttpRequest, pk: int) -> HttpResponse:
     context |= {
         "card": pages.Card(found, row, None if sides else pages_charts.drawings([found]).get(found.key)),
         "sides": sides,
+        "command": traced.verify_command(row.target.name, row.key) if found.shown_by else "",
         "history": history,
         "runs": _visible([row.run_id, *(event.run_id for event in history)]),
         "owner": Target.objects.filter(pk=row.service_id).first(),

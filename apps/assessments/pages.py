@@ -7,11 +7,12 @@ from typing import NamedTuple
 
 import orjson
 
-from apps.assessments import _page, pages_charts, pages_matrix, pages_plan, services
+from apps.assessments import _page, pages_charts, pages_matrix, pages_plan, services, veiled
 from apps.assessments.models import Assessment, Finding
 from apps.assessments.pages_charts import Drawing
 from apps.runs.models import Run
 from engine.assessment import _wording, result
+from engine.assessment.plan_parts import CALLS
 
 
 class Card(NamedTuple):
@@ -55,6 +56,29 @@ def progress(assessment: Assessment) -> dict[str, object]:
     }
 
 
+def live_calls(assessment: Assessment, run: Run) -> dict[str, object]:
+    """The table of the run that fails each call, as far as it is filled."""
+    return {
+        "assessment": assessment,
+        "tracing": True,
+        "last_change": _page.traced.last_change(run),  # first, so that no later event is skipped
+        "traced": _page.traced.calls_so_far(run),
+    }
+
+
+def _single_calls(assessment: Assessment, report: result.Report, every: Sequence[Card]) -> dict[str, object]:
+    found = _page.traced.call_findings(assessment.target.name, ((card.finding, card.row) for card in every))
+    run = _page.traced.tracing_run(assessment)
+    return {
+        "traced": [call for call in report.calls if call.results],
+        "call_findings": found,
+        "links": _page.traced.call_links(found),
+        "call_gaps": [gap for gap in report.not_tested if gap.question == CALLS and report.calls],
+        "has_hidden_services": bool(veiled.veil_of(assessment)),
+        **(live_calls(assessment, run) if run else {}),
+    }
+
+
 def _linked(assessment: Assessment, every: Sequence[Card]) -> set[str]:
     """The runs that can be opened, its own and those of fixes. A report also names deleted ones, and other teams'."""
     keys = [assessment.pk, *(card.row.closed_in_id for card in every if card.row)]
@@ -69,6 +93,7 @@ def context(assessment: Assessment) -> dict[str, object]:
     return {
         **progress(assessment),
         **pages_plan.context(replace(plan, steps=ahead)),
+        **_single_calls(assessment, report, every),
         "span": _page.span(assessment, ahead),
         "is_selection": bool(remaining) and not plan.time_limit,
         "remaining": len(remaining),

@@ -44,4 +44,7 @@ def as_pdf(assessment: Assessment) -> bytes:
         document = pdf.laid_out("assessments/paper.html", context, SHEET.read_text(encoding="utf-8"))
         if len(document.pages) <= PAGES:
             break
+    if traced := [call for call in report.calls if call.results]:  # an appendix, on pages of its own
+        context["traced"] = traced
+        document = pdf.laid_out("assessments/paper.html", context, SHEET.read_text(encoding="utf-8"))
     return bytes(document.write_pdf())

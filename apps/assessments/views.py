@@ -14,6 +14,7 @@ from apps.assessments._finding_views import again as again
 from apps.assessments._finding_views import finding as finding
 from apps.assessments._finding_views import findings as findings
 from apps.assessments._finding_views import reopen as reopen
+from apps.assessments._page import traced
 from apps.assessments.models import Assessment
 from apps.targets import _call_views, calls
 from apps.targets.models import Target
@@ -106,8 +107,16 @@ def detail(request: HttpRequest, pk: int) -> HttpResponse:
 
 @require_safe
 def progress(request: HttpRequest, pk: int) -> HttpResponse:
-    """The progress alone, or the whole assessment where more has changed since the page has `seen` it."""
+    """The progress alone, or the whole assessment where more has changed since the page has `seen` it.
+
+    With `calls`, it is the table of calls, if that has changed since the event with this number.
+    """
     assessment = _assessment(pk)
+    if "calls" in request.GET:
+        run = traced.tracing_run(assessment)
+        if run is None or str(traced.last_change(run)) == request.GET["calls"]:
+            return HttpResponse(status=204)
+        return render(request, "assessments/_traced.html", pages.live_calls(assessment, run))
     now = pages.progress(assessment)
     if now["seen"] == request.GET.get("seen"):
         return render(request, "assessments/_progress.html", now)

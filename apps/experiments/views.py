@@ -224,6 +224,8 @@ def _opened(request: HttpRequest, instance: Experiment | None) -> Editor:
         editor.draft.choose_fault(wanted["fault"], target and target.to_engine())
     if instance is None and target and wanted.get("to"):
         editor.draft.aim_at_calls(wanted["to"], target.to_engine())
+        if call := wanted.get("call"):
+            editor.draft.values[f"step-{editor.draft.steps[0]}-fail-call-call"] = call
     return editor
 
 

@@ -15,6 +15,7 @@ from apps.reports.charts import Moment, charts
 from apps.reports.recommendations import RUN_AGAIN, TRY_MORE, Advice, advice
 from apps.reports.spread import spread
 from apps.runs import _changes
+from apps.runs._call_names import is_table
 from apps.runs._results import complete
 from apps.runs.models import Run
 from apps.targets import _colors
@@ -141,7 +142,8 @@ def deltas(result: Result, before: list[EarlierRun]) -> list[Delta]:
 
 
 def events(run: Run) -> list[StoredEvent]:
-    return run.shown_events(kind__in=SHOWN)
+    """Without the rows of the table of calls, which the result has."""
+    return [e for e in run.shown_events(kind__in=SHOWN) if not is_table(e["kind"], e["data"])]
 
 
 def by_people(events: list[StoredEvent]) -> list[StoredEvent]:

@@ -26,6 +26,7 @@ SHEETS = (
     "css/story.css",
     "css/report.css",
     "css/evidence.css",
+    "css/calls.css",
 )
 DRAWINGS = ("css/story.css", "css/report.css")
 FACE = re.compile(r"@font-face\s*{[^}]*}\s*|@import[^;]*;\s*")

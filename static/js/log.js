@@ -36,7 +36,7 @@ export class EventLog {
     if (events.length === this.shown) return
     this.shown = events.length
     this.states.clear()
-    const rows = events.toSorted((a, b) => a.at - b.at).slice(-SHOWN).map((event) => this._row(event))
+    const rows = events.filter(({ kind, data }) => kind !== 'fact' || data.name !== 'calls').toSorted((a, b) => a.at - b.at).slice(-SHOWN).map((event) => this._row(event))
     this.list.replaceChildren(...rows.filter(Boolean).reverse())
   }
 

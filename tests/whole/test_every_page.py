@@ -2,11 +2,14 @@
 
 import os
 import re
+import subprocess
+import sys
 
 import pytest
 from django.urls import get_resolver
 from playwright.sync_api import Page, ViewportSize
 
+from engine import ROOT
 from tests.chaosboard.test_urls import names
 from tests.support import HISTORIES
 from tests.support.board import Board
@@ -19,6 +22,10 @@ __all__ = ["axe", "looked_at"]
 
 DESKTOP: ViewportSize = {"width": 1440, "height": 900}
 TELEPHONE: ViewportSize = {"width": 390, "height": 844}
+STORE_CALLS = """
+from tests.support import factories, stored_calls
+print(stored_calls.stored(factories.target("traced")).pk)
+"""
 NO_PAGES = {
     # answered by another page
     "share_overview", "revoke_overview", "start_demo", "undo", "experiments:delete", "schedules:delete",
@@ -105,6 +112,10 @@ def tested(board: Board, server: Server) -> dict[str, str]:
     board.post("/services/environments/1/", {"confirmation": "", "max_down": "100%"})  # as it was
     visit = {"name": "visit", "steps": [{"get": "/"}]}
     journey = board.api("POST", f"services/{service}/journeys", visit)["id"]
+    environ = {key: value for key, value in os.environ.items() if not key.startswith("DJANGO_")}
+    environ["CHAOSBOARD_STATE"] = str(board.state)
+    command = [sys.executable, "manage.py", "shell", "--verbosity=0", "--command", STORE_CALLS]
+    traced = int(subprocess.check_output(command, cwd=ROOT, env=environ))
     return {
         **addresses(
             service,
@@ -121,6 +132,7 @@ def tested(board: Board, server: Server) -> dict[str, str]:
         ),
         "assessments:detail": assessment,
         "experiments:start": "/experiments/start/",
+        "calls": f"/assessments/{traced}/#calls",
         "unbegun": f"/runs/{unbegun}/report/",
         "change_password": "/account/password/",
         "choose_password": "/password/x/x/",
@@ -138,7 +150,7 @@ def tested(board: Board, server: Server) -> dict[str, str]:
 
 def test_no_page_keeps_anybody_out(board: Board, tested: dict[str, str], looked_at: Page) -> None:
     offered = {name for name, _ in names(get_resolver().url_patterns) if not name.startswith("api:")}
-    assert offered - NO_PAGES == {*tested, "login"} - {"nowhere", "unbegun"}
+    assert offered - NO_PAGES == {*tested, "login"} - {"nowhere", "unbegun", "calls"}
     page, violations = looked_at, {}
     page.goto(f"{board.url}/login/")
     violations["/login/"] = serious(page)

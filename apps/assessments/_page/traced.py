@@ -1,0 +1,59 @@
+"""The single calls of an assessment, and the findings that they showed."""
+
+import shlex
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from apps.assessments.models import Assessment, Finding
+from apps.runs.models import Run
+from engine.assessment import result
+from engine.assessment.plan_parts import EACH_CALL
+from engine.judge._traced_calls import TracedCall
+
+
+class CallFinding(NamedTuple):
+    """`row` is None until the assessment ends or waits."""
+
+    finding: result.Finding
+    row: Finding | None
+    anchor: str
+    command: str
+
+
+def call_findings(entry: str, found: Iterable[tuple[result.Finding, Finding | None]]) -> list[CallFinding]:
+    return [
+        CallFinding(finding, row, f"call-finding-{n}", verify_command(entry, row.key if row else finding.key))
+        for n, (finding, row) in enumerate(found, 1)
+        if finding.shown_by
+    ]
+
+
+def verify_command(entry: str, key: str) -> str:
+    return shlex.join(["chaosboard", "assess", entry, "--verify", key])
+
+
+def call_links(found: Iterable[CallFinding]) -> dict[tuple[str, str], str]:
+    """The first finding wins a cell that showed several."""
+    return {
+        (each.finding.dependency, entry): each.row.get_absolute_url() if each.row else f"#{each.anchor}"
+        for each in reversed(list(found))
+        for entry in each.finding.shown_by
+    }
+
+
+def tracing_run(assessment: Assessment) -> Run | None:
+    """Returns the active run that fails each call."""
+    runs = Run.objects.filter(attempt__assessment=assessment, attempt__step=EACH_CALL, state__in=Run.ACTIVE)
+    run: Run | None = runs.first() if assessment.active else None
+    return run
+
+
+def last_change(run: Run) -> int:
+    """Returns the number of the last event that changed the run's table."""
+    return run.events.filter(kind="fact", data__name="calls").values_list("n", flat=True).last() or 0
+
+
+def calls_so_far(run: Run) -> list[TracedCall]:
+    events = run.shown_events(kind="fact", data__name="calls")
+    rows = {row["id"]: row for event in events for row in event["data"]["value"]}
+    return [TracedCall.from_dict(row) for row in rows.values()]

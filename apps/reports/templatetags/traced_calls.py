@@ -1,0 +1,105 @@
+"""The table of single calls, for the pages of assessments and runs."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from django import template
+
+from engine import text
+from engine.assessment._wording import call_title, columns_of
+from engine.assessment.result import Finding
+from engine.judge._call_table import circumstance
+from engine.judge._traced_calls import DEFECT, DOUBT, RISK, SOUND, UNTESTED, CallResult, TracedCall
+
+register = template.Library()
+MAX_UNFOLDED = 30  # calls without a problem, on one card
+PILLS = {DEFECT: "bad", RISK: "warn", DOUBT: "warn", SOUND: "ok"}
+Links = Mapping[tuple[str, str], str]  # addresses of findings, by a dependency and an entry of `shown_by`
+
+
+class Pill(NamedTuple):
+    """`label` is empty where the fault does not apply to the call."""
+
+    column: str
+    label: str = ""
+    tone: str = ""
+    note: str = ""
+    sentence: str = ""
+    url: str = ""
+
+
+class Row(NamedTuple):
+    """`left` and `width` place its bar, in percent of the card's time."""
+
+    call: TracedCall
+    title: str
+    left: str
+    width: str
+    pills: list[Pill]
+
+
+class Card(NamedTuple):
+    journey: str
+    summary: str
+    columns: list[str]
+    has_several_callers: bool
+    rows: list[Row]
+    folded: list[Row]
+
+
+@register.simple_tag
+def call_cards(calls: Iterable[TracedCall], links: Links | None = None) -> list[Card]:
+    """One for each journey, then one for background calls."""
+    journeys: dict[str, list[TracedCall]] = {}
+    for call in sorted((call for call in calls if call.results), key=lambda call: not call.journey):
+        journeys.setdefault(call.journey, []).append(call)
+    return [_card(journey, own, links or {}) for journey, own in journeys.items()]
+
+
+@register.simple_tag
+def call_links(findings: Iterable[Finding], url: str) -> Links:
+    return {(finding.dependency, entry): url for finding in findings for entry in finding.shown_by}
+
+
+def _card(journey: str, calls: Sequence[TracedCall], links: Links) -> Card:
+    columns, end = columns_of(calls), max(max(c.pass_took, c.at + (c.took or 0)) for c in calls) or 1.0
+    rows: list[Row] = []
+    folded: list[Row] = []
+    plain = 0
+    for call in sorted(calls, key=lambda call: call.at):
+        left, width = (f"{100 * seconds / end:.1f}" for seconds in (call.at, call.took or 0))
+        row = Row(call, call_title(call), left, width, list(_pills(call, columns, links)))
+        has_problem = any(result.problems for result in call.results)
+        plain += not has_problem
+        (rows if has_problem or plain <= MAX_UNFOLDED else folded).append(row)
+    has_several_callers = len({call.service for call in calls}) > 1
+    return Card(journey, _summary(calls), [*columns.values()], has_several_callers, rows, folded)
+
+
+def _summary(calls: Sequence[TracedCall]) -> str:
+    """`6 calls from shop in 97 ms · 16 of 24 faults tried`."""
+    results = [result for call in calls for result in call.results]
+    tried = sum(result.level != UNTESTED for result in results)
+    callers = text.join(list(dict.fromkeys(call.service for call in calls)))
+    took = f" in {text.seconds(calls[0].pass_took)}" if calls[0].pass_took else ""
+    share = f"{tried:,} of " * (tried < len(results))
+    return f"{text.count(len(calls), 'call')} from {callers}{took} · {share}{text.count(len(results), 'fault')} tried"
+
+
+def _pills(call: TracedCall, columns: Mapping[str, str], links: Links) -> Iterator[Pill]:
+    results = {result.fault: result for result in call.results}
+    for fault, column in columns.items():
+        if result := results.get(fault):
+            sentence = result.problems and f"{result.problems[0].text} {circumstance(call, result)}"
+            url = links.get((call.dependency, call.entry(fault)), "")
+            yield Pill(
+                column, result.label, PILLS.get(result.level, "unknown"), _note(result), sentence or "", url
+            )
+        else:
+            yield Pill(column)
+
+
+def _note(result: CallResult) -> str:
+    if result.level == DOUBT and result.problems:
+        return f"{result.problems[0].agreeing} of {result.tries} {'try' if result.tries == 1 else 'tries'}"
+    return "Risk" if result.level == RISK else ""
