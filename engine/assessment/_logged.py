@@ -25,6 +25,11 @@ class Source(NamedTuple):
     def location(self) -> str | None:
         return self.trace.location if self.trace else None
 
+    @property
+    def is_of_library(self) -> bool:
+        """Whether a library caught the error itself, as a pool does when it closes a broken connection."""
+        return bool(self.trace and not any(frame.is_own for frame in self.trace.frames))
+
 
 def rows(observation: Observation, collector: str, service: str) -> list[Json]:
     return [row for row in observation.result.measurements.get(collector, ()) if row["service"] == service]

@@ -56,7 +56,9 @@ def _stopped_loop(observation: Observation, service: str) -> Source | None:
     repeated = [log for log in lasting if log.row["count"] > 1 and log.row["level"] != "info"]
     report = next((log for log in _logged.ended_threads(observation, service) if log not in repeated), None)
     kind = paths.service(observation.plan, observation.dependency).kind
-    still_fails = any(_libraries.recognize(kind, [log.row["text"]]) for log in repeated)
+    still_fails = any(
+        _libraries.recognize(kind, [log.row["text"]]) for log in repeated if not log.is_of_library
+    )
     return None if still_fails else report
 
 

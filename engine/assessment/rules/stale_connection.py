@@ -97,7 +97,7 @@ def _was_in_use(observation: Observation, log: _logged.Source) -> bool:
 def _emptied_pool(observation: Observation, errors: list[_logged.Source]) -> bool:
     """Whether a pool handed out a dead connection and then discarded all, so that no request met one."""
     kind = paths.service(observation.plan, observation.dependency).kind
-    libraries = (_libraries.recognize(kind, [log.row["text"]]) for log in errors)
+    libraries = (_libraries.recognize(kind, [log.row["text"]]) for log in errors if not log.is_of_library)
     return any(library and library.empties_pool for library in libraries)
 
 

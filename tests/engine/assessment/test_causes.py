@@ -186,6 +186,11 @@ def after_idle_reset(logs: list[Row], hits: int, connections: int = 1, longest: 
 
 
 POOLED = traceback(17, "sqlalchemy.exc.InterfaceError: connection is closed", inner=ALCHEMY)
+CLOSING = (
+    "ERROR:sqlalchemy.pool.impl.QueuePool:Exception terminating connection\nTraceback (most recent call last):\n"
+    f'  File "{PACKAGES}/sqlalchemy/pool/base.py", line 374, in _close_connection\n'
+    "pg8000.exceptions.InterfaceError: network error"
+)
 PLAIN = traceback(17, "OSError: reset")
 
 
@@ -199,6 +204,7 @@ def test_a_loop_that_meets_the_dead_connection_before_any_request_shows_it(log: 
     ("log", "hits", "connections"),
     [
         pytest.param("", 5, 5, id="checked pool"),
+        pytest.param(CLOSING, 5, 5, id="a checked pool logs what it closes"),
         pytest.param(PLAIN, 3, 3, id="a loop with its own connection beside a checked pool"),
         pytest.param(PLAIN, 1, 60, id="a connection for each request"),
         pytest.param(f"WARNING Trying again\n{POOLED}", 5, 5, id="retry"),
