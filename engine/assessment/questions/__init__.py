@@ -60,7 +60,7 @@ LIFECYCLE = Trait.DEPLOYS | Trait.STARTS_CALLER | Trait.INTERRUPTS_JOBS
 
 
 class Loss(NamedTuple):
-    """In that many passes, chance spares a given response less than once in a million times."""
+    """The share of responses that are lost, and for how many passes."""
 
     share: str
     passes: int

@@ -9,7 +9,7 @@ from engine.judge.journey_result import ChangedAnswers
 
 
 class WrongAnswer(Rule):
-    """While a required dependency fails, a request succeeds, but its answer is empty, lacks a value, or is an error page.
+    """While a required dependency fails, a request succeeds, but its answer is empty, cut off, lacks a value, or is an error.
 
     A fallback for an optional dependency is sound. So are cached data, a queued write, and an answer that calls itself
     degraded.
