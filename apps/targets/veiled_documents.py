@@ -27,7 +27,7 @@ def document(row: object, stored: Json) -> Json:
     calling["faults"] = [
         _without_nodes(f) if f.get("service") in names else f for f in calling["faults"] or ()
     ]
-    calling["faults"] = [_without_entries(fault) for fault in calling["faults"]]
+    calling["faults"] = [_without_entries(fault) for fault in calling["faults"] or ()]
     parts = {
         **_renamed(calling, names),
         "watch": [
