@@ -47,6 +47,22 @@ class Shapes:
         lost = sum(bit for place, bit in self._bits.items() if self._is_lost(place, now))
         return lost & LOSSES["list"] if "stale" in notices else lost
 
+    def entries(self, answer: Response) -> int | None:
+        """The lines of a text, or the elements of JSON's outer lists. None for a write, a page or a notice."""
+        now = read(answer)
+        if self._changes_data or now.tags or now.notices - self._first.notices:
+            return None
+        if now.data is None:
+            return None if b"\0" in now.body or now.body[:1] in b"<{[" else now.body.count(b"\n") + 1
+        parts = now.data.values() if isinstance(now.data, dict) else [now.data]
+        return sum(len(part) for part in parts if isinstance(part, list))
+
+    def looks_usual(self, answer: Response) -> bool:
+        """Whether nothing in it tells the user of a problem."""
+        now = read(answer)
+        is_noted = now.notices - self._first.notices or is_error(now, self._first)
+        return answer.status == self._status and not is_noted
+
     def _is_lost(self, place: Place, now: Content) -> bool:
         """A part that is merely absent may have moved, as into an envelope around cached data."""
         if place in now.filled and now.lists[place] >= self._first.lists[place]:

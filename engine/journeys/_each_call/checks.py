@@ -11,6 +11,7 @@ ENDLESS = 5  # lost responses in a row, after each of which a caller that never 
 LOST, DUPLICATE, WRONG_ANSWER, PARTIAL = "lost-effect", "duplicate-effect", "wrong-answer", "partial-effect"
 RETRY_REFUSED, WRONG_STATUS = "retry-refused", "wrong-status"
 NO_RECONNECT, CRASH, BACKGROUND_STOPPED = "no-reconnect", "crash", "background-stopped"
+ENTRIES, OWN_WRITE = "entries", "own-write"  # losses that only a pass without any other can show
 
 
 class Problem(NamedTuple):

@@ -47,7 +47,7 @@ class Reply(TypedDict):
     acknowledged: bool
     dropped: bool  # the connection ended without an answer
     blame: str  # as in `Trail`
-    loss: str  # what a good answer lacked, as a key of `LOSSES`
+    loss: str  # what a good answer lacked, as a key of `LOSSES`, or `entries` or `own-write`
     request: FailedPass | None
 
 

@@ -27,6 +27,10 @@ LABELS = {
     checks.CRASH: "Crash",
     checks.BACKGROUND_STOPPED: "Loop stopped",
 }
+LACKS = {
+    checks.ENTRIES: "had only a part of its entries",
+    checks.OWN_WRITE: "did not show the user's own change",
+}
 
 
 def label(problem: Problem, tried: Try) -> str:
@@ -66,7 +70,8 @@ def sentence(problem: Problem, tried: Try, journey: str, caller: str) -> str:
     if problem.kind == checks.WRONG_STATUS:
         return f"Journey {journey} got {first['blame'] if first else ''} in place of an error"
     if problem.kind == checks.WRONG_ANSWER:
-        return f"A successful answer to journey {journey} had {ChangedAnswers(0, first['loss'] if first else '', 1, 1).words}"
+        loss = first["loss"] if first else ""
+        return f"A successful answer to journey {journey} {LACKS.get(loss) or f'had {ChangedAnswers(0, loss, 1, 1).words}'}"
     waited = f"{int(tried['outage'])} s"
     if tried["broken"] == "background":
         return f"The background calls of {caller} stopped for more than {waited}"

@@ -5,7 +5,7 @@ from collections.abc import Collection, Sequence
 from itertools import count
 
 from engine.clock import NS, now_ns
-from engine.journeys._each_call import Try
+from engine.journeys._each_call import Try, checks
 from engine.journeys.player import is_past_redirect
 from engine.proxy._exchanges import Aim
 from engine.run._each_call.arrows import Arrow, Recorder, exchanges
@@ -79,6 +79,8 @@ class Trier:
         if is_late or visitor.delay or not (tried["again"] and tried["again"]["ok"]):
             await self.check_health(visitor, tried)
             first["blame"] = first["blame"] or visitor.blame
+            if first["loss"] == checks.ENTRIES:  # the next pass may be as short without a fault
+                first["loss"] = visitor.reply(visit)["loss"]
         if isolated:
             await asyncio.sleep(ISOLATION)
             self._recorder.write("border", now_ns())

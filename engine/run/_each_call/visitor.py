@@ -10,11 +10,13 @@ from engine.clock import NS, now_ns
 from engine.journeys import RATE
 from engine.journeys._answers import LOSSES, Shapes
 from engine.journeys._each_call import Reply
+from engine.journeys._each_call.checks import ENTRIES, OWN_WRITE
 from engine.journeys._trail import Trail, trace_id_of
 from engine.journeys.player import Pass, Progress
 from engine.journeys.sending import Failure
 from engine.run._track import Track
 from engine.samples import Status
+from engine.wire.http_body import Response
 
 SPEED_UP = 3  # times its rate, for a journey that nobody has slowed down
 PATIENCE = 60.0  # seconds after which the application counts as broken
@@ -57,6 +59,7 @@ class Visitor:
         self._next = 0
         self._shapes: dict[int, Shapes] = {}
         self._varying: Counter[int] = Counter()  # by step, the bits that differ without a fault
+        self._entries: dict[int, set[int | None]] = {}  # by step, the lengths of its answers without a fault
 
     def new(self) -> Visit:
         number = self.track.marks.number(self.track.unique_now())
@@ -82,6 +85,28 @@ class Visitor:
             if trail.answer and trail.answer.status < 300:
                 shapes = self._shapes.setdefault(i, Shapes(self.journey.steps[i], trail.answer))
                 self._varying[i] |= shapes.of(trail.answer) or 0
+        self._count_entries(visit)
+
+    def _count_entries(self, visit: Visit) -> None:
+        for i, trail in enumerate(visit.trail.steps or ()):
+            if trail.answer and i in self._shapes and len(known := self._entries.setdefault(i, set())) < 2:
+                known.add(self._shapes[i].entries(trail.answer))
+
+    def _loss(self, i: int, answer: Response, shape: int) -> str:
+        if loss := next((name for name, bits in LOSSES.items() if shape & bits & ~self._varying[i]), ""):
+            return loss
+        usual, *others = self._entries.get(i, {None})
+        entries = self._shapes[i].entries(answer) if usual and not others else None
+        return ENTRIES if usual and entries is not None and entries < usual else ""
+
+    def _lacks_own_write(self, visit: Visit) -> bool:
+        """Whether a step that reads the pass's mark back failed on an answer that looks good."""
+        i, answer = visit.outcome.request - len(self.journey.setup), visit.trail.answer
+        if not (visit.outcome.acknowledged and answer and i in self._shapes):
+            return False
+        step = self.journey.steps[i]
+        is_of_mark = "{mark" in step.contains + step.check
+        return is_of_mark and not (step.changes_data or step.poll) and self._shapes[i].looks_usual(answer)
 
     def reply(self, visit: Visit, *, compares: bool = True) -> Reply:
         outcome, trail, failures = visit.outcome, visit.trail, self.track.failures
@@ -90,11 +115,11 @@ class Visitor:
             if step.answer and i in self._shapes:
                 if (shape := self._shapes[i].of(step.answer)) is None:  # a queued write
                     break
-                if loss := next(
-                    (name for name, bits in LOSSES.items() if shape & bits & ~self._varying[i]), ""
-                ):
+                if loss := self._loss(i, step.answer, shape):
                     request = failures.shown_answer(visit.began, visit.ended, i, step)
                     break
+        if compares and not outcome.ok and self._lacks_own_write(visit):
+            loss = OWN_WRITE
         return {
             "ok": outcome.ok,
             "acknowledged": outcome.acknowledged,
@@ -142,6 +167,7 @@ class Visitor:
             self.blame = visit.trail.blame if is_first and visit.outcome.ok else self.blame
             if visit.outcome.ok:
                 good.append(visit.number)
+                self._count_entries(visit)
                 if not with_effects or await self._wait_for_effects(good, visit.ended):
                     return 0.0 if is_first else (visit.began - began) / NS, ""
             elif visit.status == TOO_MANY_REQUESTS:

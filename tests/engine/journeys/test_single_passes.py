@@ -1,0 +1,56 @@
+"""What one pass shows by comparison with the undisturbed ones."""
+
+import json
+
+import pytest
+
+from engine.run._each_call.visitor import Visitor
+from engine.run._track import Track
+from tests.engine.journeys.application import Answer
+from tests.engine.journeys.test_player import player_of
+
+CSV = b"id\n1\n2\n3\n"
+
+
+async def last_loss(app, folder, steps):
+    journey = player_of([app.service()], *steps, rate="100/s").journey
+    visitor = Visitor(Track(0, journey, [app.service()], folder), is_slowed=False)
+    for _ in range(3):
+        visitor.learn(await visitor.send(visitor.new()))
+    reply = visitor.reply(await visitor.send(visitor.new()))
+    await visitor.track.player.close()
+    return reply["loss"]
+
+
+@pytest.mark.parametrize(
+    ("bodies", "expected"),
+    [
+        ([CSV, CSV, CSV, CSV[:-2]], "entries"),
+        ([*[{"rows": [1, 2, 3]}] * 3, {"rows": [1, 2]}], "entries"),
+        ([*[{"rows": [1, 2, 3]}] * 3, {"rows": [1, 2], "partial": True}], ""),
+        ([*[[1, 2, 3]] * 3, [4, 5, 6]], ""),
+        ([[1, 2], [1, 2, 3], [1, 2, 3], [1]], ""),
+        ([*[b"<p>a\nb\nc</p>"] * 3, b"<p>a b c</p>"], ""),
+    ],
+)
+async def test_a_part_of_an_answer_counts_if_its_length_is_constant(app, tmp_path, bodies, expected):
+    answers = iter(bodies)
+    app.routes["GET /export"] = lambda _: Answer(200, next(answers))
+    assert await last_loss(app, tmp_path, [{"get": "/export"}]) == expected
+
+
+@pytest.mark.parametrize(
+    ("last", "expected"),
+    [
+        (Answer(200, {"text": "old"}), "own-write"),
+        (Answer(200, {"text": "old", "stale": True}), ""),
+        (Answer(503, {"text": "old"}), ""),
+        (Answer(200, {"error": "no database"}), ""),
+    ],
+)
+async def test_a_user_must_see_their_own_change_or_an_error(app, tmp_path, last, expected):
+    texts = []
+    app.routes["PUT /note"] = lambda asked: texts.append(json.loads(asked.body)) or Answer()
+    app.routes["GET /note"] = lambda _: Answer(200, texts[-1]) if len(texts) <= 3 else last
+    steps = [{"put": "/note", "json": {"text": "{mark}"}}, {"get": "/note", "contains": "{mark}"}]
+    assert await last_loss(app, tmp_path, steps) == expected
