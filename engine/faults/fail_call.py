@@ -17,7 +17,7 @@ VERBS = ("lose the request of", "lose the response to", "cut the response to", "
 class FailCall(_LinkFault):
     """Fail one call, such as INSERT INTO orders, and let all others pass.
 
-    It names the calls of HTTP, PostgreSQL, MySQL, Redis, MongoDB and SMTP without TLS. With `each`, the journeys send
+    It names the calls of HTTP, PostgreSQL, MySQL, Redis, MongoDB and SMTP without TLS. In the mode each, the journeys send
     one request at a time, and each of their calls fails in turn. That uses at most a quarter of the duration.
     """
 
@@ -28,10 +28,12 @@ class FailCall(_LinkFault):
     call: str = param(
         "", help="Name of the call, as the tab Calls of an assessment shows it. Empty for any call."
     )
-    fault: str = param(REQUEST_LOST, help="How the call fails.", choices=CALL_FAULTS)
+    failure: str = param(REQUEST_LOST, help="How the call fails.", choices=CALL_FAULTS)
     share: float = param(1.0, unit="share", help="Share of these calls that fail.", most=1.0)
-    each: bool = param(False, help="Fail each call of each journey in turn, in all four ways. Needs `to`.")
-    only: list[str] = param([], help="With `each`: repeat only these entries of a finding's `shown_by`.")
+    each: bool = param(
+        False, help="Fail each call of each journey in turn, in all four ways. Needs the called service."
+    )
+    only: list[str] = param([], help="With each: repeat only these entries of a finding's shown_by.")
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -47,15 +49,15 @@ class FailCall(_LinkFault):
     def line(self, nodes: Sequence[str]) -> str:
         if self.each:
             return f"fail each call {self.whom(nodes)} in turn"
-        return f"{VERBS[CALL_FAULTS.index(self.fault)]} {self.call or 'any call'} {self.whom(nodes)}"
+        return f"{VERBS[CALL_FAULTS.index(self.failure)]} {self.call or 'any call'} {self.whom(nodes)}"
 
     def how(self) -> LinkDisturbance:
-        return {"fail_call": {"call": self.call, "how": self.fault, "share": self.share, "each": self.each}}
+        return {"fail_call": {"call": self.call, "how": self.failure, "share": self.share, "each": self.each}}
 
     def why_not_encrypted(self) -> str:
-        if not (to := self.destination) or self.each or (not self.call and self.fault != CALL_FAULTS[-1]):
+        if not (to := self.destination) or self.each or (not self.call and self.failure != CALL_FAULTS[-1]):
             return ""
-        return f"Can't read the calls to {to.name}: they use TLS. Leave `call` empty, and choose another `fault`."
+        return f"Can't read the calls to {to.name}: they use TLS. Leave `call` empty, and choose another `failure`."
 
     def why_not_supported(self, target: Target) -> list[str]:
         if (reasons := super().why_not_supported(target)) or not self.each:

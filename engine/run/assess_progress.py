@@ -84,7 +84,7 @@ def print_outcome(step: Step, one: Try) -> None:
 
 def _impacts(step: Step, one: Try, question: str) -> str:
     if one.result.traced_arrows:
-        return next(row.headline for row in one.result.expectations if row.name == CALLS)
+        return next((row.headline for row in one.result.expectations if row.name == CALLS), "done")
     found = {
         f"{journey.name} {what}": None
         for journey in one.result.journeys
