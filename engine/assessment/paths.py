@@ -15,7 +15,9 @@ def service(plan: Plan, name: str) -> Service:
 def calls(plan: Plan) -> list[Call]:
     """Every arrow of the map, and those that only a step names."""
     declared = [(s.name, name) for s in plan.services for name in (*s.depends_on, *s.optional)]
-    named = [(caller, step.dependency) for step in plan.steps if step.key != EACH_CALL for caller in step.callers]
+    named = [
+        (caller, step.dependency) for step in plan.steps if step.key != EACH_CALL for caller in step.callers
+    ]
     return list(dict.fromkeys([*declared, *named]))
 
 
