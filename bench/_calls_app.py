@@ -13,10 +13,7 @@ from flask import Flask, request
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-port, redis_port, count = map(int, sys.argv[1:])
 app = Flask("web")
-store = redis.Redis(port=redis_port, retry=Retry(NoBackoff(), 0), socket_timeout=2)
-KEYS = ["".join(letters) for letters in islice(product(ascii_lowercase, repeat=2), count - 2)]
 
 
 @app.get("/health")
@@ -38,4 +35,8 @@ def order() -> tuple[str, int]:
     return "Ordered.", 201
 
 
-app.run(port=port)
+if __name__ == "__main__":
+    port, redis_port, count = map(int, sys.argv[1:])
+    store = redis.Redis(port=redis_port, retry=Retry(NoBackoff(), 0), socket_timeout=2)
+    KEYS = ["".join(letters) for letters in islice(product(ascii_lowercase, repeat=2), count - 2)]
+    app.run(port=port)

@@ -60,14 +60,14 @@ class Measured(NamedTuple):
         return f"{len(self.report['calls'])} calls, {len(results) - results.count('left-out')} of {len(results)} faults"
 
 
-def assess(folder: Path, *options: str, code: Path = ROOT) -> Measured:
+def assess(folder: Path, *options: str, code: Path = ROOT, weighs: bool = False) -> Measured:
     state, result = folder / "state", folder / "result.json"
     argv = [sys.executable, "-m", "engine", "assess", str(folder / "assess.yaml"), "--json", str(result)]
     env = releases.environment(code, state, CHAOSBOARD_DISCOVERY_PORTS="1")
     began, memory = time.monotonic(), 0.0
     with subprocess.Popen([*argv, *options], cwd=code, env=env, stdout=subprocess.DEVNULL) as command:
         while command.poll() is None:
-            memory = max(memory, _memory(state))
+            memory = max(memory, _memory(state) if weighs else 0.0)
             with suppress(subprocess.TimeoutExpired):
                 command.wait(0.5)
     seconds = time.monotonic() - began
@@ -116,7 +116,7 @@ def few(folder: Path) -> bool:
 def many(folder: Path) -> bool:
     with application(folder, 300):
         (folder / "fixed").touch()
-        one = assess(folder, "--only", "calls", "--quick")
+        one = assess(folder, "--only", "(calls)", weighs=True)  # the step, with its usual time limit
     print(f"many: {one.tried} in {one.seconds:.1f} s (limit {MANY:.0f} s), found {one.keys}")
     print(f"many: {one.memory:.0f} MiB (limit {MEMORY} MiB)")
     return one.seconds <= MANY and one.memory <= MEMORY and not one.keys

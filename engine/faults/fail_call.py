@@ -33,7 +33,9 @@ class FailCall(_LinkFault):
     each: bool = param(
         False, help="Fail each call of each journey in turn, in all four ways. Needs the called service."
     )
-    only: list[str] = param([], help="With each: repeat only these entries of a finding's shown_by.")
+    only: list[str] = param(
+        [], unit="paths", help="With each: repeat only these entries of a finding's shown_by."
+    )
 
     def __post_init__(self) -> None:
         super().__post_init__()

@@ -39,7 +39,7 @@ class CallResult(JsonObject):
     level: Annotated[str, "sound, doubt, risk, defect or untested"]
     label: Annotated[str, "the result in a few words"]
     tries: int = 0
-    status: Annotated[int, "of a server error in HTTP: 503, or 429 where that did more harm"] = 0
+    status: Annotated[int, "of a server error in HTTP: 503, or 429 where that had the worse result"] = 0
     problems: tuple[CallProblem, ...] = ()
     marks: Annotated[tuple[str, ...], "of the passes"] = ()
     period: Annotated[str, "the `fault` of the log rows of one try; empty where they were not kept apart"] = (

@@ -25,7 +25,7 @@ ENDLESS_MAIL = (
 )
 MAIL_IN_DOUBT = (
     "SMTP has no idempotency key, so {service} must lose or repeat a mail whose answer is missing. "
-    "Choose the smaller harm, and log each such mail."
+    "Choose which is acceptable, and log each such mail."
 )
 SENT_AGAIN = (
     "Let clients send an idempotency key to {service}, or reject the second write with a unique constraint."

@@ -11,7 +11,7 @@ MIN_BLAMED = 2  # passes; a single login may have expired by chance
 class WrongStatus(Rule):
     """A dependency fails, and the user gets status 401, 403 or 404, or the login page, in place of an error.
 
-    It counts even if a new login gets past it. A journey that meets such answers without a fault is not judged.
+    It counts even if a new login gets past it. A journey that meets such answers without a fault is not tested.
 
     Cause: The code takes a failed lookup for one that found nothing.
 

@@ -6,6 +6,7 @@ from typing import Literal, TypedDict
 from engine.journeys.recorded import FailedPass
 from engine.json_object import Json
 
+BACKGROUND = "background"  # in an entry, in place of a journey
 FILE_NAME = "call-tries.jsonl"
 OPEN_CONNECTIONS = (
     "Open connections"  # in place of a call, where the reset before the trace broke the application
@@ -96,4 +97,4 @@ class CallLog:
 
 def entry_of(journey: str, call: str, number: int, fault: str) -> str:
     """Names one cell of the table in any run: `order: INSERT INTO orders #2: response-lost`."""
-    return f"{journey or 'background'}: {call}{f' #{number}' if number > 1 else ''}: {fault}"
+    return f"{journey or BACKGROUND}: {call}{f' #{number}' if number > 1 else ''}: {fault}"

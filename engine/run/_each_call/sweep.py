@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from engine.clock import NS, now_ns
 from engine.journeys._each_call import OPEN_CONNECTIONS, Try, checks, entry_of
+from engine.journeys._each_call.recording import BACKGROUND
 from engine.run._each_call import tracing
 from engine.run._each_call.arrows import Arrow, ArrowSpec, Recorder
 from engine.run._each_call.tracing import Key, Traced
@@ -93,7 +94,8 @@ class Sweep:
     async def _run(self) -> None:
         arrows, planned = self._arrows, min(arrow.spec["planned"] for arrow in self._arrows)
         only = {entry for arrow in arrows for entry in arrow.spec["only"]}
-        idle = await tracing.watch_idle(arrows, tracing.IDLE)
+        is_brief = only and not any(entry.startswith(f"{BACKGROUND}: ") for entry in only)
+        idle = await tracing.watch_idle(arrows, tracing.IDLE / 2 if is_brief else tracing.IDLE)
         calls = [await tracing.trace(visitor, arrows, set(idle)) for visitor in self._visitors]
         regular = tracing.regular(idle)
         background = [tracing.in_background(key, exchange) for key, exchange in regular.items()]
