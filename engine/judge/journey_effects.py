@@ -197,6 +197,11 @@ def is_participle(effect: str) -> bool:
     return bool(_PARTICIPLE.fullmatch(effect))
 
 
+def as_done(effect: str) -> str:
+    """The name as it follows `the order was`: `charged`, `stored in db`, `in ledger`."""
+    return effect if is_participle(effect.partition(" in ")[0]) else f"in {effect}"
+
+
 class Words:
     """`2 of 58 orders were charged twice` where the names allow it; else `buy now: 2 of 58 passes duplicated in ledger`."""
 

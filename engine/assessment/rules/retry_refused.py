@@ -4,7 +4,7 @@ from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
 from engine.assessment.rules import DATA, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.journeys._each_call.checks import TRIES
-from engine.judge.journey_effects import is_participle
+from engine.judge.journey_effects import as_done
 
 
 class RetryRefused(Rule):
@@ -32,11 +32,9 @@ class RetryRefused(Rule):
         for journey in observation.journeys:
             under = journey.under
             if under.refused >= TRIES:
-                effect = under.never_done
                 sentence = (
                     f"{under.refused} of {under.sent_again} requests of journey {journey.name} that failed "
-                    f"{observation.circumstance} were refused when sent again, and never "
-                    f"{effect if is_participle(effect) else f'in {effect}'}"
+                    f"{observation.circumstance} were refused when sent again, and never {as_done(under.never_done)}"
                 )
                 yield Found(observation.caller(journey), sentence, [journey], is_certain=True)
             elif under.refused:

@@ -4,7 +4,7 @@ from engine import text
 from engine.journeys._each_call import OPEN_CONNECTIONS, Try, checks
 from engine.journeys._each_call.checks import Problem
 from engine.judge._traced_calls import LEFT_OUT, NOT_HIT, PENDING, UNSETTLED, CallResult, TracedCall
-from engine.judge.journey_effects import is_participle
+from engine.judge.journey_effects import as_done, is_participle
 from engine.judge.journey_result import ChangedAnswers
 from engine.target.disturbances import CALL_FAULTS
 
@@ -54,7 +54,7 @@ def label(problem: Problem, tried: Try) -> str:
 def sentence(problem: Problem, tried: Try, journey: str, caller: str) -> str:
     """What happened, to be followed by the fault."""
     effect, request, first = problem.effect, f"request of journey {journey}", tried["first"]
-    done = effect if is_participle(effect) else f"in {effect}"
+    done = as_done(effect)
     if problem.kind == checks.DUPLICATE:
         copies = tried["repeated"][effect]
         often = "twice" if copies == 2 else f"{copies:,} times"
@@ -63,8 +63,7 @@ def sentence(problem: Problem, tried: Try, journey: str, caller: str) -> str:
     if problem.kind == checks.LOST:
         return f"A {request} was confirmed{' when sent again' if tried['again'] else ''}, but never {done}"
     if problem.kind == checks.PARTIAL:
-        required = tried["alone"][effect]
-        return f"A failed {request} was {done}, but not {required if is_participle(required) else f'in {required}'}"
+        return f"A failed {request} was {done}, but not {as_done(tried['alone'][effect])}"
     if problem.kind == checks.RETRY_REFUSED:
         return f"A failed {request} was refused each time it was sent again{f', and never {done}' if effect else ''},"
     if problem.kind == checks.WRONG_STATUS:

@@ -90,6 +90,14 @@ def test_a_recycled_worker_is_no_crash():
     assert not findings({LOST: [{}] * 3}, exits=exits)
 
 
+@pytest.mark.parametrize(
+    ("effect", "words"), [("stored in db", "was stored in db"), ("ledger", "was in ledger")]
+)
+def test_any_name_of_an_effect_fits_the_sentence(effect, words):
+    (found,) = report(PLAN, [traced_run(PLAN, {LOST: [{"repeated": {effect: 2}}] * 3})]).findings
+    assert f"{words} twice when" in found.text
+
+
 def test_a_finding_names_its_call_and_clear_names_what_it_covers():
     whole = report(PLAN, [traced_run(PLAN, {LOST: [TWICE] * 3})])
     (found,) = whole.findings
