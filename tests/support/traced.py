@@ -62,5 +62,6 @@ def traced_run(plan, cells=None, *, run="1", calls=CALLS, exits=(), steady=True,
                 )
     arrows = (CallArrow(f"f{i}", "api", c[0], True, steady, only is not None) for i, c in enumerate(calls))
     whole = result(plan.step(EACH_CALL), [Taken()] * len(calls))
-    rows = rows_of(log, float, [{"service": "api", "node": "n1", "back_at": None, **row} for row in exits])
+    exits = [{"service": "api", "node": "n1", "back_at": None, **row} for row in exits]
+    rows, whole = rows_of(log, float, exits), replace(whole, measurements={"exits": exits})
     return Try(EACH_CALL, run, replace(whole, traced_calls=tuple(rows), traced_arrows=tuple(arrows)))

@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from engine.assessment._each_call.steps import rows_of
+from engine.judge._call_table.rows import is_crash
 from engine.judge._traced_calls import DEFECT, RISK, CallArrow, CallProblem, CallResult, TracedCall
 from engine.judge.journey_result import FAILED, UNAFFECTED, JourneyUnderFault
 from engine.judge.result import Fault, Result
@@ -34,12 +35,13 @@ class Part(NamedTuple):
         return replace(whole, id=id, injected_at=cell.began, healing_at=cell.began, healed_at=cell.began)
 
     def result(self, whole: Result) -> Result:
-        """Leaves out the exits of other tries."""
+        """Keeps the exits of the finding's try, or else the crashes of the arrow's caller."""
         cells = [each.result for each in self.shown[:1]]
         exits = [
             row
             for row in whole.measurements.get("exits", ())
             if any(cell.began <= row["at"] <= cell.ended + 1 for cell in cells)
+            or (not cells and row["service"] == self.arrow.service and is_crash(row))
         ]
         return replace(
             whole, faults=(self.fault(whole),), calls=(), measurements=whole.measurements | {"exits": exits}

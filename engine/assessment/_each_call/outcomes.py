@@ -40,7 +40,7 @@ GAPS = {
         "Select the question calls alone, which allows four times as long.",
     ),
     NOT_HIT: ("{count} found no such call", ""),
-    UNSETTLED: ("The effects of {count} could not be read in time", "See the run for the cause."),
+    UNSETTLED: ("The result of {count} could not be verified in time", "See the run for the cause."),
 }
 
 
@@ -87,9 +87,8 @@ def _fix(row: TracedCall, kind: str, *, is_risk: bool) -> str:
 def gaps(observation: Observation, part: Part) -> Iterator[NotMeasured]:
     arrow, rows = part.arrow, steps.rows_of(part.arrow, observation.result)
     if arrow.stopped and (not arrow.traced or _with_result(rows, LEFT_OUT)):
-        yield NotMeasured(
-            f"Not all calls were tried: {text.uncapitalize(arrow.stopped)}", "Fix that, and assess again."
-        )
+        remedy = GAPS[LEFT_OUT][1] if "time ran out" in arrow.stopped else "Fix that, and assess again."
+        yield NotMeasured(f"Not all calls were tried: {text.uncapitalize(arrow.stopped)}", remedy)
     elif not any(row.journey for row in rows) and not arrow.narrowed:
         why = "No journey makes a call" if arrow.steady else "No call is the same in each request"
         yield NotMeasured(f"{why} from {arrow.service} to {arrow.dependency}")
@@ -98,10 +97,19 @@ def gaps(observation: Observation, part: Part) -> Iterator[NotMeasured]:
             count = f"{text.count(len(own), 'fault')} on {_named(own)}"
             yield NotMeasured(text.capitalize(reason.format(count=count)), remedy)
     problems = [(row, p) for row in rows for each in row.results for p in each.problems]
+    every = (p for row in observation.result.traced_calls for each in row.results for p in each.problems)
+    if _has_exited(observation) and not any(p.service == arrow.service for p in every):
+        yield NotMeasured(
+            f"{arrow.service} exited, but no single call explains it", "See the run for its log."
+        )
     confirmed = {p.kind for _, p in problems if p.level != DOUBT}
     for kind in dict.fromkeys(p.kind for _, p in problems if p.kind not in confirmed):
         own = [row for row, p in problems if p.kind == kind]
         yield NotMeasured(f"Only some tries showed {kind}, on {_named(own)}", "See the run for these tries.")
+
+
+def _has_exited(observation: Observation) -> bool:
+    return bool(observation.result.measurements.get("exits"))
 
 
 def _with_result(rows: Sequence[TracedCall], result: str) -> list[TracedCall]:
@@ -127,7 +135,8 @@ def cleared(observation: Observation, part: Part) -> Iterator[Cleared]:
     kinds += [checks.PARTIAL] * any(effect.requires for effect in effects)
     kinds += [checks.BACKGROUND_STOPPED] * any(not row.journey for row in tried)
     unclear = {p.kind for _, each in cells for p in each.problems if p.level in (DEFECT, DOUBT)}
-    unclear |= set() if paths.service(observation.plan, arrow.service).has_driver else {checks.CRASH}
+    if _has_exited(observation) or not paths.service(observation.plan, arrow.service).has_driver:
+        unclear.add(checks.CRASH)
     is_whole = len(tried) == len(cells) and not arrow.narrowed and not arrow.stopped
     of_run = result.traced_calls if arrow.narrowed else rows
     entries = (row.entry(each.fault) for row in of_run for each in row.results if each.level != UNTESTED)

@@ -1,7 +1,7 @@
 """The lines of `call-tries.jsonl`. A later line with the same `id` replaces an earlier one. Times are monotonic ns."""
 
 from collections.abc import Iterable
-from typing import Literal, TypedDict
+from typing import Literal, NotRequired, TypedDict
 
 from engine.journeys.recorded import FailedPass
 from engine.json_object import Json
@@ -76,6 +76,7 @@ class Try(TypedDict):
     is_settled: bool  # the time is over in which effects could still arrive or be reversed
     outage: float  # seconds for which the following passes failed
     broken: Literal["", "requests", "effects", "background"]  # what never came back
+    is_cut_short: NotRequired[bool]  # the time ran out before the application worked again
 
 
 class CallLog:

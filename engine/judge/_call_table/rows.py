@@ -118,6 +118,12 @@ def rows_of(log: CallLog, at: At, exits: Sequence[Json] = (), *, is_over: bool =
     return rows
 
 
+def is_crash(exited: Json) -> bool:
+    """A worker that ends with status 0 or by SIGTERM is being recycled."""
+    is_orderly = exited.get("status") in (None, 0, 143) and exited.get("signal") in (None, "SIGTERM")
+    return not (exited.get("worker") and is_orderly)
+
+
 class _Cell:
     def __init__(
         self, call: Call, arrow: ArrowState, at: At, exits: Sequence[Json], *, is_over: bool
@@ -167,8 +173,13 @@ class _Cell:
                 shown.setdefault(problem.kind, []).append((problem, tried))
         for kind, agreeing in shown.items():
             problem, tried = max(agreeing, key=lambda pair: pair[0].is_risk)
-            is_sure = tried["broken"] or len(agreeing) == len(tries) >= checks.TRIES
-            if crash := self._crash(tried) if kind == checks.CRASH else None:
+            crash = self._crash(tried) if kind == checks.CRASH else None
+            is_gone = (
+                crash and tried.get("is_cut_short") and not (crash.get("worker") or crash.get("back_at"))
+            )
+            is_lasting = bool(tried["broken"] or is_gone)
+            is_sure = is_lasting or len(agreeing) == len(tries) >= checks.TRIES
+            if crash:
                 who = f"A worker of {crash['service']}" if crash.get("worker") else crash["service"]
                 sentence = f"{who} {crash.get('how') or 'exited'}"
             else:
@@ -176,25 +187,20 @@ class _Cell:
             level = RISK if problem.is_risk and is_sure else DEFECT if is_sure else DOUBT
             service = crash["service"] if crash else ""
             yield (
-                CallProblem(
-                    kind, level, sentence, problem.effect, service, len(agreeing), bool(tried["broken"])
-                ),
+                CallProblem(kind, level, sentence, problem.effect, service, len(agreeing), is_lasting),
                 words.label(problem, tried),
             )
 
     def _crash(self, tried: Try) -> Json | None:
-        """A worker that ends with status 0 or by SIGTERM is being recycled."""
         began, ended = self._at(tried["began"]), self._at(tried["ended"]) + SEEN_LATE
-        for row in self._exits:
-            is_orderly = row.get("status") in (None, 0, 143) and row.get("signal") in (None, "SIGTERM")
-            is_own = began <= row["at"] <= ended and row["service"] != self._arrow["dependency"]
-            if is_own and not (row.get("worker") and is_orderly):
-                return row
-        return None
+        own = (row for row in self._exits if began <= row["at"] <= ended)
+        return next(
+            (row for row in own if row["service"] != self._arrow["dependency"] and is_crash(row)), None
+        )
 
     def _sound(self, tries: Sequence[Try]) -> tuple[str, str]:
         last = tries[-1]
-        if not all(tried["is_settled"] for tried in tries):
+        if not all(tried["is_settled"] and not tried.get("is_cut_short") for tried in tries):
             return types.UNSETTLED if self._is_over else types.PENDING, UNTESTED
         if not (first := last["first"]):
             return "handled", SOUND

@@ -90,11 +90,20 @@ class Trier:
 
     async def check_health(self, visitor: Visitor, tried: Try, *, with_effects: bool = False) -> None:
         with_effects = bool(visitor.journey.effects) and (with_effects or bool(visitor.delay))
-        tried["outage"], tried["broken"] = await visitor.recover(self.end, with_effects=with_effects)
+        try:
+            tried["outage"], tried["broken"] = await visitor.recover(self.end, with_effects=with_effects)
+        except Stop:
+            self._cut_short(tried)
+            raise
         if tried["outage"] and tried["again"] and not tried["again"]["ok"]:
             tried["again"] = None  # every pass failed then, so this one was not singled out
         if tried["broken"] == "requests" and visitor.failed:
             tried["again"] = visitor.reply(visitor.failed)
+
+    def _cut_short(self, tried: Try) -> None:
+        """Keeps the try, since an exit during it explains the wait."""
+        tried["ended"], tried["is_cut_short"], tried["again"] = now_ns(), True, None
+        self._recorder.write("try", tried)
 
     async def _wait_for_hits(self, traced: Traced, tried: Try, patience: float) -> None:
         hits, end = 0, now_ns() + int(patience * NS)
@@ -170,6 +179,7 @@ class Trier:
                 tried["broken"] = "background"
                 break
             if awaited and now_ns() > self.end:
+                self._cut_short(tried)
                 raise Stop(
                     f"The time ran out while the background calls of {traced.arrow.spec['service']} paused."
                 )

@@ -85,6 +85,21 @@ def test_an_application_that_stays_broken_needs_no_second_try(broken, exits, kin
     assert findings({LOST: [{"broken": broken, "outage": 60.0}]}, exits=exits) == [(kind, "defect")]
 
 
+def test_an_exit_explains_a_wait_that_the_time_limit_ended():
+    cut = {LOST: [{"is_cut_short": True}]}
+    assert findings(cut, exits=[{"at": 6.0, "status": 1, "how": "exited"}]) == [("crash", "defect")]
+    assert not findings(cut)
+    assert any(
+        "could not be verified" in gap.reason for gap in report(PLAN, [traced_run(PLAN, cut)]).not_tested
+    )
+
+
+def test_an_exit_outside_of_all_tries_leaves_crash_open():
+    whole = report(PLAN, [traced_run(PLAN, exits=[{"at": 900.0, "status": 1}])])
+    assert {each.kind: each.state for each in whole.kinds}["crash"] == "not-tested"
+    assert any("api exited" in gap.reason for gap in whole.not_tested)
+
+
 def test_a_recycled_worker_is_no_crash():
     exits = [{"at": at, "status": 0, "worker": True} for at in (6.0, 7.0, 8.0)]
     assert not findings({LOST: [{}] * 3}, exits=exits)
