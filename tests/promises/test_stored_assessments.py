@@ -125,6 +125,14 @@ def test_the_assessments_of_a_board_open_and_an_interrupted_one_goes_on(
     assert [(finding["key"], finding["new"]) for finding in found["compared"]["findings"]] == [(KEY, False)]
 
 
+def without_later_kinds(report, written):
+    """A report lists every kind of finding, so it gains those that the release did not have."""
+    if not (known := {row["kind"] for row in written.get("kinds", ())}):
+        return report
+    cleared = [row | {"kinds": [kind for kind in row["kinds"] if kind in known]} for row in report["cleared"]]
+    return report | {"kinds": [row for row in report["kinds"] if row["kind"] in known], "cleared": cleared}
+
+
 def test_the_command_resumes_an_assessment_and_reads_its_baseline(
     release: Path, shop_file: Path, tmp_path: Path
 ) -> None:
@@ -141,5 +149,5 @@ def test_the_command_resumes_an_assessment_and_reads_its_baseline(
     written["headline"] = written["headline"].replace(
         "finding", "defect"
     )  # the report is made anew from the runs
-    assert sorted(set(differences(written, json.loads(new.read_text())))) == []
+    assert sorted(set(differences(written, without_later_kinds(json.loads(new.read_text()), written)))) == []
     python(ROOT, environment(ROOT, state), *assess, "--resume", "--baseline", old, status=0)

@@ -3,6 +3,7 @@ import re
 from engine.proxy._exchanges.names import Named, Refusal
 from engine.proxy._exchanges.protocol import Protocol
 
+START = "DATA (start)"  # the name of the command that announces the mail
 MESSAGE = "DATA"  # the name of the exchange that carries the mail
 _VERB = re.compile(rb"(?i)(EHLO|HELO|MAIL FROM|RCPT TO|DATA|BDAT|RSET|NOOP|QUIT)\b")
 _REFUSAL = Refusal(b"451 4.3.0 Temporary local problem, try again later\r\n")
@@ -21,7 +22,7 @@ class Smtp(Protocol):
         verb = found[1].decode().upper() if (found := _VERB.match(data)) else ""
         if self._awaits_message or verb == "BDAT":
             return Named(MESSAGE, "smtp", True, _REFUSAL)
-        return Named("DATA (start)" if verb == "DATA" else verb, "smtp", False, _REFUSAL) if verb else None
+        return Named(START if verb == "DATA" else verb, "smtp", False, _REFUSAL) if verb else None
 
     def answered(self, data: bytes) -> None:
         self._awaits_message = data.startswith(b"354") or b"\n354" in data

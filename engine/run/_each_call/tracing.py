@@ -11,7 +11,7 @@ from statistics import median
 from engine.clock import NS, now_ns
 from engine.journeys import templates
 from engine.journeys._each_call import Call
-from engine.proxy._exchanges import Exchange
+from engine.proxy._exchanges import Exchange, smtp
 from engine.run._each_call.arrows import Arrow, exchanges
 from engine.run._each_call.visitor import POLL_INTERVAL, Visit, Visitor
 from engine.target.disturbances import CALL_FAULTS, REQUEST_LOST, RESPONSE_CUT, RESPONSE_LOST, SERVER_ERROR
@@ -146,6 +146,8 @@ def _common(
         unfit = [
             *[SERVER_ERROR] * (not exchange["refusable"]),
             *[RESPONSE_LOST, RESPONSE_CUT] * (not is_answered),
+            *[RESPONSE_CUT]
+            * (name == smtp.START),  # clients accept half of a 354, and so lose the mail's request
         ]
         title = _shown(name, values) if name and not arrow.spec["hides_names"] else f"Call {places[arrow]}"
         call = _call(arrow, visitor.journey.name, title, exchange, [f for f in CALL_FAULTS if f not in unfit])

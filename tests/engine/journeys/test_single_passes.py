@@ -1,9 +1,11 @@
 """What one pass shows by comparison with the undisturbed ones."""
 
 import json
+from unittest import mock
 
 import pytest
 
+from engine.run._each_call import tracing
 from engine.run._each_call.visitor import Visitor
 from engine.run._track import Track
 from tests.engine.journeys.application import Answer
@@ -54,3 +56,21 @@ async def test_a_user_must_see_their_own_change_or_an_error(app, tmp_path, last,
     app.routes["GET /note"] = lambda _: Answer(200, texts[-1]) if len(texts) <= 3 else last
     steps = [{"put": "/note", "json": {"text": "{mark}"}}, {"get": "/note", "contains": "{mark}"}]
     assert await last_loss(app, tmp_path, steps) == expected
+
+
+async def test_the_answer_that_invites_a_mail_is_never_cut(app, tmp_path):
+    journey = player_of([app.service()], {"get": "/"}).journey
+    visitor = Visitor(Track(0, journey, [app.service()], tmp_path), is_slowed=False)
+    arrow = mock.Mock(state={"id": "f0"})
+    arrow.spec = {"hides_names": True}
+    exchange = {
+        "protocol": "smtp",
+        "writes": False,
+        "refusable": True,
+        "marked": False,
+        "began": 1,
+        "ended": 2,
+    }
+    trace = (visitor.new(), [(arrow, exchange | {"name": name}) for name in ("DATA (start)", "DATA")])
+    calls = tracing._common(visitor, [trace] * 3)
+    assert ["response-cut" in each.call["faults"] for each in calls] == [False, True]
