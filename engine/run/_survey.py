@@ -4,6 +4,7 @@
 """
 
 import asyncio
+import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace
@@ -25,7 +26,8 @@ from engine.run._front_page import FrontPage, with_connection
 from engine.target import Target, split_address
 from engine.text import join
 
-VISITS = 3  # of the front page, where there is no recording
+VISITS = 5  # of the front page, where there is no recording
+APART = 0.2  # seconds between them: a watcher that stalls for a moment misses every short connection meanwhile
 
 
 class Played(NamedTuple):
@@ -151,9 +153,11 @@ def unplayed(paste: Paste, service: Target, others: Sequence[Target], why: str) 
 
 def _visited(page: FrontPage) -> Played:
     journey = {"name": "browse", "steps": [page.request]}
-    tried = [trial.try_once(journeys.read(journey), [page.service]) for _ in range(VISITS)]
+    for visit in range(VISITS):
+        time.sleep(APART if visit else 0)
+        tried = trial.try_once(journeys.read(journey), [page.service])
     notes = ("Without a recording, lost and duplicated requests are not tested.",)
-    return Played(journey, tried[-1].error, notes) if page.is_good else Played(None, "", notes)
+    return Played(journey, tried.error, notes) if page.is_good else Played(None, "", notes)
 
 
 def _lacking(services: Sequence[Target]) -> list[str]:

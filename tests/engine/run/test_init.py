@@ -1,8 +1,10 @@
 """`init` and `record` write a file that `assess` takes unchanged, and lose nothing where they can't."""
 
 import json
+import signal
 import stat
 import sys
+import threading
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
@@ -14,6 +16,7 @@ import yaml
 
 from engine.__main__ import main
 from engine.exchange import browser
+from engine.inspection import _calls
 from engine.inspection.checks import unreachable
 from engine.run import _survey_file
 from engine.run._survey import Behind, Played
@@ -88,6 +91,19 @@ def test_a_store_whose_login_is_unknown_passes_the_checks_of_a_run(url: str, sto
     assert main(["init", url]) == 0
     called = Described.read(Path("app.yaml")).services[1]
     assert (called.kind, called.connection.port_only, unreachable(called)) == ("redis", True, [])
+
+
+@needs_root  # to see each short connection
+def test_a_store_is_found_although_the_watcher_stalls(url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    class Stalling(_calls.Watcher):
+        def __init__(self, pids):
+            super().__init__(pids)
+            self._child.send_signal(signal.SIGSTOP)
+            threading.Timer(0.3, self._child.send_signal, [signal.SIGCONT]).start()
+
+    monkeypatch.setattr(_calls, "Watcher", Stalling)
+    assert main(["init", url]) == 0
+    assert [each.kind for each in Described.read(Path("app.yaml")).services] == ["http", "redis"]
 
 
 def test_a_journey_that_fails_is_written_with_its_request(
