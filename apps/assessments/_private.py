@@ -5,6 +5,7 @@ from collections.abc import Collection
 from apps.runs import _call_names
 from engine.assessment import rules
 from engine.assessment.plan_parts import CALLS
+from engine.journeys._each_call.checks import CRASH
 from engine.json_object import Json
 
 WITHHELD = "Only the team of the service sees its logs and code."
@@ -12,8 +13,12 @@ UNTRIED = "Some calls were not tested. Only the teams of both services see which
 LISTS = ("findings", "unconfirmed", "fixed", "still_open")  # the keys of a report that hold findings
 
 
-def of_report(stored: Json, seen: Collection[str]) -> Json:
-    shown = stored | {key: [of_finding(one, seen) for one in stored[key]] for key in LISTS if key in stored}
+def of_report(stored: Json, seen: Collection[str], *, sees_all: bool) -> Json:
+    shown = stored | {
+        key: [of_finding(one, seen, sees_all=sees_all) for one in stored[key]]
+        for key in LISTS
+        if key in stored
+    }
     if hidden := [row for row in stored.get("calls", ()) if not _is_between(row, seen)]:
         arrows = {(CALLS, row["service"], row["dependency"]) for row in hidden}
         shown["not_tested"] = [
@@ -29,9 +34,10 @@ def _is_between(part: Json, seen: Collection[str]) -> bool:
     return part["service"] in seen and (part["dependency"] or part["service"]) in seen
 
 
-def of_finding(stored: Json, seen: Collection[str]) -> Json:
+def of_finding(stored: Json, seen: Collection[str], *, sees_all: bool) -> Json:
     """Keeps only what comes from the services that are named in `seen`."""
-    if not _is_between(stored, seen):
+    may_be_foreign = stored["kind"] == CRASH and stored.get("call")  # any service may have made that call
+    if not _is_between(stored, seen) or (may_be_foreign and not sees_all):
         stored = stored | {"text": _call_names.in_text(stored["text"]), "call": "", "shown_by": []}
     service, evidence = stored["service"], stored.get("evidence", ())
     hidden = [excerpt for excerpt in evidence if (excerpt.get("service") or service) not in seen]

@@ -40,7 +40,7 @@ def column(row: Any, stored: Any) -> Any:
 
 def report(row: Any, stored: Json) -> Any:
     """For `per_reader`."""
-    shown = column(row, _private.of_report(stored, _seen(row)) | {"calls": []})
+    shown = column(row, _private.of_report(stored, _seen(row), sees_all=not veil_of(row)) | {"calls": []})
     return shown | {"calls": veil_of(row).calls(stored.get("calls", ()))}
 
 
@@ -51,12 +51,12 @@ def options(row: Any, stored: Json) -> Any:
 
 def finding(row: Any, stored: Json) -> Any:
     """For `per_reader`."""
-    return column(row, _private.of_finding(stored, _seen(row)))
+    return column(row, _private.of_finding(stored, _seen(row), sees_all=not veil_of(row)))
 
 
 def public(found: Finding) -> Finding:
     """For people without a login, who see nothing of any service's logs and code."""
-    return Finding.from_dict(_private.of_finding(found.to_dict(), ()) | {"missing": ""})
+    return Finding.from_dict(_private.of_finding(found.to_dict(), (), sees_all=False) | {"missing": ""})
 
 
 def _seen(row: Any) -> set[str]:

@@ -59,7 +59,9 @@ def findings_in(run: Run) -> list[Finding]:
     if run.assessment_id or not (record := record_of(run)):
         return []
     seen = {service.name for service in record.services} - run.veil.names.keys()
-    own = [_private.of_finding(finding.to_dict(), seen) for finding in findings_of(record)]
+    own = [
+        _private.of_finding(finding.to_dict(), seen, sees_all=not run.veil) for finding in findings_of(record)
+    ]
     shown = [Finding.from_dict(data) for data in veiled.shown(own, run.involved or [])]
     if run.is_public:  # a missed limit may quote a response
         return [veiled.public(replace(finding, text=run.veil.text(finding.text))) for finding in shown]

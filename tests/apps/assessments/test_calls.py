@@ -20,7 +20,7 @@ from apps.runs.models import Run
 from apps.targets.models import Target
 from chaosboard.management.commands import assess
 from engine.judge._call_table import circumstance
-from engine.judge._traced_calls import TracedCall
+from engine.judge._traced_calls import CallProblem, TracedCall
 from engine.text import shorten
 from tests.apps.assessments.test_privacy import viewer
 from tests.support import stored_calls
@@ -186,6 +186,19 @@ def test_another_team_and_a_shared_link_get_no_name_of_a_call(shop: Target) -> N
         assert not re.search("INSERT|session:", text_of(Client(headers={"Host": "localhost"}), address)), (
             address
         )
+
+
+def test_a_crash_does_not_name_the_call_of_a_hidden_third_service(shop: Target) -> None:
+    blue, red = Team.objects.create(name="blue"), Team.objects.create(name="red")
+    Target.objects.update(team=blue)
+    Target.objects.filter(name="cache").update(team=red)
+    shop.refresh_from_db()
+    exited = CallProblem("crash", "defect", "shop exited", service="shop", agreeing=3)
+    rows = (call(1, "db", INSERT, replace(stored_calls.DEFECT, result="crash", problems=(exited,))),)
+    stored_calls.perform(services.begin(shop, stored_calls.ONLY_CALLS, by="root"), rows)
+    address = f"/api/v1/findings/{Finding.objects.get(key__startswith='crash:').pk}"
+    assert "INSERT" in text_of(viewer("blue", "red"), address)
+    assert "INSERT" not in text_of(viewer("blue"), address)
 
 
 def test_no_sentence_keeps_the_name_also_when_it_is_cut_off() -> None:
