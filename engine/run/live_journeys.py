@@ -3,6 +3,7 @@
 import math
 from dataclasses import replace
 from pathlib import Path
+from statistics import median
 
 import numpy as np
 
@@ -19,6 +20,8 @@ from engine.run import interval
 from engine.samples import LineTail, Samples, Status, Tail
 
 MAX_LAG = 6.0  # seconds that the charts wait for a pass; a longer one counts in a later interval
+USUAL_PASSES = 5  # the first good ones show how long a pass takes
+QUEUED = 0.5  # seconds beyond twice that time, from which on a pass waits in a queue
 
 
 class LiveJourneys:
@@ -34,6 +37,7 @@ class LiveJourneys:
         self._complete_before = 0  # monotonic ns; every pass that was due earlier has been read
         self._untold: Samples = np.zeros(0, samples.DTYPE)  # those that are in no interval yet
         self._recent = [self._untold for _ in self.states]  # the measured ones of each journey, in order
+        self._usual: list[list[float]] = [[] for _ in self.states]  # seconds
 
     def read(self) -> None:
         if not self.states:
@@ -45,6 +49,8 @@ class LiveJourneys:
             return
         self._untold, new = np.concatenate((self._untold, new)), recorded.measured(new)
         for i, state in enumerate(self.states):
+            good = new["latency"][(new["probe"] == i) & (new["status"] == Status.OK)] / NS
+            self._usual[i] += good[: USUAL_PASSES - len(self._usual[i])].tolist()
             own = np.concatenate((self._recent[i], new[new["probe"] == i]))
             own = own[np.argsort(own["scheduled"], kind="stable")]
             settled = int(np.searchsorted(own["scheduled"], self._complete_before))
@@ -84,6 +90,14 @@ class LiveJourneys:
     def unsteady(self, over: float) -> list[str]:
         """What was out of tolerance, in words; empty when all journeys were steady."""
         return [f"{state.name}: {why}" for i, state in enumerate(self.states) if (why := self._why(i, over))]
+
+    def has_backlog(self, over: float) -> bool:
+        """Whether the latest passes of a journey took much longer than its first ones."""
+        return any(
+            self._latest(i, over)["latency"].max(initial=0) / NS > 2 * median(usual) + QUEUED
+            for i, usual in enumerate(self._usual)
+            if usual
+        )
 
     def _why(self, i: int, over: float) -> str:
         values = self.measured(i, over)

@@ -53,6 +53,7 @@ TICK_INTERVAL = 0.02  # seconds between two checks of what is due
 EMIT_INTERVAL = 0.05  # seconds between two batches of events
 MIN_STEADY = 1.0  # seconds for which the target must be steady before a fault is injected
 SETTLE_TIMEOUT = 15.0  # seconds within which the target must become steady
+MAX_DRAIN = 20.0  # seconds that the next fault waits for a backlog, once the target is steady
 REACH_TIMEOUT = 4.0  # seconds for a node to answer: a busy one misses a look
 
 
@@ -483,19 +484,28 @@ class _Run:
     def recovers(self, longer: int = 0) -> bool:
         """Whether all is as before within the timeout. It watches at least `longer` ns beyond the stable time."""
         stable, begin = self.experiment.recovery.stable, now_ns()
-        self.interventions.recovering, is_back = True, False
+        self.interventions.recovering, is_back, back_at = True, False, 0
         try:
             while now_ns() < begin + self.interventions.recovery_timeout * 1e9:
                 self.tick()
                 self.end_surge_if_due()
                 is_back = now_ns() >= begin + stable * 1e9 + longer and self._is_as_before(stable, begin)
                 is_measured = not (self.injector.held and self.redirects.is_restoring)
-                if is_back and self.injector.stays_up and is_measured:
+                back_at = back_at or (now_ns() if is_back else 0)
+                if is_back and self.injector.stays_up and is_measured and not self._drains(back_at):
                     return True
                 time.sleep(EMIT_INTERVAL)  # until more checks have ended
             return is_back
         finally:
             self.interventions.recovering = False
+
+    def _drains(self, back_at: int) -> bool:
+        """Passes that still queue would time out under the next fault, which then proves nothing."""
+        may_wait = self.injector.held and self.experiment.pace and not self.experiment.surge
+        is_early = now_ns() < back_at + MAX_DRAIN * 1e9
+        return (
+            bool(may_wait) and is_early and self.metrics.journeys.has_backlog(self.experiment.recovery.stable)
+        )
 
     def end_surge_if_due(self) -> None:
         surge = self.experiment.surge

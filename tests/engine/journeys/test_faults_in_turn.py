@@ -1,5 +1,6 @@
 """Whole runs whose faults end early and wait for each other. The test breaks the application itself."""
 
+import time
 from functools import partial
 from pathlib import Path
 
@@ -47,3 +48,22 @@ def test_no_fault_is_injected_into_a_service_that_has_not_recovered(folder: Path
     assert (len(result.faults), result.ending) == (1, "finished")
     assert result.verdict is not Verdict.HELD
     assert "Not recovered within 1.00 s: 1 fault left out" in [note["text"] for note in told(folder, "note")]
+
+
+def test_with_pace_the_next_fault_waits_until_a_backlog_is_gone(folder: Path, app: Application) -> None:
+    faults = [{"for": "10m", "until": "3 passes", "pause": {"nodes": "all"}}] * 2
+    recovery = {"timeout": "100s", "stable": "500ms", "after_each": True}
+    queued_until = [0.0]
+
+    def queue(asked) -> Answer:
+        time.sleep(1.0 * (time.monotonic() < queued_until[0]))
+        return Answer()
+
+    app.routes["GET /queue"] = queue
+    backlog = {"healing": lambda: queued_until.__setitem__(0, queued_until[0] or time.monotonic() + 4)}
+    journey = HOME | {"steps": [{"get": "/queue"}]}
+
+    result = perform(folder, app, backlog, journeys=[journey], faults=faults, recovery=recovery, pace={})
+
+    first, second = result.faults
+    assert second.injected_at - (first.healing_at or 0) >= 4
