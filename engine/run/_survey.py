@@ -27,7 +27,7 @@ from engine.target import Target, split_address
 from engine.text import join
 
 VISITS = 5  # of the front page, where there is no recording
-APART = 0.2  # seconds between them: a watcher that stalls for a moment misses every short connection meanwhile
+APART = 0.2  # seconds between them, since a stalled watcher misses every short connection meanwhile
 
 
 class Played(NamedTuple):
