@@ -154,7 +154,7 @@ def unplayed(paste: Paste, service: Target, others: Sequence[Target], why: str) 
 def _visited(page: FrontPage) -> Played:
     journey = {"name": "browse", "steps": [page.request]}
     for visit in range(VISITS):
-        time.sleep(APART if visit else 0)
+        time.sleep(APART if visit else 0)  # nothing tells when the watcher has caught up
         tried = trial.try_once(journeys.read(journey), [page.service])
     notes = ("Without a recording, lost and duplicated requests are not tested.",)
     return Played(journey, tried.error, notes) if page.is_good else Played(None, "", notes)

@@ -56,7 +56,7 @@ def test_with_pace_the_next_fault_waits_until_a_backlog_is_gone(folder: Path, ap
     queued_until = [0.0]
 
     def queue(asked) -> Answer:
-        time.sleep(1.0 * (time.monotonic() < queued_until[0]))
+        time.sleep(1.0 * (time.monotonic() < queued_until[0]))  # the wait in the queue
         return Answer()
 
     app.routes["GET /queue"] = queue
