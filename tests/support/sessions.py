@@ -2,14 +2,16 @@
 
 import asyncio
 import secrets
+import time
 from typing import Any
 
 from engine.calls import Call, DataSpec
 from engine.clients import REGISTRY as CLIENTS
-from engine.clients import Dataset
+from engine.clients import Dataset, Unknown
 from engine.parameters import build
 from engine.probes import REGISTRY as PROBES
 from engine.probes import Leads
+from engine.run.load_generator import RETRY_INTERVAL
 from engine.target import Target
 from engine.wire import WireError
 
@@ -17,11 +19,19 @@ TIMEOUT = 30.0  # seconds
 
 
 async def prepared(service: Any, what: str = "set", **options: Any) -> Dataset:
+    """Like a run, it repeats a setup that got no answer: a new stream of NATS may need a second election."""
     target = Target.from_dict(service)
     client = build(CLIENTS.get(target.kind), options)
     dataset = client.open(target, DataSpec(what, f"chaosboard/t-{secrets.token_hex(4)}"))
-    await dataset.prepare()
-    return dataset
+    end = time.monotonic() + TIMEOUT
+    while True:
+        try:
+            await dataset.prepare()
+            return dataset
+        except Unknown:
+            if time.monotonic() > end:
+                raise
+        await asyncio.sleep(RETRY_INTERVAL)  # as in a run, so that a closed port is not flooded
 
 
 async def call(dataset: Dataset, *operation: Any, number: int = 0, last: bool = False) -> Any:
