@@ -29,6 +29,7 @@ FAILED_REQUESTS = (
     "first_failure",
     "first_failure_after",
     "changed_answer",
+    "first_blamed",
 )  # keys of a journey under a fault
 ERRORS = ("Not started: ", "Run error: ")  # how headlines begin that quote an error
 

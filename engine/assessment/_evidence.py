@@ -12,12 +12,15 @@ from engine.assessment.outage_signs import back_at
 from engine.assessment.questions import Trait
 from engine.assessment.result import Excerpt, Finding
 from engine.assessment.rules.crash import is_abnormal
+from engine.journeys._each_call import checks
 from engine.json_object import Json
 from engine.target import WORKER
 
 MAX_EXCERPTS = 3  # of each type
 MAX_ERROR = 160  # characters of a logged error in `cause`
 LAST_WORDS = 4.0  # seconds between an exit and the time at which its last log lines were read
+SHUTDOWN = 15.0  # seconds that a process may take to exit after an error that it calls fatal
+_FATAL = re.compile(r"\b(CRIT(ICAL)?|FATAL|PANIC|EMERG)\b")
 FAILURES = ("Killing", "Evicted", "FailedPreStopHook", "Unhealthy", "BackOff")  # reasons of events
 STOPPING = ("Stopping container", "PreStopHook")  # how the events of a deleted pod begin
 _SERVER = re.compile(  # the frames that call a request handler
@@ -143,7 +146,8 @@ def _last_words(logs: Sequence[Source], exit: Json) -> list[Source]:
         log
         for log in logs
         if log.row["node"] == exit["node"]
-        and log.row["at"] - LAST_WORDS <= exit["at"] <= log.row["last_at"] + LAST_WORDS
+        and log.row["at"] - LAST_WORDS <= exit["at"]
+        and exit["at"] - log.row["last_at"] <= (SHUTDOWN if _FATAL.search(log.row["text"]) else LAST_WORDS)
         and (log.trace or log.row["level"] == "error")
     ]
     return sorted(near, key=lambda log: (bool(log.trace), log.row["last_at"]))[-1:]
@@ -180,6 +184,8 @@ def _responses(finding: Finding, observation: Observation) -> Iterator[Excerpt]:
         failure = (is_recovery and journey.under.first_failure_after) or journey.under.first_failure
         if finding.kind == kinds.WRONG_ANSWER:
             failure = journey.under.changed_answer
+        if finding.kind == checks.WRONG_STATUS:
+            failure = journey.under.first_blamed
         if failure and finding.kind == kinds.NO_RECONNECT and _met_start(observation, failure.at):
             continue
         if failure and journey.name == finding.journey:

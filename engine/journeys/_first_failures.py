@@ -59,12 +59,17 @@ class FirstFailures:
         self._store_if_first(self._recent[-1])
         self._store_if_broken(self._recent[-1])
 
-    def note_blame(self, ended: int, outcome: Pass, trail: Trail) -> None:
+    def note_blame(self, began: int, ended: int, outcome: Pass, trail: Trail) -> None:
         """After an acknowledged write, a 404 may only mean that the write is lost or still waits."""
         is_explained = outcome.acknowledged and trail.answer and trail.answer.status == 404
         if trail.blame and not is_explained and self._blamed < MAX_BROKEN:
             self._blamed += 1
             row = recorded.BlamedPass(journey=self._journey, ended=ended, blame=trail.blame)
+            if self._blamed == 1 and trail.blamed:
+                line, error, refused = trail.blamed
+                row["request"] = self._row(began, ended, refused, line, error)
+            elif self._blamed == 1:
+                row["request"] = self.shown(began, ended, outcome, trail)
             with contextlib.suppress(OSError), self._file.with_name(recorded.BLAMED).open("ab") as file:
                 file.write(orjson.dumps(row) + b"\n")
 

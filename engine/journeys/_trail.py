@@ -38,6 +38,7 @@ class Trail:
     sent: int = 0  # monotonic ns
     steps: "list[Trail] | None" = None  # if it is a list, the player adds a copy after each good step
     blame: str = ""  # what said that the user is at fault, even if a new login got past it: `status 401`
+    blamed: "tuple[str, str, Trail] | None" = None  # line, error and trail of that request, before the login
 
     def traceparent(self) -> bytes:
         """The header of W3C Trace Context, with a new span id and the flag `sampled`."""

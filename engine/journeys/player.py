@@ -166,11 +166,14 @@ class Player:
                     if not (may_log_in and step.lacks_login(answer)):
                         return answer
                     trail.blame = LOGIN_PAGE if answer.status in REDIRECTS else f"status {answer.status}"
-                except AtLoginPage:
-                    trail.blame = LOGIN_PAGE
+                    why = str(AtLoginPage(answer)) if answer.status in REDIRECTS else trail.blame
+                except AtLoginPage as failure:
+                    trail.blame, why = LOGIN_PAGE, str(failure)
                     if not may_log_in or step.request.changes_data:  # it may have had its effect
                         raise
                 may_log_in = False
+                secrets = self.context.secrets(user, values)
+                trail.blamed = step.request.line, why, replace(trail, steps=None, secrets=secrets)
                 return await self.send_again(step, user, values, logins)
 
             for step in self._steps[done:]:

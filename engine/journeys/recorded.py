@@ -24,7 +24,7 @@ PASSES, ERRORS, STALLS, JOURNEYS = (
 START = "pace.json"  # with `pace`: the fields of `OwnLoad` that no sample shows
 FAILURES = "failed-requests.jsonl"  # a `FailedPass` on each line; it quotes the answers of services
 BROKEN = "broken-requests.jsonl"  # a `BrokenRequest` on each line
-BLAMED = "blamed-requests.jsonl"  # a `BlamedPass` on each line
+BLAMED = "blamed-requests.jsonl"  # a `BlamedPass` on each line; it quotes answers too
 SENT_AGAIN = "sent-again.jsonl"  # a `SentAgain` on each line
 ACKNOWLEDGED = 0x8000
 UNMEASURED = 0x4000  # it counts for the effects alone: a first try, or one that this machine held up
@@ -89,6 +89,7 @@ class BlamedPass(TypedDict):
     journey: int
     ended: int
     blame: str
+    request: NotRequired[FailedPass]  # of the first one after each injection and rollback
 
 
 class SentAgain(TypedDict):

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from engine.journeys import recorded
 from engine.judge.during_faults import period_of
-from engine.judge.journey_result import JourneyUnderFault
+from engine.judge.journey_result import FailedRequest, JourneyUnderFault
 from engine.judge.recording import Recording
 from engine.judge.result import Fault
 from engine.samples import LineTail
@@ -26,12 +26,15 @@ class Blame:
 
     def added_to(self, under: JourneyUnderFault, fault: Fault) -> JourneyUnderFault:
         start, end = period_of(self._run, fault)
-        blames = [row["blame"] for row in self._blamed if start <= row["ended"] < end]
+        rows = [row for row in self._blamed if start <= row["ended"] < end]
+        shown = next((row["request"] for row in rows if "request" in row), None)
         again = [row["never_done"] for row in self._again if start <= row["began"] < end]
         return replace(
             under,
-            blamed=len(blames) if self._is_recorded else None,
-            blame=next(iter(blames), ""),
+            blamed=len(rows) if self._is_recorded else None,
+            blame=rows[0]["blame"] if rows else "",
+            first_blamed=shown
+            and FailedRequest(self._run.at(shown["ended"]), shown["node"], shown["text"], shown["trace_id"]),
             sent_again=len(again),
             refused=sum(map(bool, again)),
             never_done=next(filter(None, again), ""),

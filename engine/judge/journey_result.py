@@ -127,6 +127,7 @@ class JourneyUnderFault(JsonObject):
     sent_again: Annotated[int, "failed passes that were sent again after the run; only with `pace`"] = 0
     refused: Annotated[int, "those of them that were refused, although they lack an effect"] = 0
     never_done: Annotated[str, "that effect"] = ""
+    first_blamed: Annotated[FailedRequest | None, "the request of the first pass in `blamed`"] = None
 
 
 @dataclass(frozen=True)

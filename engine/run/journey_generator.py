@@ -286,7 +286,7 @@ class JourneyGenerator:
         if trail.steps:
             track.answers.add(scheduled, scheduled + took, trail.steps)
             trail.steps = None
-        track.failures.note_blame(scheduled + took, outcome, trail)
+        track.failures.note_blame(scheduled, scheduled + took, outcome, trail)
         if not (outcome.ok or held_up):
             if track in self._resenders:
                 self._resenders[track].add(scheduled, outcome, trail, progress)

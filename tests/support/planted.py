@@ -34,6 +34,7 @@ def in_result(service: str, word: str) -> dict[str, Any]:
         "first_failure": failure,
         "first_failure_after": failure,
         "changed_answer": failure,
+        "first_blamed": failure,
     }
     return {
         "journeys": [journey],

@@ -65,6 +65,7 @@ class Part(NamedTuple):
             probes_stayed_up=None,
             first_failure=request,
             changed_answer=request,
+            first_blamed=request,
         )
 
 

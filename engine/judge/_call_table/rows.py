@@ -168,7 +168,7 @@ class _Cell:
         for tried in tries:
             own = checks.problems(tried, self._call, is_optional=self._arrow["is_optional"])
             if self._crash(tried):
-                own = [Problem(checks.CRASH), *(each for each in own if each.kind != checks.NO_RECONNECT)]
+                own = [Problem(checks.CRASH), *(() if tried["broken"] else own)]
             for problem in own:
                 shown.setdefault(problem.kind, []).append((problem, tried))
         for kind, agreeing in shown.items():

@@ -124,6 +124,15 @@ def test_a_process_that_exited_has_crashed() -> None:
     assert [f.kind for f in after_outage(logged(THREAD), exits=[{"status": 1}]).defects] == ["crash"]
 
 
+@pytest.mark.parametrize(("level", "location"), [("CRITICAL", "app.py:17"), ("ERROR", None)])
+def test_a_process_may_take_its_time_to_exit_after_a_fatal_error(level, location):
+    log = logged(
+        f"[{level}/MainProcess] Unrecoverable\n{traceback(17, 'OSError: reset')}", at=0.0, last_at=0.0
+    )
+    (found,) = after_outage(log, exits=[{"status": 1, "at": 3.0}]).defects
+    assert (found.kind, found.location) == ("crash", location)
+
+
 @pytest.mark.parametrize(("log", "location"), [("", None), (traceback(17, "OSError: reset"), "app.py:17")])
 def test_a_handler_that_works_again_is_not_blamed_for_work_that_stopped(
     log: str, location: str | None

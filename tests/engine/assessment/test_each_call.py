@@ -1,6 +1,5 @@
 """The four checks on single calls, the findings that they make, and what closes these."""
 
-import json
 from dataclasses import replace
 
 import pytest
@@ -9,6 +8,7 @@ from engine.assessment import Options, _verification, baseline, course, formats,
 from engine.assessment.plan_parts import EACH_CALL
 from engine.assessment.reporting import report
 from engine.errors import BadInput
+from engine.judge.journey_result import FailedRequest
 from engine.verdict import Verdict
 from tests.support.applications import planned
 from tests.support.assessed import BOTH, Taken, tried
@@ -79,6 +79,7 @@ def test_a_mail_in_doubt_may_be_repeated_but_not_without_end(copies, times, leve
         ("requests", [], "no-reconnect"),
         ("background", [], "background-stopped"),
         ("requests", [{"at": 6.0, "status": 1, "how": "exited with status 1"}], "crash"),
+        ("background", [{"at": 6.0, "status": 1, "how": "exited with status 1"}], "crash"),
     ],
 )
 def test_an_application_that_stays_broken_needs_no_second_try(broken, exits, kind):
@@ -192,7 +193,11 @@ def test_the_question_comes_first_also_in_a_quick_assessment_and_keeps_to_guard_
     }  # fmt: skip
 
 
-def under_down(usually_blamed=0, **changes):
+def under_down(**changes):
+    return {each.kind: each.state for each in after_down(**changes).kinds}
+
+
+def after_down(usually_blamed=0, **changes):
     """The outcome of a run of `down` in which the journey order has these figures."""
     key = "api -> db#down"
     run = tried(PLAN, key, {key: Taken(failing=BOTH)}, "1")
@@ -203,8 +208,14 @@ def under_down(usually_blamed=0, **changes):
         for j in run.result.journeys
     ]
     runs = [replace(run, run=id, result=replace(run.result, journeys=tuple(journeys))) for id in "12"]
-    whole = json.loads(formats.as_json(report(PLAN, runs)))
-    return {each["kind"]: each["state"] for each in whole["kinds"]}
+    return report(PLAN, runs)
+
+
+def test_a_wrong_status_shows_the_request_that_got_it():
+    first, blamed = (FailedRequest(3.0, "n1", f"GET /\n{status}", "") for status in (500, 401))
+    whole = after_down(blamed=9, blame="status 401", first_failure=first, first_blamed=blamed)
+    (found,) = (each for each in whole.findings if each.kind == "wrong-status")
+    assert [each.text for each in found.evidence] == [blamed.text]
 
 
 @pytest.mark.parametrize(

@@ -145,6 +145,28 @@ def test_a_result_has_the_first_failed_request_under_a_fault_and_after_it(
         assert f"Trace: {failure.trace_id}" in printed
 
 
+@pytest.mark.parametrize(
+    ("answer", "shown"),
+    [
+        (Answer(401, b"who?"), "401 Unauthorized\nwho?"),
+        (Answer(302, b"", (("Location", "/login"),)), "302 Found\nredirected to the login page"),
+        (Answer(404, b"no such"), "404 Not Found\nno such"),
+    ],
+)
+def test_a_result_has_the_request_that_blamed_the_user_though_another_failed_first(
+    folder, app, answer, shown
+):
+    answers = iter([Answer(500)])
+    broken = {"POST /orders": lambda _: next(answers, answer), "POST /login": lambda _: Answer(503)}
+    faults = [{"for": "1s", "pause": {"nodes": "all"}}]
+    on = {"active": lambda: app.routes.update(broken), "healing": app.routes.clear}
+    result = perform(folder, app, on, journeys=[ORDER], faults=faults)
+
+    (under,) = result.journeys[0].faults
+    assert under.first_failure.text.startswith("POST /orders\n500")
+    assert under.first_blamed.text == f"POST /orders\n{shown}"
+
+
 def test_a_journey_that_keeps_failing_aborts_the_run_and_names_its_step(
     folder: Path, app: Application
 ) -> None:
