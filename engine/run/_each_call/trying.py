@@ -117,11 +117,20 @@ class Trier:
         tried["is_hit"] = hits > 0
 
     async def _send_again(self, visitor: Visitor, tried: Try, visit: Visit) -> None:
-        """Not where an effect lacks one that it requires: the retry would hide that."""
+        """Not where an effect lacks one that it requires: the retry would hide that.
+
+        A write that was stored is sent with the same form, whose token may be its key. Others get a new form.
+        """
         if is_past_redirect(visitor.journey, visit.outcome, visit.trail):
             return
-        if any(effect.state.get("requires") for effect in visitor.track.effects):
+        failed = visit.outcome.request - len(visitor.journey.setup)
+        has_form = failed > visit.progress.steps and visitor.journey.steps[failed].changes_data
+        if has_form:
+            await asyncio.sleep(2 * visitor.delay)  # nothing announces an effect
+        if has_form or any(effect.state.get("requires") for effect in visitor.track.effects):
             await self.read(visitor)
+        if has_form and tried["present"] and not tried["missing"]:
+            visit.progress.steps = failed
         for pause in () if tried["alone"] else RETRY_PAUSES:
             await asyncio.sleep(pause)
             tried["again"] = visitor.reply(await visitor.send(visit), compares=False)

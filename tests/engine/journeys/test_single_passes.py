@@ -1,11 +1,13 @@
 """What one pass shows by comparison with the undisturbed ones."""
 
 import json
+import secrets
 from unittest import mock
 
 import pytest
 
 from engine.run._each_call import tracing
+from engine.run._each_call.trying import Trier
 from engine.run._each_call.visitor import Visitor
 from engine.run._track import Track
 from tests.engine.journeys.application import Answer
@@ -56,6 +58,41 @@ async def test_a_user_must_see_their_own_change_or_an_error(app, tmp_path, last,
     app.routes["GET /note"] = lambda _: Answer(200, texts[-1]) if len(texts) <= 3 else last
     steps = [{"put": "/note", "json": {"text": "{mark}"}}, {"get": "/note", "contains": "{mark}"}]
     assert await last_loss(app, tmp_path, steps) == expected
+
+
+@pytest.mark.parametrize(
+    ("is_stored", "has_unique_token", "copies"), [(True, True, 1), (True, False, 2), (False, True, 1)]
+)
+async def test_a_form_whose_token_works_once_is_no_duplicate(
+    app, tmp_path, is_stored, has_unique_token, copies
+):
+    used = []
+
+    def save(asked):
+        form = json.loads(asked.body)
+        if has_unique_token and form["token"] in used:
+            return Answer(409)
+        used.append(form["token"])
+        app.orders += [form["ref"]] * (is_stored or len(used) > 1)
+        return Answer(502 if len(used) == 1 else 201)
+
+    app.routes["GET /form"] = lambda _: Answer(200, {"token": secrets.token_hex()})
+    app.routes["POST /form"] = save
+    app.routes["GET /saved"] = lambda _: Answer(200, app.orders)
+    steps = [
+        {"get": "/form", "keep": {"token": "token"}},
+        {"post": "/form", "json": {"token": "{token}", "ref": "{mark}"}},
+    ]
+    journey = player_of(
+        [app.service()], *steps, rate="100/s", effects=[{"name": "saved", "get": "/saved"}]
+    ).journey
+    visitor = Visitor(Track(0, journey, [app.service()], tmp_path), is_slowed=False)
+    arrow = mock.AsyncMock(**{"since.return_value": [{"hit": True}]})
+    traced = tracing.Traced({"id": 1, "at": 0, "took": 0, "pass_took": 1}, arrow, visitor, "POST /form")
+    trier = Trier([arrow], mock.Mock())
+    await trier.of_pass(traced, tried := trier.blank(traced, "response-lost"), isolated=False)
+    await visitor.track.player.close()
+    assert app.orders.count(tried["mark"]) == copies
 
 
 async def test_the_answer_that_invites_a_mail_is_never_cut(app, tmp_path):
