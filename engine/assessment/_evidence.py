@@ -14,12 +14,12 @@ from engine.assessment.result import Excerpt, Finding
 from engine.assessment.rules.crash import is_abnormal
 from engine.journeys._each_call import checks
 from engine.json_object import Json
+from engine.judge._call_table.rows import SHUTDOWN
 from engine.target import WORKER
 
 MAX_EXCERPTS = 3  # of each type
 MAX_ERROR = 160  # characters of a logged error in `cause`
 LAST_WORDS = 4.0  # seconds between an exit and the time at which its last log lines were read
-SHUTDOWN = 15.0  # seconds that a process may take to exit after an error that it calls fatal
 _FATAL = re.compile(r"\b(CRIT(ICAL)?|FATAL|PANIC|EMERG)\b")
 FAILURES = ("Killing", "Evicted", "FailedPreStopHook", "Unhealthy", "BackOff")  # reasons of events
 STOPPING = ("Stopping container", "PreStopHook")  # how the events of a deleted pod begin

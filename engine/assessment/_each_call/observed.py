@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from engine.assessment._each_call.steps import rows_of
-from engine.judge._call_table.rows import is_crash
+from engine.judge._call_table.rows import SHUTDOWN, is_crash
 from engine.judge._traced_calls import DEFECT, RISK, CallArrow, CallProblem, CallResult, TracedCall
 from engine.judge.journey_result import FAILED, UNAFFECTED, JourneyUnderFault
 from engine.judge.result import Fault, Result
@@ -37,15 +37,20 @@ class Part(NamedTuple):
     def result(self, whole: Result) -> Result:
         """Keeps the exits of the finding's try, or else the crashes of the arrow's caller."""
         cells = [each.result for each in self.shown[:1]]
+        late = SHUTDOWN if any(each.problem.is_lasting for each in self.shown[:1]) else 1
         exits = [
             row
             for row in whole.measurements.get("exits", ())
-            if any(cell.began <= row["at"] <= cell.ended + 1 for cell in cells)
+            if any(cell.began <= row["at"] <= cell.ended + late for cell in cells)
             or (not cells and row["service"] == self.arrow.service and is_crash(row))
         ]
-        return replace(
-            whole, faults=(self.fault(whole),), calls=(), measurements=whole.measurements | {"exits": exits}
-        )
+        fault, measurements = self.fault(whole), whole.measurements | {"exits": exits}
+        if late == SHUTDOWN and not cells[0].period and "logs" in measurements:  # the first try was the last
+            measurements["logs"] = [
+                row | {"fault": fault.id} if row.get("at", -1) >= cells[0].began else row
+                for row in measurements["logs"]
+            ]
+        return replace(whole, faults=(fault,), calls=(), measurements=measurements)
 
     def under(self, journey: str, fault: str) -> JourneyUnderFault:
         own = [each for each in self.shown if each.row.journey == journey][:1]

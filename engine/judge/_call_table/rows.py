@@ -28,6 +28,7 @@ NAME = "calls"
 LEVELS = (SOUND, UNTESTED, DOUBT, RISK, DEFECT)  # the worst last
 SLOW_RECOVERY = 5.0  # seconds
 SEEN_LATE = 0.3  # seconds by which an exit may be dated after its try
+SHUTDOWN = 15.0  # seconds that a process may take to exit after a fatal error
 At = Callable[[int], float]
 
 
@@ -91,7 +92,7 @@ def rows_of(log: CallLog, at: At, exits: Sequence[Json] = (), *, is_over: bool =
     by_cell: dict[tuple[int, str], dict[int, list[Try]]] = {}  # and by status
     for tried in log.tries.values():
         by_cell.setdefault((tried["call"], tried["fault"]), {}).setdefault(tried["status"], []).append(tried)
-    rows = []
+    rows, exits = [], [_dated(row, log, at) for row in exits]
     for call in log.calls.values():
         arrow = log.arrows[call["arrow"]]
         cell, results = _Cell(call, arrow, at, exits, is_over=is_over), []
@@ -116,6 +117,20 @@ def rows_of(log: CallLog, at: At, exits: Sequence[Json] = (), *, is_over: bool =
             )
         )
     return rows
+
+
+def _dated(exited: Json, log: CallLog, at: At) -> Json:
+    """A service that shuts down for good makes no more calls. Its exit belongs to the last one that a fault hit."""
+    own = {id for id, call in log.calls.items() if log.arrows[call["arrow"]]["service"] == exited["service"]}
+    hits = [at(tried["ended"]) for tried in log.tries.values() if tried["is_hit"] and tried["call"] in own]
+    if (
+        exited.get("worker")
+        or exited.get("back_at")
+        or not hits
+        or not 0 < exited["at"] - max(hits) <= SHUTDOWN
+    ):
+        return exited
+    return exited | {"at": max(hits), "is_late": True}
 
 
 def is_crash(exited: Json) -> bool:
@@ -177,7 +192,7 @@ class _Cell:
             is_gone = (
                 crash and tried.get("is_cut_short") and not (crash.get("worker") or crash.get("back_at"))
             )
-            is_lasting = bool(tried["broken"] or is_gone)
+            is_lasting = bool(tried["broken"] or is_gone or (crash and crash.get("is_late")))
             is_sure = is_lasting or len(agreeing) == len(tries) >= checks.TRIES
             if crash:
                 who = f"A worker of {crash['service']}" if crash.get("worker") else crash["service"]

@@ -10,6 +10,7 @@ from engine.assessment.reporting import report
 from engine.errors import BadInput
 from engine.judge.journey_result import FailedRequest
 from engine.verdict import Verdict
+from tests.engine.assessment.test_causes import logged, traceback
 from tests.support.applications import planned
 from tests.support.assessed import BOTH, Taken, tried
 from tests.support.traced import CALLS, FAILED, GOOD, plan_with_calls, traced_run
@@ -93,6 +94,15 @@ def test_an_exit_explains_a_wait_that_the_time_limit_ended():
     assert any(
         "could not be verified" in gap.reason for gap in report(PLAN, [traced_run(PLAN, cut)]).not_tested
     )
+
+
+@pytest.mark.parametrize(("back_at", "expected"), [(None, [("crash", "app.py:17")]), (99.0, [])])
+def test_a_slow_shutdown_belongs_to_the_last_call_that_was_hit(back_at, expected):
+    cells = traced_run(PLAN).result.traced_calls
+    end = max(each.ended for row in cells for each in row.results)
+    run = traced_run(PLAN, exits=[{"at": end + 4, "status": 1, "back_at": back_at}])
+    run.result.measurements["logs"] = logged(traceback(17, "OSError: reset"), at=end + 1, last_at=end + 1)
+    assert [(each.kind, each.location) for each in report(PLAN, [run]).findings] == expected
 
 
 def test_an_exit_outside_of_all_tries_leaves_crash_open():
