@@ -16,6 +16,10 @@ DISCARD = "Make {} close a connection to {} when a call on it times out, or set 
 LISTEN = "Enable TCP keepalive on the connections from {} to {}, or send pings and reconnect if one gets no answer."
 _HITS = re.compile(r"hit ([\d,]+) connection")
 _WARNING = re.compile(r"[^\n]{0,80}\bWARN")  # a call that is tried again is logged as one
+_CHECK = re.compile(
+    r"(?i)\bvalidat(e|ing)\b|validateObject|do_ping"
+)  # by which a pool finds a dead connection
+_BROKEN = re.compile(r"(?i)connection reset|ECONNRESET|broken pipe|closed the connection|has gone away")
 
 
 class StaleConnection(Rule):
@@ -61,10 +65,14 @@ def _after_reset(observation: Observation) -> Outcome:
             "Stale connections: more requests failed than these explain, as with a delayed reconnect"
         )
     requests = text.count(failed, "request" if passes else "health check")
+    caller = observation.caller((journeys or observation.journeys)[0])
+    # In a second run, other workers may take all requests, and never meet a reset connection.
+    is_explained = any(_BROKEN.search(log.row["text"]) for log in _errors(observation, caller))
     return Found(
-        observation.caller((journeys or observation.journeys)[0]),
+        caller,
         f"{requests} failed after {observation.dependency} was back, on connections that broke while idle",
         journeys,
+        is_certain=is_explained and bool(passes) and not any(journey.under.timed_out for journey in journeys),
         directness=2,
     )
 
@@ -80,12 +88,23 @@ def _in_background(observation: Observation) -> Found | None:
     for caller in observation.step.callers:
         if paths.in_background(observation.plan, caller):  # a worker may have been in the middle of a job
             continue
-        logs = [log for log in _logged.logs(observation, caller) if not _was_in_use(observation, log)]
-        errors = [log for log in logs if log.row["level"] == "error" and not _WARNING.match(log.row["text"])]
+        errors = _errors(observation, caller)
         if errors and (_emptied_pool(observation, errors) or _used_up_connections(observation, errors)):
             sentence = f"A background call of {caller} failed after {name} was back, on a connection that broke while idle"
             return Found(caller, sentence, directness=1)
     return None
+
+
+def _errors(observation: Observation, caller: str) -> list[_logged.Source]:
+    """The logged errors of calls that may have failed on an idle connection."""
+    return [
+        log
+        for log in _logged.logs(observation, caller)
+        if log.row["level"] == "error"
+        and not (
+            _was_in_use(observation, log) or _WARNING.match(log.row["text"]) or _CHECK.search(log.row["text"])
+        )
+    ]
 
 
 def _was_in_use(observation: Observation, log: _logged.Source) -> bool:

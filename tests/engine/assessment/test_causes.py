@@ -203,6 +203,17 @@ CLOSING = (
 PLAIN = traceback(17, "OSError: reset")
 
 
+@pytest.mark.parametrize(("error", "is_found"), [("server closed the connection", True), ("no stock", False)])
+def test_a_failed_request_with_the_error_of_a_dead_connection_needs_no_second_run(error, is_found):
+    plan = replace(shop_plan(), steps=(step("api", "db", ["idle-reset"]),))
+    run = tried(
+        plan, "api -> db", {"api -> db": Taken(6, ["browse"], until=0.2, effect="hit 5 connections")}, "1"
+    )
+    run = changed(run, measurements={"logs": logged(traceback(17, f"OSError: {error}"))})
+    later = [tried(plan, "api -> db", {}, n) for n in "23"]
+    assert [each.kind for each in report(plan, [run, *later]).defects] == ["stale-connection"] * is_found
+
+
 @pytest.mark.parametrize(("log", "hits"), [(POOLED, 5), (PLAIN, 1)], ids=["pool", "shared connection"])
 def test_a_loop_that_meets_the_dead_connection_before_any_request_shows_it(log: str, hits: int) -> None:
     (found,) = after_idle_reset(logged(log), hits).defects
@@ -214,6 +225,9 @@ def test_a_loop_that_meets_the_dead_connection_before_any_request_shows_it(log: 
     [
         pytest.param("", 5, 5, id="checked pool"),
         pytest.param(CLOSING, 5, 5, id="a checked pool logs what it closes"),
+        pytest.param(
+            f"ERROR Error while validating pooled Jedis object.\n{PLAIN}", 1, 1, id="a pool's check"
+        ),
         pytest.param(PLAIN, 3, 3, id="a loop with its own connection beside a checked pool"),
         pytest.param(PLAIN, 1, 60, id="a connection for each request"),
         pytest.param(f"WARNING Trying again\n{POOLED}", 5, 5, id="retry"),
