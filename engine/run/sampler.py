@@ -31,7 +31,7 @@ class Sampler:
         self._fault = fault
         self._measure = measure
         self._interval = max(MIN_INTERVAL, min(fault.sample_interval, planned / MIN_SAMPLES))
-        self._began = self._sampled_at = now_ns()
+        self.began = self._sampled_at = now_ns()
         self._held = 0.0  # seconds
         self._holds = False
         self._stopped_at: int | None = None  # monotonic ns
@@ -65,7 +65,7 @@ class Sampler:
         elif ended:  # at an unknown moment since the sample before
             self._held += min((now - self._sampled_at) / 1e9, MAX_SILENCE)
         if ended:
-            self.ended_after = (now - self._began) / 1e9
+            self.ended_after = (now - self.began) / 1e9
         self._holds, self._sampled_at = bool(effect.holds), now
 
     def ask_last(self) -> None:
@@ -88,7 +88,7 @@ class Sampler:
     def end(self) -> None:
         """Notes that something else than the run has rolled the fault back."""
         self.stop()
-        self.ended_after = self.ended_after or (now_ns() - self._began) / 1e9
+        self.ended_after = self.ended_after or (now_ns() - self.began) / 1e9
 
     @property
     def never_held(self) -> bool:
@@ -114,7 +114,7 @@ class Sampler:
         held = self._held + (min(silence, MAX_SILENCE) if self._holds else 0.0)
         if self.figure is None:  # not measured: only a rollback by others is known
             held = self.ended_after or 0.0
-        span = (ends - self._began) / 1e9
+        span = (ends - self.began) / 1e9
         if self._fault.continuous:
             span = max(span, planned - MAX_INJECTION)
         if not held or self._fault.is_tested(held, span):
@@ -122,9 +122,10 @@ class Sampler:
         if self.ended_after is not None:
             return ended_early(self.ended_after, planned)
         if self._holds and silence > MAX_SILENCE:
-            measured = _part((self._sampled_at - self._began) / 1e9, planned)
+            measured = _part((self._sampled_at - self.began) / 1e9, planned)
             return Reason(f"not measured after {measured}", Cause.CUT_SHORT)
-        return f"in effect for {_part(held, planned)}"
+        cause = Cause.CUT_SHORT if self._fault.continuous else Cause.OTHER
+        return Reason(f"in effect for {_part(held, planned)}", cause)
 
 
 def ended_early(lasted: float, planned: float) -> str:

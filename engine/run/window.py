@@ -41,6 +41,7 @@ class FaultWindow:
     held: bool = False  # until the service has recovered from the step before
     healed_again: bool = False  # because a node exited soon after the rollback
     outer: "FaultWindow | None" = None  # during which it begins
+    active_for: float | None = None  # seconds from the end of its injection until a condition ended it
 
     @property
     def nodes(self) -> list[str]:
@@ -64,9 +65,16 @@ class FaultWindow:
             self.due += int(seconds * 1e9)
 
     def end_now(self) -> None:
-        """Makes the time so far its planned duration, of which it must have held for half as any other."""
+        """Makes the time so far its planned duration."""
         self.ends = now_ns()
         self.seconds = self.planned = (self.ends - (self.injected_at or self.ends)) / 1e9
+        began = max((sampler.began for sampler in self.samplers), default=self.injected_at or self.ends)
+        self.active_for = float(f"{(self.ends - began) / 1e9:.3g}")
+
+    @property
+    def _expected(self) -> float:
+        """The seconds of which the fault must hold for half. A slow injection takes none from one with a condition."""
+        return self.planned if self.active_for is None else self.active_for
 
     @property
     def _around(self) -> list["FaultWindow"]:
@@ -135,7 +143,7 @@ class FaultWindow:
         if self.missed:
             return f"too short for {join(self.missed)}"
         reasons = [
-            (sampler.node, sampler.why_too_short(self.ends, self.planned)) for sampler in self.samplers
+            (sampler.node, sampler.why_too_short(self.ends, self._expected)) for sampler in self.samplers
         ]
         is_cut = any(cause_of(why) is Cause.CUT_SHORT for _, why in reasons)
         text = self._by_node([(node, why) for node, why in reasons if why])
@@ -147,7 +155,7 @@ class FaultWindow:
         if self.step.fault.outlasts and all(self.lasted.values()):  # its `for` is only a limit
             return ""
         return self._by_node(
-            [(node, ended_early(t, self.planned) if t else "no effect") for node, t in self.lasted.items()]
+            [(node, ended_early(t, self._expected) if t else "no effect") for node, t in self.lasted.items()]
         )
 
     def _by_node(self, texts: list[tuple[str, str]]) -> str:

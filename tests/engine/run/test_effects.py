@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from engine import inspection
+from engine._causes import Cause, cause_of
 from engine.clock import now_ns
 from engine.drivers.memory import Memory
 from engine.errors import Refused
@@ -178,6 +179,26 @@ def test_a_fault_whose_injection_takes_most_of_its_time_is_not_tested(
     monkeypatch.setattr(Pause, "inject", lambda *arguments: time.sleep(1.9) or inject(*arguments))
     ((_, untested),) = outcomes(perform(pause(lasts="2s")))
     assert untested.startswith("in effect for")
+    assert cause_of(untested) is Cause.CUT_SHORT  # so an assessment repeats it, and asks for no journey
+
+
+def test_a_slow_injection_does_not_count_against_a_fault_that_its_condition_ends(
+    perform: Perform, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    inject, tick = Pause.inject, Injector.tick
+
+    def end_when_measured(injector: Injector, began: int) -> None:
+        tick(injector, began)
+        for window in injector.may_end_early():
+            if window.has_effect:
+                injector.reach_until(window)
+
+    monkeypatch.setattr(sampler, "MAX_INJECTION", 0.1)
+    # The fault's process starts slowly, as on a busy host.
+    monkeypatch.setattr(Pause, "inject", lambda *arguments: time.sleep(1.0) or inject(*arguments))
+    monkeypatch.setattr(Injector, "tick", end_when_measured)
+    ((_, untested),) = outcomes(perform(pause(lasts="60s", until="1s")))
+    assert untested == ""
 
 
 def test_one_sample_does_not_stand_for_a_long_silence(
