@@ -58,6 +58,8 @@ def run(application: Application, args: argparse.Namespace) -> Outcome:
             (args.keep / application.name).mkdir(parents=True, exist_ok=True)
             for file in filter(Path.is_file, folder.iterdir()):
                 shutil.copy(file, args.keep / application.name)
+            if (journal := folder / "state/assessments").exists():
+                shutil.copytree(journal, args.keep / application.name / "assessments", dirs_exist_ok=True)
     return outcome
 
 

@@ -39,7 +39,7 @@ def print_short_plan(plan: Plan) -> None:
     gaps = f" · {len(plan.not_tested):,} not tested, see --dry-run" if plan.not_tested else ""
     print(_heading(plan) + gaps)
     if plan.steps and not plan.time_limit:
-        print(estimates.PER_OUTAGE)
+        print(estimates.explanation(plan.steps))
     if warnings := _wording.warnings_of(plan.steps):
         print(*warnings)
     _print_restarts(plan)

@@ -3,9 +3,10 @@
 import math
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import pairwise
 from typing import NamedTuple
 
-from engine.assessment.plan_parts import Plan, Step
+from engine.assessment.plan_parts import CHECK, Plan, Step
 
 QUICKEST = 0.4  # times the usual duration
 TRUST = (
@@ -14,10 +15,10 @@ TRUST = (
 SETBACK = (
     180.0  # seconds for one fault that leaves the application broken: recovery timeout, checks and a restart
 )
-SLOWEST = 2.5  # times the planned duration, which applications with long timeouts and slow starts take
+SLOWEST = 6.0  # times the planned duration, for an application that stays broken after many faults
 MARGIN = 1.5  # times the measured duration, since later steps may meet timeouts that earlier ones did not
 OUTAGE = 90.0  # seconds that one broken application usually costs
-PER_OUTAGE = f"Each fault that leaves the application broken adds about {OUTAGE:g} s."
+SOUND = 1.3  # times the planned duration, for an application without defects
 
 
 def bounds(steps: Sequence[Step]) -> tuple[float, float]:
@@ -34,7 +35,7 @@ def with_steps(plan: Plan, steps: Sequence[Step]) -> Plan:
 
 
 class Estimate(NamedTuple):
-    """Seconds. Most assessments end between `least` and `most`."""
+    """Seconds. Nearly all assessments end between `least` and `most`."""
 
     least: float
     likely: float
@@ -50,7 +51,9 @@ def left(ahead: float, runs: Sequence[tuple[Step, float]] = (), time_limit: floa
     """For the planned seconds `ahead`, at the speed of the `runs` so far. Each has the seconds that it took.
 
     A repair takes time and advances nothing, and a run that ended early has not covered its whole step.
+    Checks in a row wait for a person, which says nothing about the speed.
     """
+    runs = [*runs[:1], *(run for before, run in pairwise(runs) if not before[0].key == run[0].key == CHECK)]
     spent = sum(took for _, took in runs)
     behind = sum(min(step.duration, took) for step, took in runs if step.questions)
     least, likely = ahead, ahead * (spent + TRUST) / (behind + TRUST)
@@ -67,3 +70,12 @@ def rounded(seconds: float) -> str:
 
 def in_words(steps: Sequence[Step], time_limit: float = 0.0) -> str:
     return str(left(sum(step.duration for step in steps), time_limit=time_limit))
+
+
+def explanation(steps: Sequence[Step]) -> str:
+    """Says where in the range of `in_words` an assessment ends."""
+    sound = rounded(SOUND * sum(step.duration for step in steps))
+    return (
+        f"Without defects, the assessment takes about {sound}. "
+        f"Each fault that leaves the application broken adds about {OUTAGE:g} s."
+    )

@@ -6,6 +6,7 @@ import pytest
 
 from engine.assessment import NotTested, Step, _wording, formats
 from engine.assessment._commands import estimates
+from engine.assessment.plan_parts import CHECK
 from engine.assessment.result import Excerpt, Report
 from engine.journeys._passes import capacity_search
 from tests.support.assessed import example_report
@@ -28,6 +29,8 @@ COURSES = {
         (0, 45),
         (18, 34),
     ],
+    "a slow recovery from each fault": [(20, 20), (56, 347), (21, 39), (18, 45), (13, 60)],
+    "three crashes": [(20, 97), (0, 32), (21, 21), (48, 138), (0, 28), (12, 78), (0, 31), (18, 23)],
 }
 
 
@@ -110,13 +113,24 @@ def test_a_run_that_ended_early_and_a_repair_are_no_signs_of_speed() -> None:
     assert estimates.left(300, [run(60, 5), run(0, 3)]).likely > 300
 
 
+def test_a_wait_for_a_person_does_not_lengthen_the_time_left() -> None:
+    check = replace(run(0, 0)[0], key=CHECK), 20.0
+    assert estimates.left(300, [run(60, 90), *[check] * 90]) == estimates.left(300, [run(60, 90), check])
+
+
 def test_the_range_narrows_with_runs_that_keep_to_the_plan_and_ends_near_a_time_limit() -> None:
-    assert str(estimates.left(600)) == "10 to 27 min"
-    assert str(estimates.left(600, [run(60, 60)] * 10)) == "10 to 19 min"
+    assert str(estimates.left(600)) == "10 to 62 min"
+    assert str(estimates.left(600, [run(60, 60)] * 10)) == "10 to 24 min"
     assert (str(estimates.left(150, time_limit=180)), str(estimates.left(13))) == (
         "2 to 5 min",
         "up to 3 min",
     )
+
+
+def test_the_plan_says_how_long_a_sound_application_takes() -> None:
+    steps = [run(planned, took)[0] for planned, took in COURSES["a sound service"]]
+    assert estimates.in_words(steps) == "2 to 14 min"
+    assert estimates.explanation(steps).startswith("Without defects, the assessment takes about 3 min.")
 
 
 def test_a_capacity_above_the_rate_is_explained_by_the_reserve() -> None:
