@@ -58,8 +58,9 @@ def left(ahead: float, runs: Sequence[tuple[Step, float]] = (), time_limit: floa
     behind = sum(min(step.duration, took) for step, took in runs if step.questions)
     least, likely = ahead, ahead * (spent + TRUST) / (behind + TRUST)
     most = ahead * (MARGIN * spent + SLOWEST * TRUST) / (behind + TRUST)
-    if time_limit:
-        least, most = min(least, max(0.0, time_limit - spent)), min(most, max(likely, time_limit - spent))
+    if time_limit:  # a run that begins just before the limit may end long after it
+        rest = max(0.0, time_limit - spent)
+        least, most = min(least, rest), min(most, max(likely, rest) + OUTAGE)
     return Estimate(least, likely, most + OUTAGE * (ahead > 0))
 
 

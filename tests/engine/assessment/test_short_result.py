@@ -122,7 +122,7 @@ def test_the_range_narrows_with_runs_that_keep_to_the_plan_and_ends_near_a_time_
     assert str(estimates.left(600)) == "10 to 62 min"
     assert str(estimates.left(600, [run(60, 60)] * 10)) == "10 to 24 min"
     assert (str(estimates.left(150, time_limit=180)), str(estimates.left(13))) == (
-        "2 to 5 min",
+        "2 to 6 min",
         "up to 3 min",
     )
 
