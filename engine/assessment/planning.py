@@ -46,6 +46,7 @@ from engine.host._processes import host_snapshot
 from engine.inspection._dependencies import call_learning, failover
 from engine.json_object import Json
 from engine.target import WORKER, Target
+from engine.wire import diagnosis
 from engine.wire.words import without_secrets
 
 Allow = Callable[[Json], object]
@@ -368,10 +369,9 @@ class _Planner:
             self._refusals[key] = None
             try:
                 step.rehearse(target)
-            except (
-                Unreachable
-            ) as error:  # nodes may answer by the time of their step, but calls need a way now
-                self._refusals[key] = error if to else None
+            except Unreachable as error:
+                # Nodes may answer by the time of their step. Calls need a way now, and a wrong login stays wrong.
+                self._refusals[key] = error if to or diagnosis(error.message).field else None
             except EngineError as error:
                 self._refusals[key] = error
         return self._refusals[key]

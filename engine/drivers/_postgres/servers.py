@@ -12,6 +12,7 @@ from engine.drivers._connected import Connected
 from engine.errors import EngineError, Refused, Unreachable
 from engine.target import split_address
 from engine.target.client_options import postgres_options
+from engine.wire import diagnosis
 from engine.wire.postgres import why_not_connected
 
 CONNECT_TIMEOUT = 2  # seconds for a server to take a connection
@@ -60,9 +61,9 @@ class Servers(Connected):
             ) as connection:
                 yield connection
         except psycopg.OperationalError as error:
-            raise Unreachable(
-                f"{address} is not responding: {why_not_connected(str(error))}.", "Start it and try again."
-            ) from None
+            if (why := diagnosis(why_not_connected(str(error)))).field:
+                raise Unreachable(why.within(f"{address} can't be asked: ", ".")) from None
+            raise Unreachable(f"{address} is not responding: {why}.", "Start it and try again.") from None
         except psycopg.Error as error:
             raise EngineError(f"{address} says: {error.diag.message_primary or error}.") from None
 

@@ -3,6 +3,7 @@
 import asyncio
 import time
 from contextlib import contextmanager
+from pathlib import Path
 
 import asyncmy
 import psycopg
@@ -11,6 +12,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from engine.assessment import planning
 from engine.errors import EngineError, Refused
 from engine.host import actor
 from engine.lab.systems import REGISTRY
@@ -225,6 +227,31 @@ def test_a_missing_right_is_named(pg, maria, cache, state):
     ):
         with pytest.raises(EngineError, match=message):
             prepared(state, target, "one", kind, **params)
+
+
+@pytest.mark.parametrize(
+    ("login", "reason"),
+    [({}, "it wants a password"), ({"password": "wrong"}, "it refuses the user or the password")],
+)
+def test_a_plan_has_no_step_that_needs_a_login_which_the_store_refuses(pg, login, reason):
+    rules = Path(pg.execute("SHOW hba_file").fetchone()[0])
+    rules.write_text(f"host all stranger all scram-sha-256\n{rules.read_text()}")
+    pg.execute("SELECT pg_reload_conf()")
+    until(lambda: pg.execute("SELECT pg_conf_load_time() > pg_postmaster_start_time()").fetchone()[0])
+    db = store("postgres", pg.info.port, user="stranger", **login)
+    nodes = [{"name": "api", "address": "127.0.0.1:1", "driver": {"memory": {}}}]
+    api = Target.from_dict({"name": "api", "kind": "http", "nodes": nodes, "depends_on": ["db"]})
+    effect = {"name": "stored", "service": "db", "sql": "SELECT ref FROM orders"}
+    order = {
+        "name": "order",
+        "steps": [{"post": "/orders", "json": {"ref": "{mark}"}}],
+        "effects": [effect],
+    }
+    plan = planning.plan(api, [db], [order])
+    faults = {kind for step in plan.steps for fault in step.document["faults"] for kind in fault}
+    assert not faults & {"read-only", "lock-table"}
+    (gap,) = (gap for gap in plan.not_tested if gap.question == "locked")
+    assert (reason in gap.reason, gap.remedy) == (True, "")
 
 
 @pytest.mark.parametrize("kind", ["lock-table", "read-only"])
