@@ -22,7 +22,7 @@ from engine.verdict import Judgement, Verdict
 
 NAME = "effect "  # before the effect's own name, in that of its judgement
 _NOUN = re.compile(r"[a-z]*[^\Wsxyzh\d_]|[a-z]*[aeou]y")  # whose plural is made by an s
-_PARTICIPLE = re.compile(r"[a-z]{2,}[^\We]ed|sent|paid|written|kept|built|sold|taken|made|put|set")
+_PARTICIPLE = re.compile(r"[a-z]{2,}[^\We]ed|sent|paid|shown|written|kept|built|sold|taken|made|put|set")
 _NONE: Numbers = np.zeros(0, np.int64)
 
 
@@ -208,6 +208,7 @@ class Words:
     def __init__(self, journey: str, effect: str) -> None:
         self._journey, self._effect = journey, effect
         self._fluent = bool(_NOUN.fullmatch(journey) and _PARTICIPLE.fullmatch(effect))
+        self._done = as_done(effect)
 
     def _some(self, some: int, total: int) -> str:
         if self._fluent:
@@ -215,20 +216,19 @@ class Words:
         return f"{self._journey}: {some:,} of {total:,} {'pass' if total == 1 else 'passes'}"
 
     def lost(self, lost: int, total: int) -> str:
-        where = f"never {self._effect}" if self._fluent else f"not in {self._effect}"
+        where = f"never {self._effect}" if self._fluent else f"not {self._done}"
         return f"{self._some(lost, total)} lost: {where}"
 
     def missing(self, lost: int, total: int) -> str:
         """As `lost`, for a sentence that goes on."""
-        where = f"never {self._effect}" if self._fluent else f"not in {self._effect}"
+        where = f"never {self._effect}" if self._fluent else f"not {self._done}"
         return f"{self._some(lost, total)} {where}"
 
     def late(self, late: int, total: int, within: float) -> str:
-        where = self._effect if self._fluent else f"in {self._effect}"
-        return f"{self._some(late, total)} not {where} within {text.limit(within, 'duration')}"
+        return f"{self._some(late, total)} not {self._done} within {text.limit(within, 'duration')}"
 
     def duplicated(self, twice: int, total: int, most: int) -> str:
-        if self._fluent:
+        if self._done == self._effect:
             return f"{self._some(twice, total)} {self._effect} twice{' or more' if most > 2 else ''}"
         return f"{self._some(twice, total)} duplicated in {self._effect}"
 
@@ -237,11 +237,10 @@ class Words:
             some = f"{failed:,} failed {self._journey}{' was' if failed == 1 else 's were'}"
             return f"{some} {self._effect}, but not {required}"
         some = f"{failed:,} failed {'pass' if failed == 1 else 'passes'}"
-        return f"{self._journey}: {some} in {self._effect}, but not in {required}"
+        return f"{self._journey}: {some} {self._done}, but not {as_done(required)}"
 
     def as_expected(self, total: int, times: str) -> str:
-        done = self._effect if self._fluent else f"in {self._effect}"
-        return f"{self._some(total, total)} {done} {times.replace('-', ' ')}"
+        return f"{self._some(total, total)} {self._done} {times.replace('-', ' ')}"
 
 
 def judgement(run: Recording, journey: str, result: EffectResult) -> Judgement:

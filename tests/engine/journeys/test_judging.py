@@ -14,6 +14,7 @@ from engine.journeys import recorded
 from engine.journeys.marks import Marks
 from engine.json_object import Json
 from engine.judge import judge, recording
+from engine.judge.journey_effects import Words
 from engine.judge.journey_result import wrong_marks
 from engine.judge.result import Result
 from engine.samples import Status, Writer
@@ -167,10 +168,24 @@ def test_a_pass_that_timed_out_may_have_its_effect_or_not_but_not_twice(
     assert (result.verdict, result.journeys[0].effects[0].headline) == (verdict, headline)
 
 
+@pytest.mark.parametrize(
+    ("effect", "missing", "duplicated"),
+    [
+        ("stored in db", "not stored in db", "stored in db twice"),
+        ("shown", "not shown", "shown twice"),
+        ("ledger", "not in ledger", "duplicated in ledger"),
+    ],
+)
+def test_the_name_of_an_effect_fits_into_its_sentence(effect: str, missing: str, duplicated: str) -> None:
+    words = Words("buy now", effect)
+    assert words.missing(1, 9) == f"buy now: 1 of 9 passes {missing}"
+    assert words.duplicated(1, 9, 2) == f"buy now: 1 of 9 passes {duplicated}"
+
+
 def test_marks_have_their_times_and_their_faults(tmp_path: Path) -> None:
     result = judged(tmp_path, listed=[*WITHOUT, 21.0], journey={"name": "buy now"})
 
-    assert result.headline.startswith("buy now: 2 of 400 passes lost: not in charged")
+    assert result.headline.startswith("buy now: 2 of 400 passes lost: not charged")
     assert [(fault.lost, fault.duplicated) for fault in result.journeys[0].faults] == [(1, 0), (1, 1)]
     assert wrong_marks(result.journeys) == [
         "cb00c0ffee00005b8d80  2030-01-01T00:00:06.000+00:00 (6.00 s)  buy now, charged: lost",
