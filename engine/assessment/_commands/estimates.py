@@ -73,10 +73,10 @@ def in_words(steps: Sequence[Step], time_limit: float = 0.0) -> str:
     return str(left(sum(step.duration for step in steps), time_limit=time_limit))
 
 
-def explanation(steps: Sequence[Step]) -> str:
-    """Says where in the range of `in_words` an assessment ends."""
-    sound = rounded(SOUND * sum(step.duration for step in steps))
+def explanation(steps: Sequence[Step], space: str = " ") -> str:
+    """Says where in the range of `in_words` an assessment ends. `space` stands before each unit."""
+    sound = rounded(SOUND * sum(step.duration for step in steps)).replace(" ", space)
     return (
         f"Without defects, the assessment takes about {sound}. "
-        f"Each fault that leaves the application broken adds about {OUTAGE:g} s."
+        f"Each fault that leaves the application broken adds about {OUTAGE:g}{space}s."
     )
