@@ -193,9 +193,12 @@ def test_a_slow_injection_does_not_count_against_a_fault_that_its_condition_ends
             if window.has_effect:
                 injector.reach_until(window)
 
+    def inject_slowly(*arguments: Any) -> None:
+        time.sleep(1.0)  # the delay under test: a busy host starts the fault's process slowly
+        inject(*arguments)
+
     monkeypatch.setattr(sampler, "MAX_INJECTION", 0.1)
-    # The fault's process starts slowly, as on a busy host.
-    monkeypatch.setattr(Pause, "inject", lambda *arguments: time.sleep(1.0) or inject(*arguments))
+    monkeypatch.setattr(Pause, "inject", inject_slowly)
     monkeypatch.setattr(Injector, "tick", end_when_measured)
     ((_, untested),) = outcomes(perform(pause(lasts="60s", until="1s")))
     assert untested == ""
