@@ -1,89 +1,80 @@
 """The files and variables by which clients trust the CA, in addition to all that they trusted before."""
 
-import re
-import shutil
-import ssl
-import warnings
+import os
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-import certifi
-from cryptography import x509
-from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, pkcs12
+from dotenv.parser import parse_stream
 
-from engine.proxy._trust import Grant, authority
+from engine.proxy._trust import Grant, authority, certificates, java
+from engine.proxy._trust.caller import Caller
+from engine.proxy._trust.certificates import Copies
 
-NODE, JAVA = "NODE_EXTRA_CA_CERTS", "JAVA_TOOL_OPTIONS"
-# Each variable, and those that its clients read in its absence. All but NODE replace the usual roots.
-VARIABLES = {
-    "SSL_CERT_FILE": (),
-    "CURL_CA_BUNDLE": ("SSL_CERT_FILE",),
-    "REQUESTS_CA_BUNDLE": ("CURL_CA_BUNDLE",),
-    "AWS_CA_BUNDLE": ("REQUESTS_CA_BUNDLE",),
-    NODE: (),
-}
-TRUST_STORE = "-Djavax.net.ssl.trustStore"
-_JAVA_FILE = "chaosboard-cacerts.p12"
-_SYSTEM = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem")
-_PEM = re.compile(r"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----")
-_IN_JKS = re.compile(rb"\0\x05X\.509(....)", re.DOTALL)  # the type and the size of a certificate
+FILE, FOLDERS = "SSL_CERT_FILE", "SSL_CERT_DIR"
+NODE, GRPC = "NODE_EXTRA_CA_CERTS", "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"
+# These three win over a client's own settings, such as `Session.verify` of requests or `ca_bundle` in ~/.aws/config.
+# With the last, the AWS SDK for Go also rejects an application's http.Client. So they are extended, but not added.
+CURL, REQUESTS, AWS = "CURL_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "AWS_CA_BUNDLE"
+VARIABLES = (FILE, FOLDERS, CURL, REQUESTS, AWS, NODE, GRPC)
+CA = "ca.pem"  # in the folder: chaosboard's CA alone
+UNREADABLE = "Can't read {}={}, so its clients won't trust chaosboard's CA. Correct or unset the variable."
 
 
-def write(hosts: Sequence[str], folder: Path, environ: Mapping[str, str]) -> tuple[Grant, dict[str, str]]:
-    """Returns a new grant, and the variables for a process that had `environ`. The files hold no key."""
-    usual = [pem for file in (*_SYSTEM, certifi.where()) for pem in _certificates(file)]
-    trusted = {}
-    for name, fallbacks in VARIABLES.items():
-        named = (_certificates(environ.get(each, "")) for each in (name, *fallbacks))
-        trusted[name] = next(filter(None, named), [] if name == NODE else usual)
-    of_java = _of_java(environ) or usual
-    roots = [*usual, *of_java, *(pem for own in trusted.values() for pem in own)]
-    grant, variables = authority.issue(hosts, _joined(roots)), {}
-    for name, own in trusted.items():
-        variables[name] = _publish(folder / f"{name.lower()}.pem", (_joined(own) + grant.authority).encode())
-    options = re.sub(rf"\s*{TRUST_STORE}=\S*/{re.escape(_JAVA_FILE)}", "", environ.get(JAVA, ""))
-    if f"{TRUST_STORE}=" not in options:  # else its own store stays, and Java does not trust the CA
-        store = _publish(folder / _JAVA_FILE, _java_store([*of_java, grant.authority]))
-        variables[JAVA] = f"{options} {TRUST_STORE}={store}".strip()
-    return grant, variables
+def write(hosts: Sequence[str], folder: Path, caller: Caller) -> Grant:
+    """Returns a new grant, and changes `caller` so that it trusts the CA."""
+    grant = authority.issue(hosts, "")
+    copies, defaults = Copies(folder, grant.authority), _defaults(caller.environ)
+    copies.of_certificates(CA, [])
+    for name in VARIABLES:
+        given = caller.environ.get(name, "")
+        path, colon, others = given.partition(":") if name == FOLDERS else (given, "", "")
+        if path and not (os.access(path, os.R_OK) and (os.path.isfile(path) or os.path.isdir(path))):
+            caller.warnings.append(UNREADABLE.format(name, given))  # the command may still create it
+        elif os.path.isdir(path) and name in (FOLDERS, CURL, REQUESTS):
+            caller.changed[name] = copies.of_folder(name.lower(), path) + colon + others
+        elif os.path.isfile(path) and name != FOLDERS:
+            caller.changed[name] = copies.of_certificates(f"{name.lower()}.pem", certificates.in_file(path))
+        elif name in defaults:
+            caller.changed[name] = copies.of_certificates(f"{name.lower()}.pem", defaults[name])
+    java.extend(caller, copies)
+    grant.roots = certificates.joined([*defaults[FILE], *copies.roots])
+    return grant
 
 
-def _publish(file: Path, content: bytes) -> str:
-    file.write_bytes(content)
-    file.chmod(0o644)
-    return str(file)
+def add_overriding(folder: Path, caller: Caller) -> None:
+    """Adds the variables without which requests and boto3 don't trust the CA, where Python gets no preload."""
+    for name, fallback in ((CURL, FILE), (REQUESTS, CURL), (AWS, REQUESTS)):
+        if not caller.environ.get(name):
+            own = certificates.in_file(path := caller.changed.get(fallback, "")) or certificates.in_folder(
+                path
+            )
+            copies = Copies(folder, (folder / CA).read_text())
+            caller.changed[name] = copies.of_certificates(
+                f"{name.lower()}.pem", [*own, *certificates.usual()]
+            )
 
 
-def _certificates(file: str) -> list[str]:
+def _defaults(environ: Mapping[str, str]) -> dict[str, list[str]]:
+    """What the clients of each variable trust while it is unset."""
+    usual = certificates.usual()
+
+    def in_folders(name: str) -> list[str]:
+        return [pem for folder in environ.get(name, "").split(":") for pem in certificates.in_folder(folder)]
+
+    defaults = {
+        FILE: [*usual, *in_folders(FOLDERS)],  # httpx reads the folder only without the file
+        NODE: [],
+        GRPC: [
+            *usual,
+            *in_folders("GRPC_SYSTEM_SSL_ROOTS_DIR"),
+            *certificates.in_file(environ.get(NODE, "")),
+        ],
+    }
     with suppress(OSError, ValueError):
-        return _PEM.findall(Path(file).read_text("latin-1"))
-    return []
-
-
-def _joined(certificates: Sequence[str]) -> str:
-    return "".join(f"{pem}\n" for pem in dict.fromkeys(certificates))
-
-
-def _of_java(environ: Mapping[str, str]) -> list[str]:
-    """The certificates in the `cacerts` of the Java that the process would start, as JKS or as PKCS #12."""
-    java = shutil.which("java", path=environ.get("PATH"))
-    home = Path(environ.get("JAVA_HOME") or (Path(java).resolve().parents[1] if java else "/nonexistent"))
-    with suppress(OSError, ValueError), warnings.catch_warnings(action="ignore"):
-        store = (home / "lib/security/cacerts").read_bytes()
-        if store.startswith(b"\xfe\xed\xfe\xed"):
-            found = (store[m.end() : m.end() + int.from_bytes(m[1], "big")] for m in _IN_JKS.finditer(store))
-        else:
-            loaded = pkcs12.load_pkcs12(store, None).additional_certs
-            found = (each.certificate.public_bytes(Encoding.DER) for each in loaded)
-        return [ssl.DER_cert_to_PEM_cert(each).strip() for each in found]
-    return []
-
-
-def _java_store(certificates: Sequence[str]) -> bytes:
-    entries = []
-    for number, pem in enumerate(dict.fromkeys(certificates)):
-        with suppress(ValueError), warnings.catch_warnings(action="ignore"):  # old roots break newer rules
-            certificate = x509.load_pem_x509_certificate(pem.encode())
-            entries.append(pkcs12.PKCS12Certificate(certificate, b"%d" % number))
-    return pkcs12.serialize_java_truststore(entries, NoEncryption())
+        if os.path.isfile(".env"):  # an application that loads it skips the variables that are set by then
+            with open(".env") as file:
+                for binding in parse_stream(file):
+                    if binding.key in defaults and binding.value:
+                        defaults[binding.key] += certificates.in_file(os.path.expandvars(binding.value))
+    return defaults

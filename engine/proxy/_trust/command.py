@@ -1,14 +1,23 @@
 """The command `trust`: the consent for callers that don't run under `exec`, such as containers."""
 
+import json
 import os
 import shlex
+import sys
 from argparse import Namespace
 from datetime import UTC, datetime
 
 from engine import state
 from engine.errors import BadInput, Problem
 from engine.proxy._trust import PUBLIC, STORED, read_host, stored
+from engine.proxy._trust.caller import Caller
 from engine.text import join
+
+CAVEATS = (
+    "The files hold the roots of this host. If a caller has others, name them in these variables and run this again.",
+    "REQUESTS_CA_BUNDLE and CURL_CA_BUNDLE win over Session.verify of requests. Leave both out if a caller sets it.",
+    "AWS_CA_BUNDLE wins over ca_bundle in ~/.aws/config. Leave it out for such a caller, and for the AWS SDK for Go.",
+)
 
 
 def trust(arguments: Namespace) -> int:
@@ -26,7 +35,9 @@ def trust(arguments: Namespace) -> int:
     from engine.proxy._trust import bundles
 
     folder = state.reachable(root / PUBLIC)
-    grant, variables = bundles.write(hosts, folder, os.environ)
+    caller = Caller([], dict(os.environ))
+    grant, variables = bundles.write(hosts, folder, caller), caller.changed
+    bundles.add_overriding(folder, caller)
     kept = {name: getattr(grant, name) for name in ("hosts", "expires", "authority", "certificate", "roots")}
     state.write(root / STORED, kept)
     until = datetime.fromtimestamp(grant.expires, UTC)
@@ -36,5 +47,7 @@ def trust(arguments: Namespace) -> int:
     print(
         f'\nFor a service in a Compose file:\n\n    volumes:\n      - "{folder}:{folder}:ro"\n    environment:'
     )
-    print("\n".join(f'      {name}: "{value}"' for name, value in variables.items()))
+    print("\n".join(f"      {name}: {json.dumps(value)}" for name, value in variables.items()))
+    for warning in (*caller.warnings, *CAVEATS):
+        print(f"warning: {warning}", file=sys.stderr)
     return 0

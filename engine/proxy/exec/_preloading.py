@@ -1,5 +1,6 @@
 """Has Node.js, Ruby and Python load a file from `_preloads`, which tells a run where their calls wait.
 
+For Python, it also adds the CA of `--trust`.
 Node.js and Ruby refuse to start if they can't read a preload. So it must lie where every later process of the command can.
 """
 
@@ -9,7 +10,7 @@ import shutil
 import stat
 import tempfile
 import zlib
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -27,6 +28,9 @@ _VARIABLES = {  # what each gets, what separates its parts, and the pattern of w
     b"PYTHONPATH": ("{}", ":", rf"{_OURS}(?::|$)"),
 }
 _SANDBOXED_NODE = re.compile(r"--(experimental-)?(permission|policy)\b")  # it would refuse the file
+_WITHOUT_PYTHONPATH = re.compile(
+    r"python[\d.]*( -\w+)*? -[A-Za-z]*[EIS]|\bPYTHONPATH=(?!\S*\$\{?PYTHONPATH)|\benv -i "
+)
 
 
 def begin(command: Sequence[str], environ: dict[bytes, bytes]) -> Path | None:
@@ -43,6 +47,11 @@ def begin(command: Sequence[str], environ: dict[bytes, bytes]) -> Path | None:
                     environ[name] = os.fsencode(separator.join(filter(None, [added.format(preloads), given])))
             return folder
     return None
+
+
+def reaches_python(environ: Mapping[str, str], script: str) -> bool:
+    """As far as `script` shows, which is the command with the text of its start scripts."""
+    return bool(re.match(_OURS, environ.get("PYTHONPATH", ""))) and not _WITHOUT_PYTHONPATH.search(script)
 
 
 def _readable() -> Path | None:

@@ -62,8 +62,9 @@ def main(arguments: Sequence[str], link: MakeLink = relay.Relay) -> int:
     listener = seccomp.Listener()
     to_relay, to_wrapper = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     environ, lifeline = _environ(), os.pipe()
-    grant, folder = _trusting.begin(hosts, environ) if hosts else (None, None)
-    folders = (folder, _preloading.begin(command, environ))
+    questions = _preloading.begin(command, environ)
+    grant, bundles = _trusting.begin(hosts, command, environ) if hosts else (None, None)
+    folders = (bundles, questions)
     _become(under_exec.WRAPPER)
 
     def run_relay() -> None:

@@ -7,7 +7,7 @@ has imported asyncio. Each event loop then looks for a file four times a second.
 from __future__ import annotations
 
 import os
-import sys
+from importlib import import_module
 
 TYPE_CHECKING = False  # spares the import of `typing`
 if TYPE_CHECKING:
@@ -22,29 +22,7 @@ _access, _open, _read, _write, _close, _rename = os.access, os.open, os.read, os
 
 def install() -> None:
     if FOLDER:
-        sys.meta_path.insert(0, _Finder())
-
-
-class _Finder:
-    """Waits for the import of asyncio. It stays in `sys.meta_path`, or another import in progress would skip a finder."""
-
-    _is_done = False
-
-    def find_spec(self, name: str, path: Any = None, target: Any = None) -> Any:
-        if name != "asyncio" or self._is_done:
-            return None
-        self._is_done = True
-        finders = (each for each in sys.meta_path if hasattr(each, "find_spec"))
-        spec: Any = next(filter(None, (each.find_spec(name, path, target) for each in finders)), None)
-        if type(getattr(spec, "loader", None)).__name__ == "SourceFileLoader":  # it loads this module alone
-
-            def load(module: Any) -> None:
-                del spec.loader.exec_module
-                spec.loader.exec_module(module)
-                _Loops(module)
-
-            spec.loader.exec_module = load
-        return spec
+        import_module("_chaosboard_imports").after_import("asyncio", _Loops)
 
 
 class _Loops:

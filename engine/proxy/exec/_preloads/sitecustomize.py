@@ -8,6 +8,7 @@ if __name__ == "sitecustomize":
     try:
         if sys.hexversion >= 0x03080000:
             import_module("_chaosboard_waits").install()
+            import_module("_chaosboard_trust").install()
     except Exception:  # no error here may reach the application
         pass
     _folder, _this = os.path.dirname(__file__), sys.modules.pop(__name__)
