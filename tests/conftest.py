@@ -80,6 +80,8 @@ SWEEPS = {
         *(f"{release}-sqlite" for release in RELEASES),
         *(f"{release}-postgresql" for release in (RELEASES[0], RELEASES[-1])),
     ),
+    # The test of a board's assessments reads a baseline of each release.
+    "test_the_command_resumes_an_assessment_and_reads_its_baseline": (RELEASES[2], RELEASES[-1]),
     "test_a_shard_without_a_node_fails_the_read_and_the_probe": (),
     "test_a_partition_includes_the_link_to_etcd": (),
 }

@@ -18,7 +18,7 @@ from pytest_django import DjangoDbBlocker
 from engine import ROOT
 from engine.host import ports
 from tests.promises import new_board, old_board
-from tests.promises.releases import environment, python
+from tests.promises.releases import RELEASES, environment, python
 from tests.support import postgres, valkey
 from tests.support.board import tables
 from tests.support.deadline import until
@@ -199,7 +199,9 @@ def test_the_state_of_a_release_opens_and_its_faults_roll_back(
     first = found["api"]["/runs/1/result"]
     assert first["impact"] == found["again"]["run"]["impact"] != ""
     assert found["estimated"]["impact"] in ("unaffected", "slower")  # three checks meet the short pause
-    assert (first["users"]["estimated"], found["estimated"]["users"]["estimated"]) == (False, True)
+    assert not first["users"]["estimated"]
+    # Since 0.3.0 the database has the figures of users, so that they need no files.
+    assert found["estimated"]["users"]["estimated"] == (release.name in RELEASES[: RELEASES.index("0.3.0")])
     # The files of the run and of the history give the same results again.
     before, again = written["/runs/1/result"], found["again"]["run"]
     assert before["operations"]["acknowledged"] > 0
