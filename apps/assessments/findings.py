@@ -17,14 +17,18 @@ from apps.runs.involved import Involved
 from apps.runs.models import Run
 from apps.targets.models import Target
 from engine.assessment import Plan, Try, reading
-from engine.assessment.plan_parts import CALLS, EACH_CALL
+from engine.assessment.plan_parts import CALLS
 from engine.assessment.result import Finding as Found
 from engine.assessment.result import Report
 from engine.errors import BadInput, Problem, Refused
 from engine.json_object import Json
 
 MAX_REASON = 1000  # characters
-NAMING = ("step", "service", "dependency", "affected", "text", "fix")  # fields with names of services
+NAMING = ("service", "dependency", "affected")  # fields that are the name of a service
+# Where the name of a service stands
+_IN_KEY = r"(?<=:)(?:{})(?=:|$)"  # no-timeout:web:db
+_IN_STEP = r"(?:^|(?<= -> ))(?:{})(?=$|#| -> | \(| x\d)"  # web -> db (responses)#hanging
+_AS_WORD = r"(?<![\w#-])(?:{})(?![\w-])"
 
 State = Finding.State
 
@@ -98,8 +102,14 @@ def follow_names(row: Finding, present: Mapping[int, str]) -> None:
     found = as_named(row, present)
     if not Finding.objects.filter(target=row.target_id, key=found.key).exclude(pk=row.pk).exists():
         row.key, row.data = found.key, found.to_dict()
-        row.involved = [{**s, "name": names.get(s["name"], s["name"])} for s in row.involved]
+        row.involved = [_with_name(s, names[s["name"]]) if s["name"] in names else s for s in row.involved]
         row.save(update_fields=["key", "data", "involved"])
+
+
+def _with_name(service: Involved, name: str) -> Involved:
+    """The finding's sentences keep the former name, which the veil must hide from other teams too."""
+    former = dict.fromkeys([*service.get("former_names", ()), service["name"]])
+    return {**service, "name": name, "former_names": list(former)}
 
 
 def follow_key(row: Finding, keys: Collection[str]) -> None:
@@ -112,15 +122,18 @@ def follow_key(row: Finding, keys: Collection[str]) -> None:
 
 
 def as_named(row: Finding | Source, wanted: Mapping[int, str]) -> Found:
-    """What the row shows, with these names for its services."""
+    """What the row shows, with these names in its fields. Sentences stay: `redis` may be a library there."""
     found, names = Found.from_dict(row.data), other_names(row, wanted)
-    texts: Json = {name: renamed(found[name], names) for name in (*NAMING, "general_fix")}
-    texts["key"] = renamed_key(found, names)
-    if found.step == EACH_CALL:  # a service may be named calls
-        texts["step"] = EACH_CALL
-    # The service of an excerpt decides who may read it.
-    texts["evidence"] = tuple(replace(e, service=names.get(e.service, e.service)) for e in found.evidence)
-    return replace(found, covers=tuple(renamed(key, names) for key in found.covers), **texts)
+    services: Json = {field: names.get(found[field], found[field]) for field in NAMING}
+    return replace(
+        found,
+        key=renamed_key(found, names),
+        covers=tuple(renamed(key, names, _IN_KEY) for key in found.covers),
+        step=renamed(found.step, names, _IN_STEP),
+        # The service of an excerpt decides who may read it.
+        evidence=tuple(replace(e, service=names.get(e.service, e.service)) for e in found.evidence),
+        **services,
+    )
 
 
 def as_assessed(row: Finding) -> Found:
@@ -153,12 +166,12 @@ def other_names(row: Finding | Source, names: Mapping[int, str]) -> dict[str, st
 def renamed_key(found: Found, names: Mapping[str, str]) -> str:
     """The key of a risk that one call showed ends in `:risk`, which names no service."""
     stem = found.key.removesuffix(":risk") if found.question == CALLS and found.is_risk else found.key
-    return renamed(stem, names) + found.key.removeprefix(stem)
+    return renamed(stem, names, _IN_KEY) + found.key.removeprefix(stem)
 
 
-def renamed(text: str, names: Mapping[str, str]) -> str:
+def renamed(text: str, names: Mapping[str, str], place: str = _AS_WORD) -> str:
     words = "|".join(map(re.escape, sorted(names, key=len, reverse=True)))
-    return re.sub(rf"(?<![\w#-])(?:{words})(?![\w-])", lambda old: names[old[0]], text) if names else text
+    return re.sub(place.format(words), lambda old: names[old[0]], text) if names else text
 
 
 @transaction.atomic

@@ -103,6 +103,9 @@ def _shown(value: Any, veil: Veil, key: str = "") -> Any:
         return {veil.text(name): veil.text(other) for name, other in value.items()}
     if isinstance(value, dict) and key == "services" and value["name"] in veil.names:
         value = {"name": value["name"], "kind": "", "nodes": 0}
+    if isinstance(value, dict) and value.get("library") and "fix" in value:
+        # The fix for a library names no service: its `redis` is code.
+        return {name: item if name == "fix" else _shown(item, veil, name) for name, item in value.items()}
     if isinstance(value, dict):
         return {name: _shown(item, veil, name) for name, item in value.items()}
     return value

@@ -31,6 +31,7 @@ class Involved(TypedDict):
     requests: list[str]
     journeys: NotRequired[list[str]]  # the names of those that are stored with it
     effects: NotRequired[list[str]]
+    former_names: NotRequired[list[str]]  # in a finding, whose sentences keep them
 
 
 @everything()  # type: ignore[untyped-decorator]  # its module is exempt from types

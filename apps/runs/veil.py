@@ -67,6 +67,7 @@ class Veil:
             nodes = (node for node in service["nodes"] if not node.isdecimal())  # figures stay
             words |= dict.fromkeys(nodes, f"a node of {self.names[service['name']]}")
             words |= dict.fromkeys(service.get("effects", ()), "recorded")
+            words |= dict.fromkeys(service.get("former_names", ()), self.names[service["name"]])
             for journey in service.get("journeys", ()):  # a headline has its plural
                 words[journey] = f"a journey of {self.names[service['name']]}"
                 words[f"{journey}s"] = f"passes of {self.names[service['name']]}"

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 from django.test import Client
 
-from apps.assessments import services
+from apps.assessments import findings, services
 from apps.assessments.models import Finding
 from apps.audit.models import Entry
 from apps.experiments.models import Experiment
@@ -17,6 +17,7 @@ from apps.runs.models import Run
 from apps.targets.models import Target
 from apps.targets.services import delete_target
 from engine.assessment import Options
+from engine.assessment.result import Finding as Found
 from engine.errors import BadInput, Refused
 from tests.apps.assessments.conftest import let_pass
 from tests.support.assessed import Changes, Taken
@@ -111,6 +112,25 @@ def test_it_follows_a_renamed_service(shop: Target, finding: Finding) -> None:
     assert (check.state, Finding.objects.get().key) == ("running", "hard-dependency:store:cache")
     assert finding.assessment
     assert [row for _, row in services.findings_of(finding.assessment)] == [finding]
+
+
+@pytest.mark.parametrize(
+    ("old", "key", "step"),
+    [
+        ("redis", "crash:{}:redis.eu", "{} -> redis.eu#down"),
+        ("crash", "crash:web:{}:code-0a1b2c3d", "all -> {}#down"),
+        ("hanging", "no-timeout:web:{}", "web -> {} x2#down,hanging"),
+        ("responses", "missed-limit:{}:#4", "{} (responses)"),
+    ],
+)
+def test_a_new_name_changes_fields_and_no_sentence(old: str, key: str, step: str) -> None:
+    def named(name: str) -> Found:
+        sentence = f"Catch `{old}.RedisError`, or {old} stays down."
+        fields = {"key": key.format(name), "covers": (key.format(name),), "step": step.format(name)}
+        return Found("crash", name, name, "", sentence, "1", fix=sentence, general_fix=sentence, **fields)
+
+    row = Finding(data=named(old).to_dict(), involved=[{"name": old, "key": 1}])
+    assert findings.as_named(row, {1: "sessions"}) == named("sessions")
 
 
 def test_no_page_links_to_a_deleted_run(finding: Finding, admin_client: Client) -> None:

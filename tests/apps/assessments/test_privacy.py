@@ -97,6 +97,16 @@ def test_each_excerpt_follows_its_own_service_also_when_that_is_renamed(row: Fin
         assert ([excerpt["text"] for excerpt in shown["evidence"]], shown["location"]) == (["0"], LOCATION)
 
 
+def test_another_team_gets_no_former_name_and_the_fix_for_a_library_as_it_is(row: Finding) -> None:
+    fix = "Catch `cache.CacheError`."
+    explain(row, text="shop failed while cache was down.", library="cache", fix=fix)
+    blue, cache = viewer("blue"), Target.objects.get(name="cache").pk
+    for name in ("cache", "sessions", "carts"):
+        findings.follow_names(row, {cache: name})
+        shown = blue.get(f"/api/v1/findings/{row.pk}").json()
+        assert (shown["text"], shown["fix"]) == (f"shop failed while hidden-service-{cache} was down.", fix)
+
+
 def test_the_run_tells_nothing_to_the_team_that_got_the_fault(row: Finding) -> None:
     run = f"/runs/{explain(row).run_id}"
     addresses = [f"{run}/", f"{run}/report/", f"{run}/report.json", f"/api/v1{run}", f"/api/v1{run}/result"]
