@@ -44,6 +44,15 @@ _IDENTIFIER = re.compile(  # names of random values that are no login
 )
 _KEY = re.compile(r"(?=.*\d)[A-Za-z0-9][\w+/-]{15,}+={,2}", re.ASCII)
 _LONG_KEY = re.compile(r"(?=.*[A-Za-z])(?:[a-z]{1,12}[_-]){,2}[A-Za-z0-9]{24,}")
+_DATA_KEY = re.compile(  # what a key finds or orders, where it opens nothing
+    r"(?<![a-z])(?:annotation|attr|attribute|blob|bucket|cache|col|column|composite|config|context|ctx|cursor|data"
+    r"|dedup\w*|default|dict|entry|env|event|field|file|filter|first|foreign|form|group|hash|header|i18n|id|idempotency"
+    r"|index|item|job|json|label|last|list|locale|lock|log|lookup|map|message|meta|metadata|metric|msg|name|next|object"
+    r"|option|order|param|parent|partition|path|primary|property|pub|public|publishable|query|queue|range|record|redis"
+    r"|result|root|route|routing|row|s3|set|setting|shard|sort|source|state|status|storage|stream|table|tag|target"
+    r"|task|topic|translation|type|unique|value|version|has|get|is|by|contains|remove|delete|add|with)_key$"
+)
+_STRUCTURED = re.compile(r"[a-z_{%$][\w{}%$-]*[:/.{ ].*")  # as in `orders:{id}`
 _WORD_BORDER = re.compile(r"(?<=[a-z0-9])(?=[A-Z])|[.-]")
 
 
@@ -62,6 +71,18 @@ def is_secret(name: str) -> bool:
     words = snake_case(name)
     has_secret = ENDS_SECRET.search(words) or _HAS_SECRET.search(snake_case(name.rpartition(".")[2]))
     return bool(has_secret or _KEY_VARIABLE.fullmatch(name)) and not _ABOUT_SECRET.search(words)
+
+
+def is_secret_in_code(name: str, value: str = "") -> bool:
+    """For a variable that is given this literal: `stripe_key` holds a secret, but not `cache_key` or `cart_key = "cart"`."""
+    if is_secret(name):
+        return True
+    words = snake_case(name).strip("_")
+    if not words.endswith("_key") or name.lower() in ("self.key", "this.key") or _DATA_KEY.search(words):
+        return False
+    return not _STRUCTURED.fullmatch(value) and set(snake_case(value).split("_")).isdisjoint(
+        words.split("_")[:-1]
+    )
 
 
 @lru_cache(maxsize=4096)

@@ -17,7 +17,9 @@ MAX_NAME = 80  # characters at the end of a name that decide whether it is secre
 # Group 1 is the secret.
 _PREFIXES = (
     "ghp_ gho_ ghu_ ghs_ ghr_ github_pat_ glpat- glsa_ xoxb- xoxp- xoxa- xoxs- xapp- sk_live_ sk_test_ rk_live_ "
-    "rk_test_ whsec_ sk- npm_ pypi- hf_ dop_v1_ dckr_pat_ shpat_ hvs. ya29. SG. AIza GOCSPX-"
+    "rk_test_ whsec_ sk- npm_ pypi- hf_ dop_v1_ dckr_pat_ shpat_ hvs. ya29. SG. AIza GOCSPX- "
+    "gldt- glrt- glptt- xoxe- xoxr- shpss_ shpca_ sq0atp- sq0csp- lin_api_ sbp_ gsk_ xai- pplx- hvb. sntrys_ sntryu_ "
+    "glc_ PMAK- xkeysib- ATATT tskey- rubygems_ AGE-SECRET-KEY-"
 )
 _FORMS = {
     "://": r"://[^\s:/\"'<>\[]{,128}+:(?!\d{1,5}[/?,\"'])((?:(?!://)[^\s\"<>]){1,2048})@(?=[\w\[/%])",
