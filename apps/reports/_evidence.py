@@ -118,7 +118,7 @@ def _stacks(rows: list[Json]) -> Iterator[Entry]:
     new = sorted((row for row in rows if row.get("new") and row.get("text")), key=lambda row: -row["count"])
     for same in _grouped(new, lambda row: (row["service"], row["text"])):
         row = same[0]
-        trace = _trace(row)
+        trace = _frames.read_stack(row["text"], row.get("root") or "", row.get("own", ()))
         who = f"{row['count']:,} of {text.count(row['total'], 'thread')}"
         brief = title = (
             f"{text.count(row['count'], 'call') if row.get('awaited') else who} of {row['node']} waited"
@@ -156,7 +156,7 @@ def _patterns(rows: list[Json]) -> Iterator[Entry]:
     new = sorted((row for row in rows if row.get("new") and row.get("text")), key=log_patterns.rank)
     for same in _grouped(new, lambda row: (row["service"], row["pattern"])):
         row = same[0]
-        trace = _trace(row)
+        trace = _frames.read(row["text"], row.get("root") or "", row.get("own", ()))
         title = text.shorten((trace.error if trace else "") or row["text"].partition("\n")[0], MAX_TITLE)
         about = _joined(text.count(sum(row["count"] for row in same), "time"), _nodes(same))
         whole, location = "" if title == row["text"] else row["text"], trace.location if trace else None
@@ -170,10 +170,6 @@ def _patterns(rows: list[Json]) -> Iterator[Entry]:
             level=row["level"],
             quoted=True,
         )
-
-
-def _trace(row: Json) -> _frames.Trace | None:
-    return _frames.read(row["text"], row.get("root") or "", row.get("own", ()))
 
 
 def _source_line(row: Json, trace: _frames.Trace | None) -> str:

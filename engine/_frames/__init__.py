@@ -12,11 +12,14 @@ from collections.abc import Iterator, Sequence
 from engine._frames import go, java, known, node, php, python, ruby
 from engine._frames.threads import ended_thread as ended_thread
 from engine._frames.trace import ANY_PACKAGE as ANY_PACKAGE
+from engine._frames.trace import ANYWHERE as ANYWHERE
+from engine._frames.trace import RELATIVE as RELATIVE
 from engine._frames.trace import Application, Stack
 from engine._frames.trace import Frame as Frame
 from engine._frames.trace import Trace as Trace
+from engine._frames.trace import is_inside as is_inside
 
-__all__ = ["java", "known", "node", "python", "ruby"]
+__all__ = ["go", "java", "known", "node", "python", "ruby"]
 
 LANGUAGES = {"python": python, "java": java, "node": node, "go": go, "ruby": ruby, "php": php}
 _KNOWN = {"python": known.PYTHON, "java": known.JAVA, "node": known.NODE, "ruby": known.RUBY}
@@ -29,9 +32,9 @@ def read(text: str, root: str = "", own: Sequence[str] = ()) -> Trace | None:
     """Returns None if the text has no frames.
 
     `root` is the working directory of the process. `own` names the application's packages, which tell its code from
-    libraries in Java and among installed packages.
+    libraries in Java and among installed packages, and the folders of its other code. No file elsewhere is own.
     """
-    application = Application(root, own)
+    application = Application.of(root, own)
     lines = [line[:MAX_LINE].rstrip() for line in _COLOR.sub("", _unwrapped(text)).splitlines()]
     found: dict[str, list[Stack]] = {
         name: reader.stacks(lines, application) for name, reader in LANGUAGES.items()
@@ -53,8 +56,13 @@ def read(text: str, root: str = "", own: Sequence[str] = ()) -> Trace | None:
     launchers = [name.removeprefix(ANY_PACKAGE) for name in own if name.startswith(ANY_PACKAGE)]
     for stack in reversed(stacks) if launchers and language in _KNOWN else ():
         if package := _served(language, stack, launchers):
-            return read(text, root, [package])
+            return read(text, root, [package, *application.folders])
     return Trace(language, tuple(stacks[-1].frames), None, "", error, None, stacks[-1].is_wait, emitter)
+
+
+def read_stack(text: str, root: str, own: Sequence[str]) -> Trace | None:
+    """For a stack that was taken from the process. Unlike a log, it can't name a file that the process doesn't run."""
+    return read(text, root, [*own, ANYWHERE])
 
 
 def _served(language: str, stack: Stack, launchers: Sequence[str]) -> str:

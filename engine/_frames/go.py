@@ -4,7 +4,7 @@ import re
 from collections.abc import Sequence
 from itertools import pairwise
 
-from engine._frames.trace import Application, Frame, Stack
+from engine._frames.trace import Application, Frame, Stack, without_detours
 
 _PLACE = re.compile(r"\s+(\S.*\.(?:go|s)):(\d+)(?: \+0x\w+.*)?$")
 _FOREIGN = re.compile(r"@v\d|(^|/)vendor/|/pkg/mod/|^/usr/(local/go|lib/go[^/]*|share/go[^/]*)/src/|^_cgo_")
@@ -26,9 +26,7 @@ def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
             if function in ("panic", "runtime.gopanic"):
                 stack.frames.clear()  # the frames so far only recovered and logged it
                 continue
-            is_foreign = _STANDARD.match(function) or _FOREIGN.search(place[1])
-            is_own = function.startswith("main.") or not is_foreign
-            stack.frames.append(Frame(place[1], int(place[2]), function, is_own))
+            stack.frames.append(_frame(without_detours(place[1]), int(place[2]), function, application))
         elif not stack.error and (error := re.search(r"(panic|fatal error)[: ].*", line)):
             stack.error = error[0]
     return [stack]
@@ -36,3 +34,13 @@ def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
 
 def call(frame: Frame) -> str:
     return re.sub(r"[(*)]", "", re.sub(r"/v\d+\.", ".", frame.function).rpartition("/")[2])
+
+
+def is_library(file: str) -> bool:
+    return bool(_FOREIGN.search(file))
+
+
+def _frame(file: str, line: int, function: str, application: Application) -> Frame:
+    """The path is that of the build, so the working directory alone rules out none."""
+    is_own = function.startswith("main.") or not (_STANDARD.match(function) or is_library(file))
+    return Frame(file, line, function, is_own and (not application.folders or application.contains(file)))

@@ -1,15 +1,15 @@
 """Stack traces and thread dumps of the JVM.
 
 A frame does not say which jar it is from, and no list has all libraries. So a class is own only with a witness:
-the packages read from the process and their organization's, the unnamed package, the logger's note `[classes/]`,
-or the package of `main`.
+the packages read from the process and their organization's, or the unnamed package. Where the process names none,
+the log's word counts: its note `[classes/]`, or the package of `main`.
 """
 
 import re
 from collections.abc import Sequence
 
 from engine._frames import known
-from engine._frames.trace import Application, Frame, Stack
+from engine._frames.trace import ANY_PACKAGE, Application, Frame, Stack
 
 _FRAME = re.compile(
     r"\s+(?:at )?(?:[\w.@+-]*/){0,2}(?P<type>[\w.$]+(?:/0x\w+)?)\.(?P<method>[\w$<>-]+)\((?:[\w.@+-]*/)?"
@@ -81,7 +81,8 @@ def _witnessed(matches: Sequence[re.Match[str]]) -> list[str]:
 
 def _frame(match: re.Match[str], packages: Sequence[str], *, certain: bool) -> Frame:
     package, line = match["type"].rpartition(".")[0], int(match["line"] or 0)
-    is_own = not package or bool(match["classes"]) or any(f"{package}.".startswith(f"{p}.") for p in packages)
+    is_noted = bool(match["classes"]) and (not certain or any(p.startswith(ANY_PACKAGE) for p in packages))
+    is_own = not package or is_noted or any(f"{package}.".startswith(f"{p}.") for p in packages)
     if not is_own and organization(package) in map(organization, packages) and not known.JAVA.has(package):
         is_own = True
         line *= certain  # a `main` in a trace may be a library's: neither this frame nor its caller is the location

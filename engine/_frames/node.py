@@ -4,7 +4,7 @@ import re
 from collections.abc import Sequence
 from urllib.parse import unquote
 
-from engine._frames.trace import Application, Frame, Stack
+from engine._frames.trace import Application, Frame, Stack, without_detours
 
 _FRAME = re.compile(r"\s+at (?:async )?(?:([^/(]+?) \()?([^\s\d].*?):(\d+):\d+\)?(?: \{|,)?$")
 _THROWN_AT = re.compile(r"((?:file://)?/.+\.[cm]?[jt]sx?):(\d+)$")
@@ -59,6 +59,7 @@ def package_of(file: str) -> str:
 def _frame(file: str, line: str, function: str, application: Application) -> Frame:
     if file.startswith("file://"):
         file = unquote(file.removeprefix("file://").partition("?")[0])
+    file = without_detours(file)
     is_own = file.startswith("/") and "[eval" not in file and application.owns(file, _FOREIGN)
     if (installed := _INSTALLED.match(file)) and application.has(installed[1]):
         is_own = not _FOREIGN.search(installed[2])

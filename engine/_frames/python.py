@@ -4,7 +4,7 @@ import re
 from collections.abc import Sequence
 
 from engine._frames import known
-from engine._frames.trace import Application, Frame, Stack
+from engine._frames.trace import Application, Frame, Stack, without_detours
 
 _FRAME = re.compile(r'File "([^"]+)", line (\d+),? in (\S+)')
 _GROUP_MARGIN = re.compile(r"^ *[|+] ")
@@ -43,7 +43,7 @@ def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
         elif marked.lstrip().startswith("+---"):
             break
         elif match := _FRAME.search(line):
-            file, function = match[1], match[3]
+            file, function = without_detours(match[1]), match[3]
             is_own = _is_own(file, function, application, libraries)
             frame = Frame(file, int(match[2]), function, is_own)
             stack.frames.insert(len(stack.frames) if innermost_first else 0, frame)

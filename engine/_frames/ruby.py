@@ -3,7 +3,7 @@
 import re
 from collections.abc import Sequence
 
-from engine._frames.trace import Application, Frame, Stack
+from engine._frames.trace import Application, Frame, Stack, without_detours
 
 _FRAME = re.compile(
     r"(?:^|\s)(?P<gem>[\w-]+ \([\w.]+\) )?(?P<file>\S+):(?P<line>\d+):in [`'](?P<method>[^']*)'(?:: (?P<error>.*))?"
@@ -19,11 +19,11 @@ def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
         if match := _FRAME.search(line):
             if match["error"] and chain[-1].frames:
                 chain.append(Stack())
-            file, method = match["file"], match["method"]
+            file, method = without_detours(match["file"]), match["method"]
             is_launcher = method.startswith("<") and re.search(r"(^|/)bin/[^/.]+$", file)
             # A method written in C, such as `load`, is shown at the line of its caller.
             is_launcher = is_launcher or (method.endswith(("load", "require")) and "bin/" in file)
-            is_own = not (match["gem"] or is_launcher or _FOREIGN.search(file))
+            is_own = not (match["gem"] or is_launcher or _FOREIGN.search(file)) and application.contains(file)
             if (installed := _INSTALLED.match(file)) and application.has(installed[1]):
                 is_own = not _FOREIGN.search(installed[2])
             chain[-1].frames.append(Frame(file, int(match["line"]), method, is_own))

@@ -54,7 +54,8 @@ def new(observation: Observation, type: str, service: str) -> Iterator[Source]:
 
 
 def _source(type: str, row: Json) -> Source:
-    return Source(type, row, _frames.read(row["text"], row.get("root") or "", row.get("own", ())))
+    read = _frames.read_stack if type == "stack" else _frames.read
+    return Source(type, row, read(row["text"], row.get("root") or "", row.get("own", ())))
 
 
 def logs(observation: Observation, service: str) -> list[Source]:

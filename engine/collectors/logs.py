@@ -167,13 +167,18 @@ class _NodeLog:
                 parts = {} if key in self._shown else parts
                 example: Json = {name: self._patterns.example(cleaned(text)) for name, text in parts.items()}
                 if example:
-                    example["own"] = sorted(self._logs.own) if message.is_trace else []
+                    example["own"] = self._own() if message.is_trace else []
                 if example and message.is_trace and pattern.is_new:
                     trace = _frames.read(example["text"], example["root"], example["own"])
                     example |= _code_lines.around(trace, self._logs.sources, self._watched.mask)
                 count = self._counts[key] = _Count(message.at, message.at, example)
             count.count += 1
             count.last_at = max(count.last_at, message.at)
+
+    def _own(self) -> list[str]:
+        """A folder is masked as in a frame, where a password that is also its name stays."""
+        folders = (self._watched.mask(f"{each}/a.py").removesuffix("/a.py") for each in self._logs.folders)
+        return sorted({*self._logs.own, *folders})
 
     def _record(self, before: int) -> None:
         """Records first examples, and the counts that began `before`."""

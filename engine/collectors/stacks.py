@@ -105,7 +105,7 @@ class _Watch:
             common = {"fault": fault, "programs": sorted(programs)}
             for at, row in rows:
                 masked = {key: watched.mask(row[key])[:MAX_TEXT] for key in ("text", "root")}
-                trace = _frames.read(row["text"], row["root"], row["own"]) if row["new"] else None
+                trace = _frames.read_stack(row["text"], row["root"], row["own"]) if row["new"] else None
                 code = _code_lines.around(trace, self._sampler.sources, watched.mask)
                 watched.record(
                     {**common, **row, **masked, **code, "own": [*map(watched.mask, row["own"])]}, at=at

@@ -8,14 +8,8 @@ from engine.collectors._stacks.threads import MAX_DUMP, TIMEOUT, Thread
 from engine.errors import Refused
 from engine.target import Node
 
-_BUILD_NOTE = b"\x04\0\0\0Go\0\0"  # type and owner of the ELF note with Go's build id
 _HANDLER = b"net/http/pprof.Index"
 _FRAME = re.compile(r"^(\S+)\([^()]*\)\n\t(.+:\d+)", re.MULTILINE)
-
-
-def is_go(pid: int) -> bool:
-    with open(f"/proc/{pid}/exe", "rb") as program:
-        return _BUILD_NOTE in program.read(2**16)
 
 
 def threads(pid: int, node: Node) -> list[Thread]:

@@ -40,7 +40,7 @@ def node(pid: int, preloads: Preloads | None, root: str, own: Sequence[str]) -> 
     by_line: dict[tuple[str, int], list[_Waiting]] = {}
     callers: set[tuple[str, int]] = set()
     for block in _answer(pid, preloads, "Node.js keeps no stack for a call that waits.")[:MAX_STACKS]:
-        trace = _frames.read("\n".join(block.frames), root, own)
+        trace = _frames.read_stack("\n".join(block.frames), root, own)
         if trace and trace.frame:
             line, depth = trace.frame[:2], trace.frames.index(trace.frame)
             if depth or not _JOINS_PROMISES.match(block.frames[0]):

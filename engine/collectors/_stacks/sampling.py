@@ -21,7 +21,7 @@ from engine.drivers._ssh import remote_engine
 from engine.drivers.kubernetes import Kubernetes
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import processes, under_exec
-from engine.host._code import Preloads, own_code, sources
+from engine.host._code import Preloads, go_binary, own_code, sources
 from engine.json_object import Json
 from engine.target import Node
 
@@ -86,6 +86,7 @@ class Sampler:
         self._preloads: Preloads | None = None
         self._search_at = 0.0
         self.sources: sources.Sources | None = None
+        self._examined: list[int] = []
 
     def prepare(self, node: Node, check_access: Callable[[], None]) -> None:
         """Has Node.js under `exec` note where its calls begin. That ends by itself unless it is called again within 10 s."""
@@ -131,7 +132,8 @@ class Sampler:
         except (psutil.Error, OSError):
             return {**dump, "missing": _NO_ANSWER}
         dump["programs"] = _programs(pids)
-        self.sources = sources.of_processes(pids) or self.sources
+        if pids != self._examined:
+            self._examined, self.sources = pids, sources.of_processes(pids) or self.sources
         if preloads := Preloads.of(pids[0]):
             self._preloads = preloads
             with suppress(OSError):
@@ -244,7 +246,7 @@ def _threads(pid: int, node: Node, preloads: Preloads | None, root: str, own: li
         raise Refused("PHP shows its stack only to code inside the process.", remedy)
     if program.startswith(("python", "uwsgi")) or b"/libpython" in Path(f"/proc/{pid}/maps").read_bytes():
         return _python(pid, preloads)
-    return go.threads(pid, node) if go.is_go(pid) else []
+    return go.threads(pid, node) if go_binary.is_go(pid) else []
 
 
 def _python(pid: int, preloads: Preloads | None) -> list[Thread]:
@@ -272,7 +274,7 @@ def _is_store(program: str, words: list[str]) -> bool:
 def _stack(frames: tuple[str, ...], root: str, own: list[str]) -> tuple[Frames, Stack]:
     """A long stack keeps its innermost frames and those around the first one in own code."""
     heading = ["Stack (most recent call first):"] if frames[0].startswith("  File") else []
-    trace = _frames.read("\n".join([*heading, *frames]), root, own)
+    trace = _frames.read_stack("\n".join([*heading, *frames]), root, own)
     parsed = trace.frames if trace else ()
     first_own = next((i for i, frame in enumerate(parsed) if frame.is_own), len(parsed))
     half = MAX_FRAMES // 2

@@ -49,6 +49,7 @@ class NodeLogs:
         self.node = node  # the caller keeps it current
         self.root = ""  # the node's working directory
         self.own: set[str] = set()  # the application's own packages
+        self.folders: set[str] = set()  # in which its own code lies
         self.sources: sources.Sources | None = None
         self._named, self._learn, self._problem = service.log_files, learn, ""
         self._files = LogFiles(service.name, claims)
@@ -110,6 +111,7 @@ class NodeLogs:
         if not self.sources:
             self.own = self.own.union(*map(own_code.packages, pids[:MAX_PROGRAMS]))
         self.sources = sources.of_processes(pids[:MAX_PROGRAMS]) or self.sources
+        self.folders.update(self.sources.folders if self.sources else ())
 
     def _search(self) -> None:
         try:

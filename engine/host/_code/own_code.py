@@ -34,7 +34,7 @@ _PYTHON_IMPORT = re.compile(r"^\s*(?:from|import) (\w+)|SETTINGS_MODULE['\"], *[
 _NODE_IMPORT = re.compile(r"(?:require\(|import\(?|from) *['\"]((?:@[\w.-]+/)?\w[\w.-]*)['\"/]")
 _RUBY_IMPORT = re.compile(r"(?:bin_path\(|require )['\"]([\w-]+)")
 _LAUNCHER_NAME = re.compile(r"(Launcher|Bootstrap|Boot|Loader|Starter|EntryPoint|Runner)$")
-_UNREADABLE = (OSError, LookupError, ValueError, RuntimeError, psutil.Error, zipfile.BadZipFile, EngineError)
+UNREADABLE = (OSError, LookupError, ValueError, RuntimeError, psutil.Error, zipfile.BadZipFile, EngineError)
 _APPLICATION_CLASSES = ("BOOT-INF/classes/", "WEB-INF/classes/")
 
 
@@ -43,21 +43,25 @@ def packages(pid: int) -> list[str]:
     try:
         if under_exec.is_own(pid):
             return []
-        process = _Process(pid)
+        process = Process(pid)
         readers = {"java": _java, "node": _node, "ruby": _ruby}
         found = set(filter(None, readers.get(process.runtime, _python)(process)))
-    except _UNREADABLE:
+    except UNREADABLE:
         return []
     parents = tuple(f"{name}." for name in found)
     return sorted(name for name in found if not name.startswith(parents))[:MAX_PACKAGES]
 
 
-class _Process:
+class Process:
+    """Its paths are those that the process sees. Raises UNREADABLE."""
+
     def __init__(self, pid: int) -> None:
         process = psutil.Process(pid)
         self.words, self.environment = process.cmdline(), process.environ()
-        self._root, self._directory = f"/proc/{pid}/root", process.cwd()
-        names = (_RUNTIME.match(os.path.basename(name)) for name in (self.words[0], process.exe()))
+        self.pid, self.program, self.directory = pid, process.exe(), process.cwd()
+        self.root = f"/proc/{pid}/root"
+        self.has_own_root = not os.path.samefile(self.root, "/")
+        names = (_RUNTIME.match(os.path.basename(name)) for name in (self.words[0], self.program))
         self.runtime = next((name[0] for name in names if name), "")
 
     @property
@@ -83,7 +87,18 @@ class _Process:
 
     def path(self, name: str) -> Path:
         """Where this host finds a file of the process, which may be in a container."""
-        return Path(self._root + mounts.within(self._root, os.path.join(self._directory, name)))
+        return Path(self.root + self.resolved(name))
+
+    def absolute(self, name: str) -> str:
+        return os.path.normpath(os.path.join(self.directory, name))
+
+    def resolved(self, name: str) -> str:
+        return mounts.within(self.root, os.path.join(self.directory, name))
+
+    def glob(self, folder: str, pattern: str) -> list[str]:
+        return [
+            os.path.normpath(str(path).removeprefix(self.root)) for path in self.path(folder).glob(pattern)
+        ]
 
     def read(self, name: str) -> str:
         if not (path := self.path(name)).is_file():
@@ -95,7 +110,7 @@ class _Process:
 class JavaCommand(NamedTuple):
     """How a JVM was started. `options` stand before the main class or `jar`, and `arguments` after it."""
 
-    process: _Process
+    process: Process
     main: str
     class_path: list[Path]
     jar: str = ""  # the name of the file after -jar
@@ -114,13 +129,13 @@ class JavaCommand(NamedTuple):
 
 def java_command(pid: int) -> JavaCommand | None:
     """Returns None for any other program. Raises what `packages` catches."""
-    process = _Process(pid)
+    process = Process(pid)
     return _command(process) if os.path.basename(process.words[0]) == "java" else None
 
 
 def launched(pid: int) -> str:
     """The name of the first jar behind a launcher that holds no known library, or ""."""
-    with suppress(*_UNREADABLE):
+    with suppress(*UNREADABLE):
         if (command := java_command(pid)) and (java.is_launcher(command.main) or _is_launcher(command)):
             jars = (
                 each
@@ -131,7 +146,7 @@ def launched(pid: int) -> str:
     return ""
 
 
-def _python(process: _Process) -> Iterator[str]:
+def _python(process: Process) -> Iterator[str]:
     """A server is told the application's module. Any other program is the application itself."""
     words = " ".join(process.words).replace("--app=", "--app ").split()
     named = [
@@ -159,7 +174,7 @@ def _python(process: _Process) -> Iterator[str]:
         yield ANY_PACKAGE
 
 
-def _node(process: _Process) -> Iterator[str]:
+def _node(process: Process) -> Iterator[str]:
     script = process.script
     is_title = re.fullmatch(r"[\w.-]+", script) and not process.path(script).exists()
     started = script if is_title else node.package_of(str(process.path(script)))
@@ -169,7 +184,7 @@ def _node(process: _Process) -> Iterator[str]:
         yield started
 
 
-def _ruby(process: _Process) -> Iterator[str]:
+def _ruby(process: Process) -> Iterator[str]:
     """Puma's title hides the command, also that of a gem which has started Puma itself."""
     script = process.script
     names = [ruby.package_of(str(process.path(script))), *process.imports(script, _RUBY_IMPORT)]
@@ -179,7 +194,7 @@ def _ruby(process: _Process) -> Iterator[str]:
         yield ANY_PACKAGE
 
 
-def _java(process: _Process) -> Iterator[str]:
+def _java(process: Process) -> Iterator[str]:
     command = _command(process)
     main, entries = command[1:3]
     package = main.rpartition(".")[0]
@@ -237,7 +252,7 @@ def _foreign_entries(command: JavaCommand) -> Iterator[Path]:
             yield entry
 
 
-def _command(process: _Process) -> JavaCommand:
+def _command(process: Process) -> JavaCommand:
     expanded = (
         process.read(w[1:]).replace('"', "").split() if w[:1] == "@" else [w] for w in process.words[1:]
     )
@@ -279,7 +294,7 @@ def _in_manifest(jar: Path, key: str) -> str:
     return "".join(re.findall(rf"^{key}:(.*)", text, re.MULTILINE)[:1]).strip()
 
 
-def _deployed(process: _Process, entries: Sequence[Path]) -> Iterator[str]:
+def _deployed(process: Process, entries: Sequence[Path]) -> Iterator[str]:
     """Spring Boot, Quarkus and Tomcat keep the application's classes apart from its libraries."""
     for entry in entries[:1]:
         classes = _classes(entry)

@@ -1,36 +1,42 @@
 """Reads the source files that the frames of a process name.
 
-Anyone who gets text into a log can name any file there. So only source code is read, and only if the process may read it too.
+Anyone who gets text into a log can name any file there. So only source code in the application's folders is read, and only
+if the process may read it too.
 """
 
 import os
 import stat
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
 import psutil
 
 from engine import credentials
+from engine._frames import ANYWHERE, is_inside
 from engine.errors import EngineError
 from engine.host import mounts
+from engine.host._code import folders
 
 MAX_SIZE = 2**21  # bytes
 START_ERROR = 2.0  # seconds by which the kernel's start time of a process may be early
 _JVM = (".java", ".kt", ".scala", ".groovy", ".clj")
-_SUFFIXES = (*_JVM, ".py", ".js", ".cjs", ".mjs", ".jsx", ".ts", ".mts", ".tsx", ".rb", ".ru", ".go", ".php")
+_SUFFIXES = (*_JVM, *folders.SOURCE)
 _JVM_FOLDERS = ("", "src", "src/main/java", "src/main/kotlin", "src/main/scala", "src/main/groovy")
 
 
 class Sources:
     """Outlives the process unless that is in a container. Raises psutil.Error and OSError."""
 
-    def __init__(self, pid: int) -> None:
+    def __init__(self, pid: int, family: Sequence[int] = ()) -> None:
         process, root = psutil.Process(pid), f"/proc/{pid}/root"
         is_apart = os.readlink(f"/proc/{pid}/ns/mnt") != os.readlink("/proc/self/ns/mnt")
         self._root = root if is_apart or not os.path.samefile(root, "/") else ""
         self._process, self._directory = process, process.cwd()
         self._user, self._group = process.uids().effective, process.gids().effective
         self._started = process.create_time()
+        self.folders, installed = folders.of_processes(family or [pid])
+        self._readable = [path for path in (*self.folders, *installed) if path != ANYWHERE]
 
     def lines(self, file: str) -> list[str]:
         """Is empty if the file may not be read, or has changed since the process loaded it."""
@@ -39,7 +45,8 @@ class Sources:
         for folder in _JVM_FOLDERS if file.endswith(_JVM) else ("",):
             with suppress(OSError, ValueError, EngineError):
                 path = mounts.within(self._root, os.path.join(self._directory, folder, file))
-                if path.endswith(_SUFFIXES) and not credentials._is_own(Path(path)):
+                is_own_source = path.endswith(_SUFFIXES) and is_inside(path, self._readable)
+                if is_own_source and not credentials._is_own(Path(path)):
                     return self._read(path).decode("utf-8-sig", "replace").split("\n")
         return []
 
@@ -71,5 +78,5 @@ def of_processes(pids: list[int]) -> Sources | None:
     """Those of the last process that can be examined: a worker has fewer rights than its master."""
     for pid in reversed(pids):
         with suppress(psutil.Error, OSError):
-            return Sources(pid)
+            return Sources(pid, pids)
     return None

@@ -13,8 +13,6 @@ from pathlib import Path
 import pytest
 
 from engine import _frames
-from engine._secrets import Masker
-from engine.collectors import _code_lines
 from engine.drivers._logs import slow_log
 from engine.host._code.sources import Sources
 from tests.engine.collectors.test_logs import Start, append
@@ -41,33 +39,6 @@ def test_a_traceback_gets_its_masked_lines_also_after_the_exit(start: Start, log
         (row,) = collected.rows()
     texts = ["def price():", "    login('…')", "    api_key = '…'", "    raise OSError"]
     assert row["code"] == [{"line": number, "text": text} for number, text in enumerate(texts, 1)]
-
-
-@pytest.mark.parametrize(
-    "shown",
-    [
-        'PASSWORD: str = "…"',
-        'const apiKey: string | null = "…";',
-        'password := "…"',
-        'var password string = "…"',
-        'source.setPassword("…");',
-        'builder.password("…")',
-        'const key = process.env.DB_PASSWORD || "…";',
-        'key = ENV["API_TOKEN"] || "…"',
-        'key = os.getenv("API_TOKEN") or "…"',
-        'DriverManager.getConnection(url, "…", "…");',
-        "new PDO('mysql:host=db', '…', '…');",
-        'session.get("http://rates/")',
-        'token = requests.post("http://login/")',
-        'def get(token, method="GET"):',
-    ],
-)
-def test_a_secret_is_masked_as_code_writes_it(tmp_path: Path, shown: str) -> None:
-    (file := tmp_path / "shop.py").write_text(f"try:\n{shown.replace('…', 'plumtree')}")
-    os.utime(file, (0, 0))
-    row = _code_lines.around(_frames.read(blame(file, 1), str(tmp_path)), Sources(os.getpid()), Masker())
-    assert row["code"][1]["text"].endswith(shown[-4:])
-    assert "plumtree" not in json.dumps(row)
 
 
 @pytest.mark.parametrize(

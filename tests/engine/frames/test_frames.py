@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from engine._frames import read
+from engine._frames import read, read_stack
 
 ROOT = "/srv/shop"
 SITE = "/opt/venv/lib/python3.12/site-packages"
@@ -66,7 +66,7 @@ def test_a_traceback_that_is_indented_in_a_banner_has_its_error() -> None:
         (python("/srv/shop/bin/server price", "__init__ f", "uvloop/loop.pyx run"), "bin/server:7"),
         (python("/srv/shop/./a.py f", "/deps/unheard/b.py f", "/deps/urllib3/response.py read"), "a.py:7"),
         (python("/srv/shop/a.py f", "/srv/shop/requests/api.py get"), "a.py:7"),
-        (python("/srv/shop2/a.py f", "<string> f"), "/srv/shop2/a.py:7"),
+        (python("/srv/shop2/a.py f", "<string> f"), None),
         ('  File \x1b[35m"/srv/shop/a.py"\x1b[0m, line \x1b[35m7\x1b[0m, in \x1b[35mf\x1b[0m', "a.py:7"),
         (java("org.unheard.Client.get(Client.java:2)", "com.shop.Prices.rate(Prices.java:4)"), None),
         (java("org.unheard.Client.get(Client.java:2)", "App.lambda$main$0(App.java:4)"), "App.java:4"),
@@ -145,6 +145,60 @@ def test_the_packages_of_the_process_tell_own_code_from_libraries(
 ) -> None:
     traces = read(text, ROOT), read(text, ROOT, [own])
     assert [trace.location for trace in traces if trace] == [None, location]
+
+
+FORMS = {
+    "py": '  File "{}", line 7, in f',
+    "js": "Error: x\n    at f ({}:7:1)",
+    "rb": "{}:7:in `f': away (IOError)",
+    "php": "PHP Fatal error:  Uncaught Exception: away in {}:7",
+    "go": "panic: away\n\nmain.f()\n\t{}:7 +0x1",
+}
+
+
+@pytest.mark.parametrize("suffix", FORMS)
+@pytest.mark.parametrize(
+    ("file", "root", "own", "location"),
+    [
+        ("/srv/shop/a", ROOT, [".", ROOT], "a"),
+        ("/srv/shop2/a", ROOT, [".", ROOT], None),
+        ("/srv/shop/../bank/a", ROOT, [".", ROOT], None),
+        ("/opt/shop/a", ROOT, [".", ROOT, "/opt/shop"], "/opt/shop/a"),
+        ("/opt/shop/a", "/", ["/opt/shop"], "/opt/shop/a"),
+        ("/opt/bank/a", "/", ["/opt/shop"], None),
+        ("/home/ada/bank/a", "/home/ada", ["/home/ada/shop"], None),
+        ("/opt/shop/a", "", [], "/opt/shop/a"),  # a pod that names no working directory
+        ("/srv/shop/a", "/srv/…", [], "/srv/shop/a"),  # its password is shop
+    ],
+)
+def test_a_logged_file_is_own_only_in_the_folders_of_the_application(
+    suffix: str, file: str, root: str, own: list[str], location: str | None
+) -> None:
+    trace = read(FORMS[suffix].format(f"{file}.{suffix}"), root, own)
+    assert trace
+    assert trace.location == (location and f"{location}.{suffix}:7")
+
+
+@pytest.mark.parametrize(
+    ("text", "own"),
+    [
+        (python("../bank/a.py f"), []),
+        (python("srv/bank/a.py f"), ["/opt/shop"]),
+        (python(f"{SITE}/shop/../bank/a.py f"), ["shop"]),
+        (node("shop/../../bank/a.js"), ["shop"]),
+        ("/var/lib/gems/3.1.0/gems/shop-2.0/../bank-1.0/a.rb:7:in `f'", ["shop"]),
+        (java("org.bank.A.f(A.java:2) ~[classes/:na]"), ["com.shop"]),
+    ],
+)
+def test_no_detour_leads_out_of_the_application(text: str, own: list[str]) -> None:
+    trace = read(text, ROOT, own)
+    assert trace
+    assert trace.location is None
+
+
+def test_a_stack_of_the_process_and_the_build_of_a_remote_go_program_may_be_anywhere() -> None:
+    traces = read_stack(python("/opt/lib/a.py f"), ROOT, []), read(FORMS["go"].format("/src/a.go"), ROOT)
+    assert [trace.location for trace in traces if trace] == ["/opt/lib/a.py:7", "/src/a.go:7"]
 
 
 def test_the_main_method_of_a_launcher_is_not_the_location() -> None:
