@@ -73,6 +73,10 @@ class Unreachable(EngineError):
     pass
 
 
+class _NotStarted(Unreachable):
+    """A node that chaosboard has ended did not start again."""
+
+
 def suggest(name: object, known: Iterable[str]) -> str:
     """For the error about an unknown name: the `known` names, and the one that it resembles."""
     names = list(known)

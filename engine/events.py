@@ -312,6 +312,7 @@ class Note(TypedDict):
     service: Annotated[NotRequired[str], "the name of its service"]
     running: Annotated[NotRequired[bool], "whether it runs since"]
     wanted: Annotated[NotRequired[bool], "whether its workload wants it since"]
+    failed_start: Annotated[NotRequired[bool], "true if chaosboard could not start it again"]
 
 
 class Fact(TypedDict):

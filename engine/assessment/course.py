@@ -128,11 +128,20 @@ def _repair(plan: Plan, record: Record) -> Action | None:
     why += f": {left[0].rstrip('.')}" if left else ""
     if _is_restart(since[-1][0]):
         return Action(RUN, check)
-    restarts = {step.service: step for step in filter(_is_restart, plan.repairs)}
+    restarts = {
+        s.service: s for s in filter(_is_restart, plan.repairs) if s.service not in record.failed_starts
+    }
     for step in (restarts[name] for name in suspects if name in restarts.keys() - restarted):
         if not step.only_after or cause.whole in step.only_after:
             return Action(RUN, step, f"{why}.")
-    return Action(WAIT, check, f"{why}. Restart {text.join(suspects)}.", suspects)
+    starts = [record.failed_starts[name] for name in suspects if name in record.failed_starts]
+    return Action(WAIT, check, " ".join([f"{why}.", *starts, f"Restart {text.join(suspects)}."]), suspects)
+
+
+def _may_restart(plan: Plan, tries: Sequence[Try], services: Collection[str]) -> bool:
+    """Whether allowing restarts might help with these services."""
+    excluded = {gap.service for gap in plan.refused_restarts} | Record(plan, tries).failed_starts.keys()
+    return not plan.restarts and not excluded.issuperset(services)
 
 
 def _down(plan: Plan, result: Result) -> list[str]:
@@ -196,7 +205,7 @@ def left_out(plan: Plan, tries: Sequence[Try]) -> list[NotTested]:
     record = Record(plan, tries)
     usual = "The assessment has not reached these faults.", "Resume the assessment.", CONTINUE
     if (repair := _repair(plan, record)) and repair.kind == WAIT:
-        option = "" if plan.restarts else ", or allow it to restart services"
+        option = ", or allow it to restart services" if _may_restart(plan, tries, repair.services) else ""
         remedy = f"Restart {text.join(repair.services)} and resume the assessment{option}."
         usual = "An earlier fault has left the application broken.", remedy, ""
     elif plan.time_limit and _is_out_of_time(plan, record, _upcoming(plan, record)):

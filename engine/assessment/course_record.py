@@ -70,6 +70,10 @@ class Record:
             with suppress(KeyError):
                 self.runs.append((plan.step(one.step), one.result))
                 self.tries.append(one)
+        # by service: its other nodes run the same program, and a step may choose any of them
+        self.failed_starts = {
+            start.service: start.text for _, run in self.runs for start in run.failed_starts
+        }
         self._asked: dict[tuple[str, str], Asked] = {}
         self._breaking: list[_Break] = []
         was_checked = False  # whether the run before was a check that passed
@@ -121,7 +125,7 @@ class Record:
         asked = self.of(step, question)
         is_used = any(self.of(step, other).is_answered for other in step.asked)
         missed = sum(cause_of(why) in _MISSED for why in asked.failures)
-        return not asked.is_answered and missed <= is_used and self._has_runs_left(asked)
+        return not asked.is_answered and missed <= is_used and self._may_ask(step, question)
 
     def is_settled(self, step: Step) -> bool:
         """Whether each question has its answer, or a fault that hits nothing."""
@@ -132,10 +136,17 @@ class Record:
         return asked.is_answered or any(cause_of(why) in _MISSED for why in asked.failures[-1:])
 
     def may_repeat(self, step: Step) -> bool:
-        return all(self._has_runs_left(self.of(step, question)) for question in step.asked)
+        return all(self._may_ask(step, question) for question in step.asked)
 
-    def _has_runs_left(self, asked: Asked) -> bool:
-        return asked.runs < MAX_RUNS and len(asked.failures) < MAX_FAILURES
+    def _may_ask(self, step: Step, question: str) -> bool:
+        asked = self.of(step, question)
+        has_runs_left = asked.runs < MAX_RUNS and len(asked.failures) < MAX_FAILURES
+        return has_runs_left and not self._unstartable(step, question)
+
+    def _unstartable(self, step: Step, question: str) -> str:
+        """The service whose nodes the question would end, although a start of one has failed; "" for none."""
+        ended = (service for own, _, service in step.endings if own == question) if self.failed_starts else ()
+        return next((service for service in ended if service in self.failed_starts), "")
 
     def breaks(self, step: Step) -> bool:
         """Whether a question of the step would break the application again, and all its others are settled."""
@@ -157,6 +168,11 @@ class Record:
         """The reason and the remedy; None where it is only not its turn yet."""
         if self.pacing.obstacle:
             return self.pacing.obstacle
+        if service := self._unstartable(step, question):
+            return (
+                f"{self.failed_starts[service]} So no further fault ends a node of {service}.",
+                "Check how the node starts, or set its restart_command. Then assess again.",
+            )
         if failures := self.of(step, question).failures:
             if (cause := cause_of(failures[-1])) is Cause.NO_EFFECT:
                 return failures[-1], self._remedy_for_no_call(step)

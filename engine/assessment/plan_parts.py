@@ -252,6 +252,7 @@ class Plan(JsonObject):
     ] = ()
     full: Annotated[FullPlan | None, "null where `quick` and `only` have left nothing out"] = None
     restarts: Annotated[bool, "whether it restarts each service that stays broken, without asking"] = False
+    refused_restarts: Annotated[tuple[NotTested, ...], "why `repairs` can have no restart of a caller"] = ()
 
     def step(self, key: str) -> Step:
         """The step or the part of a step with this key. Raises KeyError."""

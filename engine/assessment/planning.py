@@ -3,7 +3,6 @@
 import math
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from dataclasses import replace
 
 from engine.assessment import _quick, _seen_calls, plan_choice, questions
@@ -121,6 +120,7 @@ def plan(
         unlisted=tuple(gap for gap in unlisted if gap in not_tested),
         full=None if full == chosen else FullPlan(full, tuple(gaps), tuple(planner.repairs(full))),
         restarts=options.restart,
+        refused_restarts=planner.refused_restarts(chosen),
     )
 
 
@@ -200,6 +200,7 @@ class _Planner:
         self._of_calls = [name for name, question in questions.in_order().items() if not question.of_nodes]
         self._of_nodes = [name for name, question in questions.in_order().items() if question.of_nodes]
         self._refusals: dict[tuple[str, str, str], EngineError | None] = {}
+        self._restarts: dict[str, Step | NotTested] = {}  # by caller
 
     def add_calls_to(self, dependency: Target) -> None:
         """A step for each caller. What can't be done to the calls of one is done to the dependency, for all."""
@@ -416,7 +417,7 @@ class _Planner:
     def repairs(self, steps: Sequence[Step]) -> list[Step]:
         """The check, and where that is allowed a restart of each caller. It needs no more than a running process."""
         scope, name = self._scope, self._scope.entry.name
-        callers = [scope.known[caller] for caller in dict.fromkeys(c for step in steps for c in step.callers)]
+        callers = self._callers(steps)
         check = {**scope.document(f"Check {name}", scope.entry, [], callers), "baseline": "1s"}
         found = [Step(CHECK, name, name, {}, check, START_AND_END + 3, check["name"])]
         starts = [step for step in steps if Trait.STARTS_CALLER in questions.named(step.asked[0]).traits]
@@ -425,26 +426,29 @@ class _Planner:
             after = (
                 () if self._options.restart else tuple(s.whole for s in starts if s.service == caller.name)
             )
-            if not (after or self._options.restart):
-                continue
-            way = restart_of(caller)
-            document = scope.repair(caller, self._entry(way, caller))
-            with suppress(EngineError):  # a person must restart it then
-                self._refuse_impossible(caller, document, scope.experiment(_without_faults(document)))
-                key, duration = f"(restart {caller.name})", START_AND_END + 3 + way.usual
-                found.append(
-                    Step(
-                        key,
-                        caller.name,
-                        caller.name,
-                        {},
-                        document,
-                        duration,
-                        document["name"],
-                        only_after=after,
-                    ).with_warning()
-                )
+            if (after or self._options.restart) and isinstance(restart := self._restart(caller), Step):
+                found.append(replace(restart, only_after=after))
         return found
+
+    def refused_restarts(self, steps: Sequence[Step]) -> tuple[NotTested, ...]:
+        """The callers that only a person can restart."""
+        return tuple(gap for gap in map(self._restart, self._callers(steps)) if isinstance(gap, NotTested))
+
+    def _callers(self, steps: Sequence[Step]) -> list[Target]:
+        return [self._scope.known[name] for name in dict.fromkeys(c for step in steps for c in step.callers)]
+
+    def _restart(self, caller: Target) -> Step | NotTested:
+        name, way = caller.name, restart_of(caller)
+        if name not in self._restarts:
+            document = self._scope.repair(caller, self._entry(way, caller))
+            try:
+                self._refuse_impossible(caller, document, self._scope.experiment(_without_faults(document)))
+                duration = START_AND_END + 3 + way.usual
+                step = Step(f"(restart {name})", name, name, {}, document, duration, document["name"])
+                self._restarts[name] = step.with_warning()
+            except EngineError as error:
+                self._restarts[name] = _why(name, name, "", error)
+        return self._restarts[name]
 
 
 @host_snapshot.once

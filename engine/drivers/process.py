@@ -14,7 +14,7 @@ from typing import ClassVar
 import psutil
 
 from engine import state
-from engine.drivers import Life, Selector, _former_leaders, _pid_files, _restarts, _starting
+from engine.drivers import Life, Selector, _former_leaders, _pid_files, _restarts, _starting, _supervised
 from engine.drivers import _systemd_dependents as dependents
 from engine.drivers._found_process import TRACE_ROOM as TRACE_ROOM
 from engine.drivers._found_process import FoundProcess
@@ -36,7 +36,8 @@ from engine.host import (
     stand_in,
     successors,
 )
-from engine.host._processes import host_snapshot
+from engine.host._processes import host_snapshot, supervisord
+from engine.host.command_lines import _Hidden
 from engine.host.commands import INHERITED as INHERITED
 from engine.host.processes import SIGNALS, Identity, describe, identity, short, status
 from engine.host.wrapping import MAX_GRACE
@@ -82,7 +83,7 @@ class Process(FoundProcess):
 
     @host_snapshot.once
     def _launch(self, node: Node, pid: int) -> respawn.Launch | None:
-        """How the process is started again; None where that is left to its systemd or to the parent of a worker.
+        """How the process is started again; None where that is left to its supervisor or to the parent of a worker.
 
         Raises Refused where it could not be started again as it was.
         """
@@ -90,8 +91,10 @@ class Process(FoundProcess):
             return None
         try:
             return respawn.capture(pid, self.restart_command, node.connection.login())
-        except Refused:
-            if systemctl.unit_of(pid)[1]:
+        except Refused as refused:
+            if systemctl.unit_of(pid)[1] or (
+                isinstance(refused, _Hidden) and _supervised.is_started_again(pid)
+            ):
                 return None
             raise
 
@@ -201,6 +204,7 @@ class Process(FoundProcess):
             "network": networks.home(pid),
             "place": successors.capture(family),
             "unit": unit,
+            "supervisord": None if launch or manager else supervisord.find(pid),
             "dependents": along,
             "kind": node.kind,
             "pid_file_patience": _pid_files.patience(self._file(), family[0]) if self.pid_file else 0.0,
@@ -313,6 +317,8 @@ class Process(FoundProcess):
             started = self._start(captured, {**how, "argv": argv or how["argv"]})
             if "place" in captured:
                 stand_in.watch(captured["place"], started)
+        elif program := captured.get("supervisord"):
+            supervisord.start(program)
 
     def _clear_pid_file(self, captured: Captured) -> None:
         """After a start that failed, the pid file may have been in the way: the next one begins without it."""

@@ -139,8 +139,12 @@ class Fault(ABC):
     def why_not_inject(self, driver: Driver, node: Node) -> str:
         """Why the fault may not be injected into the node now; "" where it may."""
         return _why_not_inject(driver, node) or (
-            _why_not_restart(driver, node) if ends_node(self.required(), driver) else ""
+            _why_not_restart(driver, node) if self._may_end(driver, node) else ""
         )
+
+    def _may_end(self, driver: Driver, node: Node) -> bool:
+        """Whether the fault may end the process of the node, which must be started again then."""
+        return ends_node(self.required(), driver)
 
     def rehearse(self, target: Target) -> None:  # noqa: B027 - most faults have nothing to check
         """Checks before the run whether an injection would be refused; raises Refused or Unreachable."""

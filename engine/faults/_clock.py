@@ -71,6 +71,7 @@ class _ClockFault(Fault):
             )
         try:
             wrapping.refuse_elsewhere(pid)
+            wrapping._refuse_without_command(captured)
             library = faketime.library(pid)
             for process in wrapping.listening(driver.family(captured)):
                 faketime.library(process)  # the process that serves may be another program

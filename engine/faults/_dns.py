@@ -8,11 +8,12 @@ import importlib.util
 import os
 from abc import abstractmethod
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, ClassVar
 
-from engine.drivers import Driver
+from engine.drivers import Driver, RemoteDriver
 from engine.errors import EngineError, Refused
 from engine.faults import Fault, Part
 from engine.host import actor, mounts, name_server, networks, processes, resolver, wrapping
@@ -70,6 +71,14 @@ class _DnsFault(Fault):
             )
         return ""
 
+    def _may_end(self, driver: Any, node: Node) -> bool:
+        """A process with a mount namespace of its own keeps running."""
+        if self.scope == "host" or isinstance(driver, RemoteDriver) or not driver.offers(Wrap):
+            return False
+        with suppress(EngineError):
+            return not wrapping.elsewhere(driver.find(node))
+        return True
+
     def capture(self, driver: Any, node: Node) -> Captured:
         captured = dict(driver.capture(node))
         main = driver.family(captured)[0]
@@ -85,6 +94,7 @@ class _DnsFault(Fault):
             "address": name_server.free_address(pid),
         }
         if captured["way"] == "restart":
+            wrapping._refuse_without_command(captured)
             captured["ports"] = wrapping.ports(node, driver.family(captured))
         return captured
 

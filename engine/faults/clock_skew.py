@@ -55,6 +55,7 @@ class ClockSkew(_ClockFault):
         captured = dict(driver.capture(node))
         family = driver.family(captured)
         wrapping.refuse_elsewhere(family[0]["pid"])
+        wrapping._refuse_without_command(captured)
         space = wrapping.namespace(family[0]["pid"], "time")
         return {**captured, "way": "space", "space": space, "ports": wrapping.ports(node, family)}
 

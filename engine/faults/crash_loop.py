@@ -47,6 +47,8 @@ class CrashLoop(Fault):
             driver.start(node, now)
             _await_start(driver, node, now, alive)
             _wait(self.lives, alive)
+            if _has_exited(driver, node, now):
+                return  # its start has failed: the rollback tries again, and no crash follows
             try:
                 now = (
                     {**captured, **driver.capture(node), "how": captured["how"]} if "how" in captured else now
@@ -82,6 +84,11 @@ def _await_start(driver: Any, node: Node, captured: Captured, alive: Callable[[]
     """Waits while a manager is about to start the node: its life has not begun yet."""
     while alive() and driver.running(node, captured).returning:
         time.sleep(POLL_INTERVAL)
+
+
+def _has_exited(driver: Any, node: Node, captured: Captured) -> bool:
+    state: ReadBack = driver.running(node, captured)
+    return state.gone is False and not state.returning
 
 
 def _wait(seconds: float, alive: Callable[[], bool]) -> None:

@@ -5,7 +5,7 @@ from typing import ClassVar
 
 from engine.clock import monotonic
 from engine.drivers import Driver
-from engine.errors import EngineError
+from engine.errors import _NotStarted
 from engine.faults import Fault, _ending
 from engine.parameters import param
 from engine.target import Node
@@ -42,7 +42,7 @@ class RollingRestart(Fault):
             if time.monotonic() > over:
                 return  # the rollback brings it back, and the run tells which nodes had no turn
             if time.monotonic() > end:
-                raise EngineError(f"{node.name} did not come back, so the next one was not restarted.")
+                raise _NotStarted(f"{node.name} did not come back, so the next one was not restarted.")
             time.sleep(POLL_INTERVAL)
         while _is_starting(driver, node, captured) and time.monotonic() < min(end, over):
             time.sleep(POLL_INTERVAL)

@@ -16,7 +16,8 @@ from typing import Any, NamedTuple
 import psutil
 
 from engine.errors import Refused
-from engine.host.processes import describe
+from engine.host._processes import command_check
+from engine.host.processes import describe, link
 
 TIMEOUT = 1.0  # seconds for a Redis on this host to name its configuration file
 _REDIS = re.compile(r"(\S*(?:redis|valkey)-(?:server|sentinel))\b.*:(\d+)(?: \[(\w+)\])?\Z")
@@ -31,6 +32,15 @@ REMEDY = (
     "Name the command that starts it again (restart_command), or control it by its manager, as by the drivers "
     "systemd and docker."
 )
+
+
+class _Hidden(Refused):
+    """The command line of a process does not start it. Its supervisor may still know how to."""
+
+    def __init__(self, pid: int) -> None:
+        super().__init__(
+            f"{describe(pid)} hides how it was started, so it could not be started again.", REMEDY
+        )
 
 
 class Given(NamedTuple):
@@ -55,17 +65,35 @@ def given(pid: int, restart_command: list[str] | None = None, login: tuple[str, 
     title = _title(pid)  # after them: a program that has just started may overwrite them now
     if not title:
         return intact
-    return Given(restart_command or _behind(pid, title, login), _environment(process))
+    kept = environ if environ and not _has_lost_environment(pid) else _environment(process)
+    return Given(restart_command or _behind(pid, title, login), kept)
 
 
 def _title(pid: int) -> str:
-    """The title that replaced the arguments: a single text with spaces. "" where the arguments are intact."""
+    """The single text that replaced the arguments; "" where they are intact.
+
+    A title of one word shows by what it has overwritten, or because an interpreter would have a script.
+    """
     try:
-        texts = Path(f"/proc/{pid}/cmdline").read_bytes().rstrip(b"\0").split(b"\0")
+        line = Path(f"/proc/{pid}/cmdline").read_bytes()
     except OSError:
         return ""
-    title = os.fsdecode(texts[0])
-    return title if len(texts) == 1 and " " in title and not Path(title).exists() else ""
+    title = os.fsdecode(line.rstrip(b"\0"))
+    if "\0" in title:
+        return ""
+    is_padded = line.endswith(b"\0\0")
+    is_phrase = " " in title and not os.path.exists(os.path.join(f"/proc/{pid}/cwd", title))
+    lacks_script = command_check.is_interpreter(link(f"/proc/{pid}/exe"))
+    return title if is_padded or is_phrase or lacks_script or _has_lost_environment(pid) else ""
+
+
+def _has_lost_environment(pid: int) -> bool:
+    """The environment follows the arguments in memory, and most programs take its room for their title too."""
+    try:
+        variables = Path(f"/proc/{pid}/environ").read_bytes()
+    except OSError:
+        return False
+    return bool(variables) and (b"\0\0" in variables or not re.match(rb"[^\0\s=]+=", variables))
 
 
 def _behind(pid: int, title: str, login: tuple[str, str]) -> list[str]:
@@ -74,7 +102,7 @@ def _behind(pid: int, title: str, login: tuple[str, str]) -> list[str]:
         return shlex.split(match[1])
     if (match := _REDIS.match(title)) and (line := _redis_arguments(int(match[2]), login)):
         return [match[1], *line, *(["--sentinel"] if match[3] == "sentinel" else [])]
-    raise Refused(f"{describe(pid)} hides how it was started, so it could not be started again.", REMEDY)
+    raise _Hidden(pid)
 
 
 def _redis_arguments(port: int, login: tuple[str, str]) -> list[str]:

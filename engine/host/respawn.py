@@ -14,10 +14,10 @@ from typing import Required, TypedDict
 import psutil
 
 from engine import ROOT
-from engine.errors import EngineError, Refused, Unreachable
+from engine.errors import EngineError, Refused, Unreachable, _NotStarted
 from engine.host import restartable, standing, start_directory, under_exec
-from engine.host._processes import descriptors
-from engine.host.command_lines import REMEDY, given
+from engine.host._processes import command_check, descriptors
+from engine.host.command_lines import REMEDY, _Hidden, given
 from engine.host.processes import Identity, describe, identity, link, status, wait_for_exec
 from engine.state import OWNER, PART, usual_umask
 
@@ -73,12 +73,67 @@ def capture(pid: int, restart_command: list[str] | None = None, login: tuple[str
     if not restart_command and (first := start_directory.of(argv, environ, launch["cwd"])) != launch["cwd"]:
         launch["started_in"] = first
     launch["program"] = link(f"/proc/{pid}/exe").removesuffix(" (deleted)") or launch["argv"][0]
+    if restart_command:
+        _check_restart_command(pid, launch)
+    elif sys.platform == "linux":
+        _check_own_command(pid, launch)
     if not restart_command and (before := under_exec.prefix(pid)):
         launch["argv"], launch["program"] = [*before, executable(launch) or argv[0], *argv[1:]], ""
     launch["output"] = _regular(f"/proc/{pid}/fd/1")
     launch["errors"] = _regular(f"/proc/{pid}/fd/2")
     launch["standing"] = standing.capture(pid)
     return launch
+
+
+def _check_own_command(pid: int, launch: Launch) -> None:
+    """Raises Refused unless the command line starts the program that runs, with its script."""
+    argv, folder, running = launch["argv"], launch.get("started_in") or launch["cwd"], launch["program"]
+    program = command_check.program_of(executable(launch) or argv[0], folder, launch["environ"])
+    if not program and os.path.sep in argv[0]:
+        why = f"can't be run as {os.path.normpath(os.path.join(folder, argv[0]))} now"
+    elif not program or not _leads_to(argv[0], program, running):
+        raise _Hidden(pid)
+    else:
+        why = command_check.why_no_input(running, argv, folder) or _why_moved(launch)
+    if why:
+        raise Refused(f"{describe(pid)} {why}, so it could not be started again.", REMEDY)
+
+
+def _leads_to(name: str, program: str, running: str) -> bool:
+    """Whether `program` is the running one, its next release, or a wrapper that gave it its own path by `exec -a`."""
+    with contextlib.suppress(OSError):
+        if os.path.samefile(program, running):
+            return True
+    is_wrapper = os.path.sep in name and command_check.is_script(program)
+    return is_wrapper or os.path.basename(os.path.realpath(program)) == os.path.basename(running)
+
+
+def _why_moved(launch: Launch) -> str:
+    """A process follows its directory when that is moved, but the whole paths in its arguments don't."""
+    before = launch["environ"].get("PWD", "")
+    if os.path.isabs(before) and not os.path.exists(before) and f"{before}/" in " ".join(launch["argv"]):
+        return f"names a directory that was moved or deleted, {before}"
+    return ""
+
+
+def _check_restart_command(pid: int, launch: Launch) -> None:
+    argv, folder, environ = launch["argv"], launch["cwd"], launch["environ"]
+    if not os.path.isdir(folder):
+        raise Refused(
+            f"{describe(pid)} works in a directory that was deleted, {folder}, so it could not be started again.",
+            "Create that directory again.",
+        )
+    name = executable(launch) or argv[0]
+    why = command_check.why_not_started([name, *argv[1:]], folder, environ)
+    program = command_check.program_of(name, folder, environ)
+    with contextlib.suppress(psutil.Error, OSError):  # it has just ended
+        if not why and launch["uid"] is not None and not restartable._may_start(pid, program):
+            why = f"the user of the process may not run {program}"
+    if why:
+        raise Refused(
+            f"The restart_command of {describe(pid)} would not start it: {why}.",
+            "Correct restart_command. Whole paths are safest.",
+        )
 
 
 def start(launch: Launch, pid_file: Path | None = None) -> Identity:
@@ -111,7 +166,7 @@ def start(launch: Launch, pid_file: Path | None = None) -> Identity:
                 if isinstance(error, OSError)
                 else f"its user {launch['uid']} cannot be assumed"
             )
-            raise Unreachable(
+            raise _NotStarted(
                 f"{launch['argv'][0]} could not be started: {why}.", "Start it by hand."
             ) from None
     started = identity(child.pid)

@@ -5,7 +5,6 @@ What a parent hands to a child when it forks, such as open sockets, cannot be ha
 
 import contextlib
 import os
-import re
 import stat
 import subprocess
 import sys
@@ -19,7 +18,6 @@ from engine.host.processes import ancestors, link, short
 from engine.host.standing import holds, memberships
 
 DELETED = " (deleted)"
-_RUNS_SCRIPTS = re.compile(r"(python|pypy|perl|ruby|node|php|bash|dash|sh|ksh|zsh)[\d.]*")
 _FIRST_FREE_PORT = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
 _BIND_ANY_PORT = 10  # the number of CAP_NET_BIND_SERVICE
 
@@ -30,7 +28,7 @@ def why_not(pid: int) -> str:
     argv = process.cmdline()
     return (
         _elsewhere(pid)
-        or _deleted(pid, argv)
+        or _deleted(pid)
         or _launched(argv)
         or _changed_user(process)
         or _locked_out(process)
@@ -70,16 +68,12 @@ def _launched(argv: list[str]) -> str:
     return "gets its settings from its launcher" if is_launched else ""
 
 
-def _deleted(pid: int, argv: list[str]) -> str:
+def _deleted(pid: int) -> str:
     program, folder = link(f"/proc/{pid}/exe"), link(f"/proc/{pid}/cwd")
     if program.endswith(DELETED) and not Path(program.removesuffix(DELETED)).exists():
         return f"runs a program that was deleted, {program.removesuffix(DELETED)}"
     if folder.endswith(DELETED):
         return f"works in a directory that was deleted, {folder.removesuffix(DELETED)}"
-    if _RUNS_SCRIPTS.fullmatch(os.path.basename(program)) and len(argv) > 1:
-        script = Path(folder or "/", argv[1])
-        if not argv[1].startswith("-") and not script.exists():
-            return f"runs a script that was deleted, {script}"
     return ""
 
 
@@ -106,14 +100,20 @@ def was_root(pid: int) -> bool:
 
 def _locked_out(process: psutil.Process) -> str:
     """A user who may not reach the program or its directory: another user started it."""
-    user, group = process.uids().real, process.gids().real
-    if os.geteuid() != 0 or user == 0 or was_root(process.pid):
+    if was_root(process.pid) or _may_start(process.pid, link(f"/proc/{process.pid}/exe")):
         return ""
-    reached = ["test", "-x", link(f"/proc/{process.pid}/exe"), "-a", "-x", process.cwd()]
-    checked = subprocess.run(
-        reached, user=user, group=group, extra_groups=memberships(process.pid), check=False
-    )
-    return "runs as a user who may not start it" if checked.returncode == 1 else ""
+    return "runs as a user who may not start it"
+
+
+def _may_start(pid: int, program: str) -> bool:
+    """Whether the user of a process may run a program in its directory. Only root can find out that it may not."""
+    process = psutil.Process(pid)
+    user, group = process.uids().real, process.gids().real
+    if os.geteuid() != 0 or user == 0:
+        return True
+    reached = ["test", "-x", program, "-a", "-x", process.cwd()]
+    checked = subprocess.run(reached, user=user, group=group, extra_groups=memberships(pid), check=False)
+    return checked.returncode != 1
 
 
 def _is_setuid(pid: int) -> bool:

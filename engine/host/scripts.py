@@ -14,6 +14,14 @@ MAX_LENGTH = 1 << 20  # characters of a script that are read
 _COMMENT = re.compile(r"^\s*#.*", re.MULTILINE)
 _MERE_WAIT = re.compile(r"\b(while|until|for)\b[^\n;]*[;\n]\s*do\s+(sleep [\d.]+|:|true)\s*[;\n]\s*done\b")
 _MAY_REPEAT = re.compile(r"\b(while|until|for|source|eval)\b|\(\)|\$0|CHLD|(^|[;&|])\s*\.\s", re.MULTILINE)
+_ENDLESS_LOOP = re.compile(r"\bwhile (true|:)\s*[;\n]\s*do\b(?:(?!\bdone\b).)*\bdone\W*\Z", re.DOTALL)
+_MAY_LEAVE = re.compile(r"\b(break|exit|return|trap|errexit)\b|(?<!\S)-\w*e\w*\b|(?<![&>])&(?![&>])")
+
+
+def _repeats_forever(pid: int) -> bool:
+    """Whether a shell ends with a loop that nothing leaves, and starts nothing in the background."""
+    script = _COMMENT.sub("", _script(pid))
+    return bool(_ENDLESS_LOOP.search(_MERE_WAIT.sub("", script))) and not _MAY_LEAVE.search(script)
 
 
 def has_moved_on(pid: int, since: int) -> bool:

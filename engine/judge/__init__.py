@@ -145,6 +145,7 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
         calls=tuple(of_calls),
         traced_calls=tuple(traced),
         traced_arrows=tuple(arrows),
+        failed_starts=tuple(_failed_starts(run)),
         health_only=tuple(journeys.health_only(run)),
         own_load=own_load.measured(run),
         load_output=load_command.output(run),
@@ -153,12 +154,19 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
 
 
 def _left_out(run: Recording, ending: str) -> list[Judgement]:
-    """With `after_each`, a run that does not see the recovery from one fault injects no further one."""
+    """A run leaves out faults after a failed start, and with `after_each` if it does not see the recovery from one."""
     left = len(run.experiment.faults) - len(steps(run.faults))
-    if not left or ending != "finished" or not run.experiment.recovery.after_each:
+    failed = list(dict.fromkeys(start.node for start in _failed_starts(run)))
+    if not left or ending != "finished" or not (run.experiment.recovery.after_each or failed):
         return []
     why = f"{text.count(left, 'fault')} not injected"
+    why += f" after the failed start of {text.join(failed)}" if failed else ""
     return [Judgement("faults", Verdict.UNKNOWN, why, "each fault injected", "not tested")]
+
+
+def _failed_starts(run: Recording) -> list[result.FailedStart]:
+    notes = (event.data for event in run.events if event.kind == "note" and event.data.get("failed_start"))
+    return [result.FailedStart(note["service"], note["node"], note["text"]) for note in notes]
 
 
 def _services(probes: list[result.Recovery]) -> list[result.Recovery]:

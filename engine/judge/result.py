@@ -83,6 +83,15 @@ class Fault(JsonObject):
 
 
 @dataclass(frozen=True)
+class FailedStart(JsonObject):
+    """A node that chaosboard could not start again. No later fault of the run or of its assessment ends it."""
+
+    service: str
+    node: str
+    text: Annotated[str, "what happened, as a sentence"]
+
+
+@dataclass(frozen=True)
 class Outage(JsonObject):
     """A period without steady state."""
 
@@ -385,6 +394,7 @@ class Result(JsonObject):
         tuple[TracedCall, ...], "of `fail-call` with `each`: the table of calls by faults"
     ] = ()
     traced_arrows: Annotated[tuple[CallArrow, ...], "one for each such fault"] = ()
+    failed_starts: tuple[FailedStart, ...] = ()
 
     @property
     def user_recovery(self) -> Recovery:

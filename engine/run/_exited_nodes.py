@@ -12,8 +12,16 @@ from engine.undo._restarts import exited_nodes
 POLL_INTERVAL = 0.1  # seconds
 
 
-def start(state: Path, target: Target, end_if_stopped: Callable[[], None]) -> Iterator[str]:
-    """Yields a note for each node once its driver finds it again. Raises EngineError if one does not start."""
+def start(
+    state: Path,
+    target: Target,
+    end_if_stopped: Callable[[], None],
+    on_failure: Callable[[str], None] = lambda node: None,
+) -> Iterator[str]:
+    """Yields a note for each node once its driver finds it again.
+
+    If one does not start, it gives its name to `on_failure`, and raises EngineError.
+    """
     for node, captured in exited_nodes.exited(state, target):
         deadline = time.monotonic() + undo.RETURN_TIMEOUT
         while not (
@@ -21,6 +29,7 @@ def start(state: Path, target: Target, end_if_stopped: Callable[[], None]) -> It
         ).gone or exited_nodes.is_down(node):
             if not (now.gone or now.returning) or time.monotonic() > deadline:
                 why = "it did not come up in time" if now.gone else now.text.rstrip(".")
+                on_failure(node.name)
                 raise EngineError(f"Can't start {node.name}: {why}.", "Start it by hand.")
             end_if_stopped()
             time.sleep(POLL_INTERVAL)

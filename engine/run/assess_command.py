@@ -219,7 +219,8 @@ def _drive(
             print_start(plan, journal.tries, action.step, action.text, verbose=verbose)
         elif waiting_since is None:
             waiting_since = time.monotonic()
-            print_wait(plan, f"{action.text} Waiting up to {text.limit(wait, 'duration')}.")
+            why = f"{action.text} Waiting up to {text.limit(wait, 'duration')}."
+            print_wait(plan, why, may_restart=course._may_restart(plan, journal.tries, action.services))
         elif time.monotonic() - waiting_since >= wait:
             return False
         else:

@@ -55,6 +55,8 @@ def _heading(plan: Plan) -> str:
 def _print_restarts(plan: Plan) -> None:
     if restarted := [step.service for step in plan.repairs if step.warning and not step.only_after]:
         print(f"Restarted if the application stays broken: {', '.join(restarted)}")
+    for gap in plan.refused_restarts if plan.restarts else ():
+        print(f"--restart leaves out {gap.service}. {gap.reason} {gap.remedy}".rstrip())
 
 
 def time_left(plan: Plan, tries: Sequence[Try], step: Step) -> estimates.Estimate:
@@ -79,8 +81,8 @@ def print_start(plan: Plan, tries: Sequence[Try], step: Step, why: str, *, verbo
     print(f"{number}{step.title}{notes and f' ({notes})'}", flush=True)
 
 
-def print_wait(plan: Plan, why: str) -> None:
-    print(why if plan.restarts else f"{why} --restart would do that.", flush=True)
+def print_wait(plan: Plan, why: str, *, may_restart: bool = True) -> None:
+    print(f"{why} --restart would do that." if may_restart and not plan.restarts else why, flush=True)
 
 
 def printing_faults(step: Step, *, verbose: bool = True) -> Callable[[list[Event]], None]:

@@ -11,13 +11,14 @@ from typing import Any
 
 from engine import inspection, undo
 from engine.clock import now_ns
-from engine.errors import EngineError, Refused
+from engine.errors import EngineError, Refused, _NotStarted
 from engine.experiment import Experiment, destinations
 from engine.experiment._timeouts import patient_faults
 from engine.experiment.plan import times
 from engine.faults import Selection
 from engine.judge.result import lateness
 from engine.run._comeback import Comeback
+from engine.run._failed_starts import FailedStarts
 from engine.run.heartbeat import Heartbeat
 from engine.run.sampler import Sampler
 from engine.run.window import FaultWindow as FaultWindow
@@ -71,6 +72,7 @@ class Injector:
         self._report, self._permit_fault = report, permit_fault
         self._pool = ThreadPoolExecutor(max_workers=8, thread_name_prefix="fault")
         self._heartbeat = Heartbeat(state)
+        self.failed_starts = FailedStarts()
         self._comeback: Comeback | None = None  # of the last rollback, until the next fault begins
         self._start_timeout = experiment.recovery.timeout
         self._looked_at = 0.0  # monotonic seconds
@@ -158,7 +160,7 @@ class Injector:
             inner = self._inner(outer)
             if inner[0].held and not outer.step.until:
                 self.reach_until(outer)
-            is_over = all(window.state not in ("planned", *UNFINISHED) for window in inner)
+            is_over = all(window.left_out or window.state not in ("planned", *UNFINISHED) for window in inner)
             # A node that is cut off from its peers could not rejoin them, for which its rollback may wait.
             is_over |= inner[-1].state == "healing" and _cuts_off(outer, inner[-1])
             if is_over and outer.seconds == outer.planned:  # else a person has extended it
@@ -172,17 +174,19 @@ class Injector:
             window.end_now()
 
     def _is_missed(self, window: FaultWindow) -> bool:
-        """Whether the fault during which this one was to begin is over, or was missed itself."""
+        """Whether it is left out, or the fault during which it was to begin is over or was missed itself."""
+        if window.left_out:
+            return True
         if window.outer is None or window.state != "planned":
             return False
         return window.outer.state not in ("planned", "injecting", "active") or self._is_missed(window.outer)
 
     def drop_missed(self) -> list[str]:
-        """Leaves out the faults that can't begin during another one any more. Returns a note for each."""
+        """Leaves out the faults that can't begin any more. Returns a note for each."""
         missed = {window.id: window for window in self.windows if self._is_missed(window)}
         self.windows = [window for window in self.windows if window.id not in missed]
-        lines = dict.fromkeys(window.step.announced(self.target) for window in missed.values())
-        return [f"Left out {line}: the previous fault ended first. Lengthen its `for`." for line in lines]
+        notes = (f"Left out {w.step.announced(self.target)}: {_why_missed(w)}" for w in missed.values())
+        return list(dict.fromkeys(notes))
 
     def _awaits_start(self, window: FaultWindow) -> bool:
         """Whether the nodes of the last rollback are still starting. The planned gap counts from when they are up."""
@@ -322,7 +326,7 @@ class Injector:
         return not self.unfinished() and not self._planned()
 
     def _aim(self, window: FaultWindow) -> tuple[Selection, str | None] | None:
-        """The victims of a window that is due, and the leader; None while it must wait. Raises Refused."""
+        """The victims of a window that is due, and the leader; None if it must wait or is left out. Raises Refused."""
         fault = window.step.fault
         others = [other for other in self.windows if other.state in UNFINISHED]
         earlier = [other for other in others if window.follows(other)]
@@ -340,7 +344,8 @@ class Injector:
         beside = [other for other in others if other.step.service == window.step.service]
         may_share = self.together or window.step.during
         busy = {name for other in beside for name in other.nodes}
-        selection = window.step.addressed().aim(service, leader, dice, () if may_share else busy)
+        avoided = self.failed_starts.nodes_of(service.name) | (set() if may_share else busy)
+        selection = window.step.addressed().aim(service, leader, dice, avoided)
         down = {name for other in beside for name in other.selection.down}
         added = fault.at_once(len(set(selection.down) - down))
         if why := blast_radius.why_not_at_once(len(down) + added, service):
@@ -348,6 +353,9 @@ class Injector:
                 raise Refused(why)
             return None
         if any(_shares_node(selection, other) for other in beside if window.follows(other)):
+            return None
+        if ended := self.failed_starts.ended_by(service.name, selection):
+            window.left_out = f"it would end {join(ended)} again after a failed start."
             return None
         records = [] if may_share else [record for other in others for record in other.records]
         if any(undo.excludes(r, piece.node, piece.fault) for r in records for piece in selection.pieces):
@@ -396,7 +404,11 @@ class Injector:
                 self._prepare(inner)
 
     def _inject(self, window: FaultWindow, record: UndoRecord, *lasts: float) -> UndoRecord:
-        active = undo.inject(self.state, record, *lasts)
+        try:
+            active = undo.inject(self.state, record, *lasts)
+        except _NotStarted:
+            window.not_started.add(record.id)
+            raise
         window.looks[record.id] = Sampler(
             window.step.fault, record.node_name, window.planned, lambda: undo.effect(active)
         )
@@ -516,6 +528,7 @@ class Injector:
         self._postpone([w for w in self._planned() if w.follows(window)], window.delay + window.own_wait)
         state, text = outcome(self.state, window.records)
         self._change(window, state, "; ".join(filter(None, [window.early_end, text])))
+        self.failed_starts.add_of(self._service(window).name, window)
 
     def _shortfall(self, window: FaultWindow) -> str:
         """The last window of a step answers for all: one pulse may meet no request, but not every one."""
@@ -536,6 +549,12 @@ class Injector:
         window.text = text
         self._changed_at, self._retry_at = time.monotonic(), 0.0
         self._report(window)
+
+
+def _why_missed(window: FaultWindow) -> str:
+    if any(outer.left_out for outer in window._around):
+        return "the fault during which it was to begin is left out."
+    return window.left_out or "the previous fault ended first. Lengthen its `for`."
 
 
 def _leader_before(window: FaultWindow) -> str | None:

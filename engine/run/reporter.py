@@ -6,6 +6,7 @@ from engine import text, undo
 from engine._causes import cause_of
 from engine.clock import NS, anchor, now_ns
 from engine.events import Log
+from engine.judge.result import FailedStart
 from engine.run.live_checks import certain
 from engine.run.live_metrics import LiveMetrics
 from engine.run.window import FaultWindow
@@ -33,6 +34,9 @@ class Reporter:
         """Returns when the listeners know that the phase began."""
         self.emit("phase", phase=name, text=text, **data)
         self.log.flush()
+
+    def failed_start(self, start: FailedStart) -> None:
+        self.emit("note", level="error", failed_start=True, **start.to_dict())
 
     def fault(self, window: FaultWindow) -> None:
         """Returns when the listeners know the new state of the fault."""

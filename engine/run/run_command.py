@@ -17,7 +17,7 @@ from engine.assessment._runs import RunRecord, findings_of, not_measured
 from engine.assessment.result import Finding
 from engine.assessment.rules import NotMeasured
 from engine.ending import StopReason
-from engine.errors import BadInput, EngineError, Problem
+from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.events import Event
 from engine.experiment import Experiment, destinations, journeys, plan, sizes
 from engine.installation import FILES, INSTALLED
@@ -27,6 +27,7 @@ from engine.judge.journey_result import marks_title, wrong_marks
 from engine.judge.result import Result, with_reason
 from engine.target import Target, why_too_many_nodes
 from engine.text import expectation, shown, verdict_line
+from engine.undo._restarts import exited_nodes
 from engine.verdict import Judgement, Verdict
 
 
@@ -48,7 +49,9 @@ def run(arguments: Any) -> int:
             )
         if definition.load:
             print(f"Load: {definition.load.program}")
-        return _show_plan(plan.plan(watching, target, leader=_leader(target) if needs_leader else None))
+        planned = plan.plan(watching, target, leader=_leader(target) if needs_leader else None)
+        _refuse_unstartable(destinations.bound(watching), target)
+        return _show_plan(planned)
     result, directory = perform(definition, target, arguments.state.absolute(), print_events)
     if result.started:
         watched = map(Target.from_dict, files.read(directory / "watched.json") or ())
@@ -184,6 +187,16 @@ def _leader(target: Target) -> str | None:
     with contextlib.suppress(EngineError):
         return inspection.leader(target)
     return None
+
+
+def _refuse_unstartable(definition: Experiment, target: Target) -> None:
+    """Raises Refused as the run would. A dry run needs no running node, and asks no other host."""
+    for step in definition.faults:
+        for node in step.fault.candidates(step.service_in(target)):
+            name, driver = drivers.driver_for(node, step.fault.required())
+            is_ended = name in exited_nodes.DRIVERS and step.fault._may_end(driver, node)
+            if is_ended and not driver.why_not_inject(node) and (why := driver.why_not_restart(node)):
+                raise Refused(f"Can't target {node.name}: {why}")
 
 
 def _show_plan(planned: plan.Plan) -> int:

@@ -204,6 +204,7 @@ class _Run:
         self.min_steady = self.pace.with_a_check(MIN_STEADY)
         self.load = LoadProcess(experiment, target, directory)
         self.injector = Injector(experiment, target, state, run_id, self.report.fault, permit_fault)
+        self.injector.failed_starts.report = self.report.failed_start
         self.conductor = Conductor(experiment, (target, *named), directory, self.report)
         documents = [experiment.to_document(), *(service.to_dict() for service in named)]
         self.nodes = NodeWatch(
@@ -344,7 +345,8 @@ class _Run:
     def handle_exited(self) -> None:
         """Starts the target's nodes that have exited, or remembers how to, as the experiment says."""
         if self.experiment.exited == "start":
-            for text in _exited_nodes.start(self.state, self.target, self.end_if_stopped):
+            failed = partial(self.injector.failed_starts.add, self.target.name, after="its exit")
+            for text in _exited_nodes.start(self.state, self.target, self.end_if_stopped, failed):
                 self.report.emit("note", level="info", text=text)
             self.target = self.injector.target = self.observers.target = drivers.follow(self.target)
         for service in (self.target, *self.watched) if self.experiment.exited else ():

@@ -42,6 +42,10 @@ class FaultWindow:
     healed_again: bool = False  # because a node exited soon after the rollback
     outer: "FaultWindow | None" = None  # during which it begins
     active_for: float | None = None  # seconds from the end of its injection until a condition ended it
+    not_started: set[str] = field(
+        default_factory=set
+    )  # ids of records whose node the injection could not start
+    left_out: str = ""  # why it is never injected
 
     @property
     def nodes(self) -> list[str]:
@@ -172,6 +176,11 @@ class FaultWindow:
     def own_wait(self) -> float:
         """The longest that the rollback of a node waited for a supervisor in vain, in seconds."""
         return max((healed.own_wait for healed in self._healed()), default=0.0)
+
+    @property
+    def not_clean(self) -> set[str]:
+        """The ids of the records whose rollback was not verified, even if the warden has succeeded since."""
+        return {healed.record.id for healed in self._healed() if healed.state != "clean"}
 
     def _healed(self) -> list[Healed]:
         results = [future.result() for future in self.work if future.done() and not future.exception()]

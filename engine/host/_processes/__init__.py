@@ -1,3 +1,11 @@
 """Follows the processes of this host and their managers."""
 
-__all__ = ["descriptors", "host_snapshot", "lineage", "live_environment", "newcomers", "supervisord"]
+__all__ = [
+    "command_check",
+    "descriptors",
+    "host_snapshot",
+    "lineage",
+    "live_environment",
+    "newcomers",
+    "supervisord",
+]

@@ -8,7 +8,7 @@ import re
 import socket
 from contextlib import suppress
 from pathlib import Path
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 import psutil
 
@@ -31,6 +31,7 @@ class Program(TypedDict):
     login: str
     signal: str  # "" where the configuration has none
     grace: float
+    always_restarts: NotRequired[bool]  # also after an exit with status 0
 
 
 def find(pid: int) -> Program | None:
@@ -49,6 +50,7 @@ def find(pid: int) -> Program | None:
             "login": ":".join(settings.get(server, key, fallback="") for key in ("username", "password")),
             "signal": settings.get(section, "stopsignal", fallback="").upper().removeprefix("SIG"),
             "grace": settings.getfloat(section, "stopwaitsecs", fallback=10.0),
+            "always_restarts": settings.get(section, "autorestart", fallback="").lower() == "true",
         }
     return None
 

@@ -9,7 +9,7 @@ import pytest
 from engine.assessment import NotTested, Plan, Step, Try, baseline, course
 from engine.assessment.plan_parts import CHECK
 from engine.assessment.reporting import report
-from engine.judge.result import Gap, Outage, Recovery, Result
+from engine.judge.result import FailedStart, Gap, Outage, Recovery, Result
 from engine.verdict import Judgement, Verdict
 from tests.support.assessed import BOTH, Changes, Taken, shop_plan, step, tried
 
@@ -94,6 +94,31 @@ def test_a_restart_that_is_allowed_comes_once_and_only_if_needed() -> None:
     )
     assert driven(plan, STUCK, failing(1))[0] == [*restarted, CACHE]
     assert driven(plan, STUCK, failing(1, 3))[0] == [*restarted, f"wait {CHECK}", CACHE]
+
+
+def test_after_a_failed_start_no_step_and_no_restart_ends_that_service_again() -> None:
+    failed = FailedStart("api", "api1", "chaosboard could not bring api1 back after its exit.")
+
+    def answer(key: str, result: Result, number: int) -> Result:
+        if key == RESTART:
+            return replace(REFUSED, failed_starts=(failed,))
+        return REFUSED if number in (1, 3, 6) else result
+
+    plan = small_plan(RESTART)
+    nodes = step("api", "api", ["node-killed", "frozen-node"])
+    faults = [{"kill": {}, "for": "1s"}, {"pause": {}, "for": "1s"}]
+    nodes = replace(nodes, document={**nodes.document, "faults": faults})
+    plan = replace(plan, steps=(*plan.steps, nodes), restarts=True)
+    keys, tries = driven(plan, STUCK | {f"{CACHE}#down": Taken(failing=BOTH, stuck=BOTH)}, answer)
+    assert keys[:9] == [
+        *(DB, CHECK, RESTART, CHECK, f"wait {CHECK}"),
+        *(CACHE, CHECK, f"wait {CHECK}", "api#frozen-node"),
+    ]
+    assert not [key for key in keys[9:] if key in (RESTART, "api") or "node-killed" in key]
+    assert course.next_action(plan, tries[:7]).text.endswith(f"{failed.text} Restart api.")
+    assert (
+        left_out(plan, tries)["api node-killed"] == f"{failed.text} So no further fault ends a node of api."
+    )
 
 
 def with_restarts(*questions: str) -> Plan:
