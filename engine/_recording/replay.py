@@ -4,14 +4,14 @@ A pass that fails leads to a correction and another pass. Other values are adopt
 """
 
 import asyncio
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import chain, islice, takewhile
 
 from engine._causes import Cause, Reason, cause_of
 from engine._recording.answers import likeness
-from engine._recording.corrections import by_answers, token_sources, unique
+from engine._recording.corrections import by_answers, referers, token_sources, unique
 from engine._recording.effects import arrivals as arriving
 from engine._recording.passes import Passes, Played
 from engine._recording.script import Script, Seen
@@ -61,7 +61,13 @@ async def prove(
     proposed = proposal.propose(paste, service, others)
     unmarked = partial(unique.unmarked, paste, lambda one: proposal.propose(one, service, others).document)
     proof = await prove_document(
-        proposed.document, service, others, stores, is_proposed=True, unmarked=unmarked
+        proposed.document,
+        service,
+        others,
+        stores,
+        is_proposed=True,
+        unmarked=unmarked,
+        pages=referers.of_reads(paste.calls),
     )
     return with_notes(proof, proposed.notes)
 
@@ -80,13 +86,15 @@ async def prove_document(
     *,
     is_proposed: bool = False,
     unmarked: Callable[[], Json] | None = None,
+    pages: Mapping[str, str] = {},
 ) -> Proof:
     """The same for a journey. In one that `is_proposed`, the effects, the mark's place and the rate may change, too.
 
     `unmarked` returns the journey with its recorded values, for a service that refuses the mark.
+    `pages` has the recorded Referers that the journey leaves out.
     """
     passes = Passes([service, *others])
-    replay = _Replay(journeys.read(document).to_dict(), passes, is_proposed)
+    replay = _Replay(journeys.read(document).to_dict(), passes, is_proposed, pages)
     error = await replay.play_twice()
     if error and unmarked and await replay.move_mark(unmarked):
         error = ""
@@ -112,8 +120,9 @@ def sent_note(passes: int) -> Reason:
 
 
 class _Replay:
-    def __init__(self, document: Json, passes: Passes, is_proposed: bool) -> None:
+    def __init__(self, document: Json, passes: Passes, is_proposed: bool, pages: Mapping[str, str]) -> None:
         self.document, self._passes, self._is_proposed = document, passes, is_proposed
+        self._pages = pages
         self.notes: list[Problem] = []
         self.found: list[Json] = []
         self._good: list[Played] = []  # the latest two passes, if they were good
@@ -163,9 +172,10 @@ class _Replay:
         self._show(played)
 
     async def _with_other_values(self, seen: Seen) -> Played | None:
-        """The first pass that gets past the refusal with a unique value, or with one of an earlier answer."""
+        """The first pass that gets past the refusal with a Referer, a unique value, or one of an earlier answer."""
         script = Script(self.document)
-        choices: Iterable[unique.Choice | token_sources.Source] = chain(
+        choices: Iterable[referers.Choice | unique.Choice | token_sources.Source] = chain(
+            referers.choices(script, seen, self._pages),
             islice(unique.choices(script, seen), MAX_CHOICES),
             islice(token_sources.choices(script, seen), MAX_CHOICES),
         )

@@ -4,12 +4,14 @@ import base64
 import hashlib
 import re
 from collections.abc import Callable
+from itertools import zip_longest
 from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, quote, unquote, unquote_plus
 
 import orjson
 
 from engine import _secrets, credentials, document
+from engine._recording.answers.reply import is_random
 from engine.errors import BadInput, Problem
 from engine.exchange.journeys import multipart
 from engine.exchange.journeys.calls import FORM, VARIABLE, Call
@@ -24,6 +26,9 @@ OF_THE_CLIENT = re.compile(  # headers about a browser, its cache or one connect
     r"|host|keep-alive|upgrade|http2-settings|authority|alt-used|postman-token|traceparent|tracestate|sentry-trace|baggage",
     re.IGNORECASE,
 )
+_MIN_PATH_TOKEN = 12  # characters; a shorter part of a path, such as oauth2cb, is a name
+_PAGE = re.compile(rf"(?P<site>https?://[^/?#@;]+|{VARIABLE.pattern})(?![^/?#;])(?P<path>[^?#;]*)")
+_PLAIN_PART = re.compile(r"[\w.~%@+,=-]*", re.ASCII)
 _BARE_VARIABLE = re.compile(rf'("(?:[^"\\]|\\.)*+")|{VARIABLE.pattern}')
 _BARE = "\1"  # begins a variable that stood in JSON without quotes
 _BODIES = ("json", "form", "multipart", "base64", "body")
@@ -218,16 +223,28 @@ def _quoted(text: str) -> str:
 
 
 def _page_headers(call: Call) -> dict[str, str]:
-    """Origin and Referer, which checks against CSRF need, without the path of the page.
+    """Origin and Referer, which checks against CSRF need.
 
-    Those of the call's own site become `/`, which a journey sends as the address of the node.
+    Those of the call's own site become paths, before which a journey sends the address of the node.
     """
     headers = {}
     for name, text in call.headers.items():
-        if name.lower() in ("origin", "referer") and (page := re.match(r"https?://[^/?#@]+(?![^/?#])", text)):
-            other = page[0] if name.lower() == "origin" else f"{page[0]}/"
-            headers[name] = "/" if page[0].lower() == call.origin.lower() else other
+        if name.lower() in ("origin", "referer") and (page := _PAGE.match(text)):
+            site = "" if page["site"].lower() == call.origin.lower() else page["site"]
+            path = _plain_start(page["path"], call) if name.lower() == "referer" else ""
+            if not VARIABLE.match(site):
+                headers[name] = site + path or "/"
     return headers
+
+
+def _plain_start(path: str, call: Call) -> str:
+    """The path up to its first part that may be a secret, or is a variable."""
+    parts, masked = path.split("/")[1:], call.masked(path).split("/")[1:]
+    for i, (part, shown) in enumerate(zip_longest(parts, masked, fillvalue="")):
+        is_token = len(part) >= _MIN_PATH_TOKEN and is_random(unquote(part))
+        if part != shown or is_token or not _PLAIN_PART.fullmatch(part):
+            return "/".join(["", *parts[:i], ""])
+    return path or "/"
 
 
 def _body(call: Call) -> tuple[str, Any]:

@@ -124,7 +124,25 @@ def test_a_request_that_changes_data_keeps_its_origin_and_referer() -> None:
     )
     assert [step.get("headers") for step in journey["steps"]] == [
         None,
-        {"origin": "/", "Referer": "/"},
-        {"Origin": front, "Referer": f"{front}/"},
+        {"origin": "/", "Referer": "/notes/new"},
+        {"Origin": front, "Referer": f"{front}/notes/7"},
     ]
     assert "Headers of the browser or its connection are left out: referer." in notes
+
+
+@pytest.mark.parametrize(
+    ("page", "kept"),
+    [
+        ("", "/"),
+        ("?token=s3cret", "/"),
+        (";auto", "/"),
+        ("/hub/admin#/users?token=s3cret", "/hub/admin"),
+        ("/app/new;jsessionid=s3cret", "/app/new"),
+        ("/app/reset/9f8e7d6c5b4a39281706/confirm", "/app/reset/"),
+        ("/app/{mark}/edit", "/app/"),
+        ("/oauth2cb/caf%C3%A9", "/oauth2cb/caf%C3%A9"),
+    ],
+)
+def test_a_referer_keeps_its_path_up_to_what_may_be_secret(page: str, kept: str) -> None:
+    journey, _ = proposed(read(f"curl {URL}/notes -d title=a -e '{URL}{page}'"))
+    assert journey["steps"][0]["headers"] == {"Referer": kept}

@@ -216,3 +216,22 @@ async def test_the_page_after_the_login_has_the_token_of_each_change(
     browser.fetch("POST", "/notes", json={"title": TYPED}, headers=headers)
     document = await assert_proved(site, browser.copy(kind))
     assert ("get" in document["steps"][0]) == is_good_once
+
+
+@BOTH
+async def test_a_site_that_wants_a_referer_below_its_path_gets_it_also_for_reads(
+    site: Site, browser: Browser, kind: str
+) -> None:
+    def is_own(ask: Ask) -> bool:
+        return ask.headers.get("Referer", "").startswith(f"{site.url}/hub/")
+
+    site.on("GET /hub/admin")(lambda ask: page("Admin"))
+    site.on("POST /hub/notes")(lambda ask: site.create(ask.json["title"]) if is_own(ask) else REFUSED)
+    site.on(r"GET /hub/notes/(\d+)")(
+        lambda ask, id: {"title": site.saved[int(id) - 1]} if is_own(ask) else REFUSED
+    )
+    browser.open("/hub/admin?tab=1")
+    number = browser.fetch("POST", "/hub/notes", json={"title": TYPED}).json()["id"]
+    browser.fetch("GET", f"/hub/notes/{number}")
+    document = await assert_proved(site, browser.copy(kind))
+    assert [step["headers"]["Referer"] for step in document["steps"][-2:]] == ["/hub/admin"] * 2
