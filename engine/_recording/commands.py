@@ -6,12 +6,13 @@ import shlex
 import sys
 from argparse import Namespace
 from collections.abc import Iterable, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
 from engine import document
 from engine._causes import Cause, cause_of, subject_of
-from engine._recording import front_page, survey, survey_file
+from engine._recording import front_page, hidden_calls, survey, survey_file
 from engine._recording.front_page import FrontPage
 from engine._recording.options import OUTPUT
 from engine._recording.script import PARTS
@@ -70,16 +71,8 @@ def record(arguments: Namespace) -> int:
         browser.find()
     service, stores = _services(arguments)
     page = front_page.find(service, may_look_around=True)
-    if command:
-        _say(f"Recording the requests of {command[0]} to {service.nodes[0].address}.")
-        data, notes = running.record(command, page.service)
-        _say(f"Recorded {count(len(data['log']['entries']), 'request')}.")
-        _note(notes)
-    else:
-        _say(
-            "Recording. Log in and do one thing, such as placing an order. Then close the window or press Ctrl-C."
-        )
-        data = browser.record(survey.whole_url(arguments.url))
+    with survey.learning(page.service, stores) if output else nullcontext() as watched:
+        data = _run_tests(command, page.service) if command else _browse(arguments.url)
     recording = json.dumps(data)
     if har:
         _write(har, recording, force=arguments.force, is_private=True)
@@ -87,10 +80,24 @@ def record(arguments: Namespace) -> int:
     if not output:
         return READY
     if command:
-        return _write_file(page, _suggested(data, service, stores), stores, output, arguments)
-    return _write_file(
-        page, [Suggestion(survey.read(recording, service, stores), "")], stores, output, arguments
+        return _write_file(page, _suggested(data, service, stores), stores, output, arguments, watched)
+    recorded = [Suggestion(survey.read(recording, service, stores), "")]
+    return _write_file(page, recorded, stores, output, arguments, watched)
+
+
+def _run_tests(command: Sequence[str], service: Target) -> Json:
+    _say(f"Recording the requests of {command[0]} to {service.nodes[0].address}.")
+    data, notes = running.record(command, service)
+    _say(f"Recorded {count(len(data['log']['entries']), 'request')}.")
+    _note(notes)
+    return data
+
+
+def _browse(url: str) -> Json:
+    _say(
+        "Recording. Log in and do one thing, such as placing an order. Then close the window or press Ctrl-C."
     )
+    return browser.record(survey.whole_url(url))
 
 
 def _suggested(recording: Json, service: Target, stores: Sequence[Target]) -> list[Suggestion]:
@@ -159,7 +166,9 @@ def _write_file(
     stores: Sequence[Target],
     output: Path,
     arguments: Namespace,
+    watched: Behind | None = None,
 ) -> int:
+    """`watched` is what the application called while it was recorded."""
     pastes = [each.paste for each in recorded]
     is_declined = bool(pastes and not _is_allowed(pastes, ask=not arguments.yes and sys.stdin.isatty()))
     cluster = survey.in_cluster(page.service)
@@ -168,6 +177,9 @@ def _write_file(
         _say(f"Found {served.service.name} in Kubernetes: {served.about}")
         page = survey.at_pods(page, served.service)
         stores = survey.with_logins([each.service for each in called], stores)
+        watched = None  # the process at that address only forwards to the cluster
+    elif watched:
+        stores = hidden_calls.without_calls(watched)
     page = page._replace(notes=(*page.notes, *map(": ".join, cluster.problems.items())))
     if recorded and not is_declined:
         journeys, behind = proving.prove(page, recorded, stores, _tell)
@@ -177,9 +189,13 @@ def _write_file(
         journeys = [(survey.unplayed(one.paste, page.service, stores, why), one.source) for one in recorded]
         journeys = proving.named(journeys[: choice.MAX_JOURNEYS]) or [(visited, "")]
     behind.outside |= {each.service.name: list(each.elsewhere) for each in cluster.services if each.elsewhere}
+    hidden = hidden_calls.add(behind, watched) if watched else {}
+    if proved := [played for played, _ in journeys if not played.error]:
+        behind.advice += hidden_calls.notes(hidden, proved)
     file = shlex.quote(str(output))
     _write(output, survey_file.text_of(journeys, behind, file), force=arguments.force)
     _report([played for played, _ in journeys], behind)
+    _note(behind.advice)
     if error := journeys[0][0].error:
         _say(f"Wrote {file}. Check its journey before you assess it.")
         print(f"error: The journey is not proved. {error}", file=sys.stderr)

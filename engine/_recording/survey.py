@@ -51,6 +51,7 @@ class Behind:
     services: list[Target] = field(default_factory=list)
     outside: dict[str, list[str]] = field(default_factory=dict)
     notes: list[str] = field(default_factory=list)
+    advice: list[str] = field(default_factory=list)  # on the journeys, which the file repeats
 
 
 def find(url: str) -> Discovered:

@@ -32,7 +32,7 @@ def _lines(journeys: Sequence[tuple[Played, str]], behind: Behind, file: str) ->
     for service in behind.services:
         yield from _service(service, behind.outside.get(service.name, []), is_entry=service is entry)
     if any(documents):
-        yield "\njourneys:\n"
+        yield "\njourneys:\n" + "".join(_comment(text, 2) for text in behind.advice)
     for played, source in journeys:
         if played.journey:
             yield _comment(source and f"From {source}", 2)

@@ -19,7 +19,7 @@ from engine import ROOT, state
 from engine.__main__ import main
 from engine._recording.suite import running
 from engine.run.assess_file import Described
-from tests.support import tested_app
+from tests.support import mirror_app, tested_app
 from tests.support.deadline import until
 from tests.support.recordings import server_of
 
@@ -82,6 +82,18 @@ def test_a_suite_of_pytest_becomes_journeys_that_work_and_do_no_harm(
     assert "a-long-password" not in text
     replayed = httpx.get(f"{url}log").json()[before:]
     assert not [line for line in replayed if line.startswith(("DELETE", "PUT", "POST /admin"))]
+
+
+@pytest.mark.parametrize("fetches", ["once", "always"])
+def test_a_call_that_a_cache_hides_from_the_replay_is_kept(
+    fetches: str, capfd: pytest.CaptureFixture[str]
+) -> None:
+    with server_of(mirror_app) as origin, server_of(mirror_app, origin, fetches) as mirror:
+        assert main(["record", mirror, "--", "curl", f"{mirror}items/colors"]) == 0
+    entry, called = yaml.safe_load(Path("app.yaml").read_text())["targets"]
+    assert (entry["depends_on"], called["nodes"][0]["address"] in origin) == ([called["name"]], True)
+    said = capfd.readouterr().err
+    assert ("A cache probably hides the call" in said, "/items/{mark}" in said) == (fetches == "once",) * 2
 
 
 def test_a_journey_that_can_not_be_repeated_is_left_out(url: str, capfd: pytest.CaptureFixture[str]) -> None:
