@@ -12,6 +12,7 @@ from apps.accounts.visibility import once
 from apps.assessments.models import Assessment
 from apps.dashboard.latest import Latest
 from apps.experiments.models import Experiment
+from apps.journeys.models import Journey
 from apps.monitors import certificates
 from apps.monitors.models import Incident
 from apps.monitors.rollup import disturbed
@@ -38,6 +39,7 @@ def items() -> list[Item]:
         *_approvals(),
         *_unreachable(),
         *_certificates(),
+        *_unchecked_journeys(),
         *_violated(),
         *_outdated(Target.objects.values_list("pk", "name", last_tested())),
         *_not_started(),
@@ -47,7 +49,7 @@ def items() -> list[Item]:
 def for_overview(tested: Iterable[_LastTest]) -> list[Item]:
     """Leaves out what the Overview shows as incidents and findings."""
     urgent = [*_failed_rollbacks(), *_waiting(), *_approvals(), *_unreachable(_with_incident())]
-    return [*urgent, *_certificates(), *_not_started(), *_outdated(tested)]
+    return [*urgent, *_certificates(), *_unchecked_journeys(), *_not_started(), *_outdated(tested)]
 
 
 def failing_under_test() -> set[int]:
@@ -150,6 +152,21 @@ def _certificates() -> list[Item]:
             "tone": "bad" if rows[0].ends_at <= now else "warn",
         }
         for target, rows in list(certificates.ending(now).items())[:MAX_PER_KIND]
+    ]
+
+
+def _unchecked_journeys() -> list[Item]:
+    """Monitored journeys whose login is refused, or whose secret is missing."""
+    rows = Journey.objects.filter(failures=0, error__gt="", target__paused=False).select_related("target")
+    return [
+        {
+            "text": f"{row.target.name}: journey {row.name} is not checked: {row.error}",
+            "note": "Login refused · next try" if row.next_login_at else "No pass was sent",
+            "at": row.next_login_at.isoformat() if row.next_login_at else "",
+            "url": row.get_absolute_url(),
+            "tone": "warn",
+        }
+        for row in rows[:MAX_PER_KIND]
     ]
 
 

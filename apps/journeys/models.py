@@ -1,3 +1,5 @@
+from datetime import datetime
+
 from django.db import models
 from django.urls import reverse
 
@@ -20,6 +22,8 @@ class Journey(models.Model):
     checked_at = models.DateTimeField(null=True)
     failures = models.PositiveIntegerField(default=0, help_text="passes in a row")
     error = models.CharField(max_length=300, blank=True, help_text="of the last pass")
+    refusal = models.JSONField(null=True, help_text="of its login, since the last good pass")
+    reset_at = models.DateTimeField(null=True, help_text="results of passes from before are dropped")
 
     objects = VisibleManager()
 
@@ -32,3 +36,9 @@ class Journey(models.Model):
 
     def get_absolute_url(self) -> str:
         return f"{reverse('targets:detail', args=[self.target_id])}#journeys"
+
+    @property
+    def next_login_at(self) -> datetime | None:
+        """When monitoring tries again, if the login of the last pass was refused."""
+        until = (self.refusal or {}).get("until")
+        return datetime.fromisoformat(until) if until else None

@@ -1,4 +1,4 @@
-"""Monitoring by journeys: one pass at each interval, with its login and without its effects."""
+"""Monitoring by journeys: one pass at each interval, with a kept login and without its effects."""
 
 import asyncio
 import logging
@@ -6,18 +6,17 @@ from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
+from typing import NamedTuple
 
 from django.utils import timezone
 
 from apps.journeys import services
 from apps.journeys.models import Journey
+from apps.monitors import _logins
 from apps.targets.models import Target
 from engine.errors import EngineError
 from engine.journeys import Journey as Definition
 from engine.journeys._passes import obtained_secrets
-from engine.journeys.marks import Marks
-from engine.journeys.player import Player
-from engine.samples import Status
 from engine.target import Target as EngineTarget
 
 RETRY = 5.0  # seconds until the next pass, while too few have failed for an incident
@@ -35,16 +34,27 @@ class Monitored:
     needed: int
     checked_at: datetime | None = field(compare=False)
     failures: int = field(compare=False)
+    refusal: _logins.Refusal | None = field(default=None, compare=False)
+    reset_at: datetime | None = None
+
+
+class _Result(NamedTuple):
+    """What is stored of a pass beside its error. `reset_at` is that of the journey when the pass began."""
+
+    is_made: bool
+    refusal: _logins.Refusal | None
+    reset_at: datetime | None
 
 
 @dataclass
 class _Details:
-    """What incidents need of the passes, beside their errors."""
+    """What the database side needs of the passes, beside their errors."""
 
     secrets: deque[str] = field(
         default_factory=lambda: deque(maxlen=obtained_secrets.KEPT)
     )  # tokens and cookies
-    timed_out: dict[int, bool] = field(default_factory=dict)  # by the key of a journey
+    timed_out: dict[int, bool] = field(default_factory=dict)  # by the key of a journey, as is the next
+    latest: dict[int, _Result] = field(default_factory=dict)
 
 
 class Results:
@@ -59,7 +69,7 @@ class Results:
         self.failed_at: dict[int, datetime] = {}  # by the key of a service, as is the next
         self.timed_out: dict[int, bool] = {}
         self._rows: dict[int, Journey] = {}
-        self._taken: deque[tuple[int, datetime, str]] = deque()
+        self._taken: deque[tuple[int, datetime, str, _Result | None]] = deque()
 
     def load(self, ours: Sequence[Target], known: Sequence[Target]) -> None:
         """Reads the journeys of the services that this host monitors. `known` are all services."""
@@ -80,20 +90,32 @@ class Results:
                 own.incident_checks,
                 row.checked_at,
                 row.failures,
+                _logins.Refusal.from_dict(row.refusal),
+                row.reset_at,
             )
         self._find_failing()
+        _logins.warn()
 
     def take(self, key: int, error: str) -> None:
-        self._taken.append((key, timezone.now(), error))
+        self._taken.append((key, timezone.now(), error, self.details.latest.pop(key, None)))
 
     def store(self) -> None:
         while self._taken:
-            key, at, error = self._taken.popleft()
+            key, at, error, result = self._taken.popleft()
             if row := self._rows.get(key):
-                row.failures, row.error = (row.failures + 1 if error else 0), error[:300]
-                row.checked_at = at
-                Journey.objects.filter(pk=key).update(checked_at=at, failures=row.failures, error=row.error)
-                self._find_failing()
+                self._store(row, at, error[:300], result or _Result(True, None, row.reset_at))
+
+    def _store(self, row: Journey, at: datetime, error: str, result: _Result) -> None:
+        """Drops the result if the journey was edited meanwhile: a new password must not inherit the pause."""
+        failures = row.failures + 1 if error and result.is_made else 0
+        refusal = result.refusal._asdict() if result.refusal else None
+        unedited = Journey.objects.filter(pk=row.pk, reset_at=result.reset_at)
+        if unedited.update(checked_at=at, failures=failures, error=error, refusal=refusal):
+            has_changed = refusal != row.refusal
+            row.checked_at, row.failures, row.error, row.refusal = at, failures, error, refusal
+            self._find_failing()
+            if has_changed:
+                _logins.warn()
 
     def _find_failing(self) -> None:
         self.failing, self.failed_at, self.timed_out = {}, {}, {}
@@ -123,28 +145,21 @@ class Passes:
 
     async def _repeat(self, key: int, journey: Monitored) -> None:
         """A restart of the monitor sends no extra pass, since a pass may change data."""
+        session = _logins.Session(
+            journey.definition, journey.services, journey.every, journey.refusal, self._details.secrets.append
+        )
         failures = journey.failures
         waited = (
             (timezone.now() - journey.checked_at).total_seconds() if journey.checked_at else journey.every
         )
         while True:
-            interval = min(RETRY, journey.every) if 0 < failures < journey.needed else journey.every
+            is_paused = session.refusal and session.refusal.until  # its secret may change at any time
+            is_unsure = 0 < failures < journey.needed
+            interval = min(RETRY, journey.every) if is_paused or is_unsure else journey.every
             await asyncio.sleep(min(max(interval - waited, 0.0), interval))  # the schedule itself
-            error = await _error_of_a_pass(key, journey, self._details)
-            failures, waited = (failures + 1 if error else 0), 0.0
-            self._report(key, error)
-
-
-async def _error_of_a_pass(key: int, journey: Monitored, details: _Details) -> str:
-    try:
-        player = Player(
-            journey.definition, journey.services, on_secret=lambda secret, _: details.secrets.append(secret)
-        )
-    except EngineError as error:
-        return str(error)
-    try:
-        outcome = await player.play(Marks.new().next(), player.users[0])
-        details.timed_out[key] = outcome.status is Status.TIMEOUT
-        return outcome.error
-    finally:
-        await player.close()
+            waited = 0.0
+            if check := await session.check(is_decisive=failures + 1 >= journey.needed):
+                failures = failures + 1 if check.error and check.is_made else 0
+                self._details.timed_out[key] = check.timed_out
+                self._details.latest[key] = _Result(check.is_made, session.refusal, journey.reset_at)
+                self._report(key, check.error)

@@ -39,7 +39,8 @@ class Journey(Schema):
     document: Annotated[Json, "as it is saved; secrets are sealed"]
     checked_at: datetime | None
     failures: int
-    error: str
+    error: Annotated[str, "without failures, it says why the journey was not checked"]
+    next_login_at: Annotated[datetime | None, "the next try after a refused login"]
 
 
 class Journeys(Schema):
@@ -178,6 +179,6 @@ def try_once(request: HttpRequest, pk: int) -> Any:
 def _journeys(rows: list[Row]) -> list[Json]:
     return [
         {"id": row.pk, "service": row.target.name, "document": document}
-        | {name: getattr(row, name) for name in ("name", "checked_at", "failures", "error")}
+        | {name: getattr(row, name) for name in ("name", "checked_at", "failures", "error", "next_login_at")}
         for row, document in zip(rows, services.documents(rows), strict=True)
     ]
