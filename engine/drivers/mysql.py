@@ -11,6 +11,7 @@ from engine import extras
 from engine.drivers import Driver
 from engine.drivers._mysql import Servers
 from engine.drivers._processes import wait_until
+from engine.drivers._stores import LacksRight
 from engine.drivers._stores.mysql import MysqlStore
 from engine.errors import Refused
 from engine.target import Node, identity
@@ -42,8 +43,10 @@ class Mysql(MysqlStore, Driver):
 
         async def receiving(member: Member) -> list[str]:
             channels = await member.channels()
-            if channels is None:
+            if channels is None and await member.replicates():
                 raise _lacks_privileges(node, member)
+            if channels is None:
+                raise Refused(f"Can't see whether {node.name} is a replica.", _grant(member))
             if not channels:
                 raise Refused(f"{node.name} is not a replica.", "Select the followers.")
             names = [channel.name for channel in channels if channel.receiver == "Yes" and channel.applies]
@@ -111,7 +114,7 @@ def _set_receivers(captured: Captured, channels: list[str], *, runs: bool) -> No
 
 
 def _lacks_privileges(node: Node, member: Member) -> Refused:
-    return Refused(f"Can't detach {node.name}: the user may not control replication.", _grant(member))
+    return LacksRight(f"Can't detach {node.name}: the user may not control replication.", _grant(member))
 
 
 def _grant(member: Member) -> str:

@@ -118,7 +118,10 @@ class Outgoing(Driver):
             figures.update(answer.get("figures", {}).get(mark, {}))
         captured["figures"] = dict(figures)
         effects = [proxy.effect(answer, mark) for answer in answers]
-        return Effect.total(effects) or next((each for each in effects if each.text), Effect(False))
+        total, unread = Effect.total(effects), next((each for each in effects if each.unread), None)
+        if unread and not (total and total.hits):
+            return unread
+        return total or next((each for each in effects if each.text), Effect(False))
 
     def why_not_decrypted(self, node: Node, to: Destination) -> str:
         """What allows faults to read the node's HTTPS calls to `to`; "" if they may. Raises Unreachable."""

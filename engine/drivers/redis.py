@@ -1,6 +1,7 @@
 """Commands of Redis and Valkey themselves, and of the Sentinels that watch them."""
 
 import os
+import re
 import time
 from collections import Counter
 from dataclasses import dataclass
@@ -9,6 +10,7 @@ from urllib.parse import urlsplit
 
 from engine.drivers import Driver
 from engine.drivers._redis import FAILOVER_TIMEOUT, POLL_INTERVAL, Servers, at, replicas_in
+from engine.drivers._stores import LacksRight
 from engine.drivers._stores.redis import RedisStore
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import processes
@@ -17,6 +19,7 @@ from engine.target.capabilities import Captured, ReadBack
 from engine.text import join
 
 MAX_HOPS = 5  # from replica to replica, up to the primary
+_INVALID_PORT = re.compile(r"Invalid \w+ port|not an integer")
 
 
 @dataclass(frozen=True)
@@ -105,6 +108,7 @@ class Redis(RedisStore, Driver):
         role = servers.role(me)
         if role[0] != "slave":
             raise Refused(f"{node.name} is not a replica.", "Select the followers.")
+        _require_rights_to_attach(servers, node, me)
         return {"me": me, "primary": at(role[1], role[2]), **servers.captured, **servers.watching(me)}
 
     def detach(self, captured: Captured) -> str:
@@ -153,6 +157,19 @@ def _primary_or_none(servers: Servers, address: str) -> str | None:
         return _primary(servers, address)
     except EngineError:
         return None
+
+
+def _require_rights_to_attach(servers: Servers, node: Node, me: str) -> None:
+    """The server checks the right before the port, so an order with an invalid port shows it and changes nothing."""
+    try:
+        servers.run_id(me)
+        servers.ask(me, "REPLICAOF", "localhost", "none")
+    except Unreachable:
+        raise
+    except EngineError as error:
+        if not _INVALID_PORT.search(error.message):
+            remedy = "It needs the rights +replicaof and +info, which a managed service may withhold."
+            raise LacksRight(f"Can't detach {node.name}: {error.message}", remedy) from None
 
 
 def _primary_now(servers: Servers, captured: Captured) -> str:

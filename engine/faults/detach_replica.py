@@ -1,10 +1,13 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import Any, ClassVar
 
+from engine.drivers import driver_for
+from engine.drivers._stores import LacksRight
+from engine.errors import EngineError
 from engine.faults import Fault, Part
 from engine.parameters import param
-from engine.target import Node
+from engine.target import Node, Target
 from engine.target.capabilities import Captured, Effect, ReadBack
 from engine.target.capabilities import Follow as CanFollow
 from engine.text import join
@@ -29,8 +32,19 @@ class DetachReplica(Fault):
     def line(self, nodes: Sequence[str]) -> str:
         return f"detach {join(nodes)} from the primary"
 
-    def capture(self, driver: CanFollow, node: Node) -> Captured:
-        return driver.capture_following(node)
+    def rehearse(self, target: Target) -> None:
+        """Only a missing right is refused now: which nodes follow may change until the injection."""
+        for node in self.candidates(target):
+            try:
+                self.capture(driver_for(node, CanFollow)[1], node)
+            except LacksRight:
+                raise
+            except EngineError:
+                continue
+            return
+
+    def capture(self, driver: Any, node: Node) -> Captured:
+        return dict(driver.capture_following(node))
 
     def inject(self, driver: CanFollow, node: Node, captured: Captured, mark: str, until: float) -> str:
         note = str(driver.detach(captured))

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from engine.drivers import driver_for
+from engine.errors import EngineError
 from engine.faults import Fault, Part
 from engine.host import actor
 from engine.parameters import param
@@ -52,7 +53,13 @@ class LockTable(Fault):
         driver.hold_lock(captured, os.environ[MARK], alive, actor.acting)
 
     def effect(self, driver: Lock, node: Node, captured: Captured, mark: str) -> Effect:
-        is_held = driver.is_locked(captured, mark)
+        """Waiting writers may take all connections of a pooler or server. The holder exits when it loses its session."""
+        try:
+            is_held = driver.is_locked(captured, mark)
+        except EngineError:
+            if not actor.left(mark):
+                raise
+            is_held = True
         return Effect(is_held, (f"locked {self.table}" if self.table else "paused the writes") * is_held)
 
     def heal(self, driver: Lock, node: Node, captured: Captured, mark: str) -> None:

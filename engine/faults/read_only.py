@@ -6,6 +6,7 @@ from typing import Any, ClassVar
 
 from engine import units
 from engine.drivers import driver_for
+from engine.drivers._stores import exposed_sessions, still_open
 from engine.faults import Fault, Part
 from engine.host import actor
 from engine.host._actors import actor_notes
@@ -17,6 +18,7 @@ from engine.text import count, join
 
 POLL_INTERVAL = 0.1  # seconds
 LATE_ORDER_TIME = 0.5  # seconds in which an order of a killed process may still take effect
+END_TIMEOUT = 5.0  # seconds for ended sessions to be gone
 
 
 @dataclass(frozen=True)
@@ -24,14 +26,16 @@ class ReadOnly(Fault):
     """End the sessions of a user, and make new ones read-only for a moment. They stay so until they close.
 
     It changes a setting of the store, so it also works with TLS. In PostgreSQL it hits all clients of that user in one
-    database. In MySQL it hits the new sessions of all users. The rollback restores the setting, and ends the user's
-    read-only sessions.
+    database, and behind a pooler the pooler's sessions. In MySQL it hits the new sessions of all users. The rollback
+    restores the setting, ends each session that it may have reached, and verifies that they are gone.
     """
 
     title = "Read-only sessions"
 
     nodes: list[str] = param(["leader"], unit="names", help="Leader, all, or node names.")
-    user: str = param("", help="The application's user. Default: that of the service's connection.")
+    user: str = param(
+        "", help="The application's user. Default: the service's login, in MySQL all users of the database."
+    )
     database: str = param("", help="Database. Default: that of the service's connection.")
     lasts: float = param(3.0, unit="duration", least=0.1, help="Time in which new sessions are read-only.")
 
@@ -55,40 +59,53 @@ class ReadOnly(Fault):
         actor.start(mark)
 
     def act(self, driver: Sessions, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
+        mark, seen = os.environ[MARK], set[str]()
+        actor_notes.write(mark, {"seen": 0})  # from now on, a rollback must end sessions
         driver.set_read_only(captured, on=True)
-        driver.end_sessions(captured, driver.sessions(captured))
+        driver.end_sessions(captured, ended := exposed_sessions(driver, captured))
         actor.acting()
-        end, seen = time.monotonic() + self.lasts, set[str]()
+        end = time.monotonic() + self.lasts
         while alive() and time.monotonic() < end:
-            seen.update(driver.sessions(captured))
-            actor_notes.write(os.environ[MARK], {"seen": len(seen)})
+            read_only = {*driver.sessions(captured)}.difference(ended)
+            seen = seen.difference(exposed_sessions(driver, captured)) | read_only
+            actor_notes.write(mark, {"seen": len(seen)})
             time.sleep(POLL_INTERVAL)  # the store does not announce new sessions
         driver.set_read_only(captured, on=False)
-        actor_notes.write(os.environ[MARK], {"seen": len(seen), "sessions": driver.sessions(captured)})
+        actor_notes.write(mark, {"seen": len(seen), "sessions": exposed_sessions(driver, captured)})
 
     def effect(self, driver: Sessions, node: Node, captured: Captured, mark: str) -> Effect:
+        """The sessions that a pooler keeps open are no sign against the application."""
         notes = actor_notes.read(mark)
-        if "sessions" in notes:
+        if "sessions" in notes and not captured.get("is_pooled"):
             captured["observed"] = {
                 "figures": {"open": len({*notes["sessions"]} & {*driver.sessions(captured)})}
             }
         if not (seen := notes.get("seen", 0)):
-            return Effect(True, f"met no new session of the user {captured['user']}", enough=False)
+            whose = f" of the user {captured['user']}" if captured["user"] else ""
+            return Effect(True, f"met no session{whose} that stayed read-only", enough=False)
         return Effect(True, f"made {count(seen, 'session')} read-only")
 
     def heal(self, driver: Sessions, node: Node, captured: Captured, mark: str) -> None:
-        """Without the actor's list, any session of the user may be read-only."""
+        """Without the actor's list, any exposed session may be read-only. The notes stay until all of them are gone."""
         actor.end(mark)
-        sessions = actor_notes.read(mark).get("sessions")
-        if sessions is None:
+        notes = actor_notes.read(mark)
+        if "sessions" not in notes:
             time.sleep(LATE_ORDER_TIME)  # a killed actor's change of the setting may still be on its way
         if was_set := driver.is_read_only(captured):
             driver.set_read_only(captured, on=False)
-        if was_set or actor_notes.read(mark):
-            driver.end_sessions(captured, driver.sessions(captured) if sessions is None else sessions)
-        actor_notes.forget(mark)
+        if not was_set and not notes:
+            return
+        sessions = notes["sessions"] if "sessions" in notes else exposed_sessions(driver, captured)
+        actor_notes.write(mark, {**notes, "sessions": sessions})
+        driver.end_sessions(captured, sessions)
+        if not still_open(driver, captured, sessions, END_TIMEOUT):
+            actor_notes.forget(mark)
 
     def read_back(self, driver: Sessions, node: Node, captured: Captured, mark: str) -> ReadBack:
         if actor.left(mark) or driver.is_read_only(captured):
             return ReadBack(False, f"new sessions in {node.name} are still read-only")
-        return ReadBack(True, f"the sessions of {captured['user']} can write again")
+        if notes := actor_notes.read(mark):
+            sessions = notes["sessions"] if "sessions" in notes else exposed_sessions(driver, captured)
+            if left := still_open(driver, captured, sessions):
+                return ReadBack(False, f"{node.name} still has {count(left, 'read-only session')}")
+        return ReadBack(True, f"{node.name} has no read-only session left")

@@ -105,6 +105,10 @@ class Member:
         return cls(server, {"version": "", "server_id": "", **variables})
 
     @property
+    def version(self) -> tuple[int, ...]:
+        return self._version
+
+    @property
     def product(self) -> str:
         return f"{'MariaDB' if self.is_mariadb else 'MySQL'} {self._variables['version'].partition('-')[0]}"
 

@@ -4,6 +4,7 @@ from contextlib import suppress
 
 from engine.assessment.questions import Subject
 from engine.drivers import driver_for, why_not_supported
+from engine.drivers._stores import LacksRight
 from engine.errors import EngineError
 from engine.experiment.templates.promises import CLUSTER, shape_of
 from engine.journeys import Effect
@@ -38,8 +39,11 @@ def may_use_tls(subject: Subject) -> bool:
 
 def is_replica(subject: Subject) -> bool:
     """Whether a service of one node follows another one, as behind the reader address of a managed database."""
-    with suppress(EngineError):
-        for node in subject.service.nodes[: subject.is_live and not subject.service.connection.port_only]:
-            driver = driver_for(node, Follow)[1]
-            return isinstance(driver, Follow) and bool(driver.capture_following(node))
-    return False
+    if not subject.is_live or subject.service.connection.port_only or not subject.service.nodes:
+        return False
+    node = subject.service.nodes[0]
+    try:
+        driver = driver_for(node, Follow)[1]
+        return isinstance(driver, Follow) and bool(driver.capture_following(node))
+    except EngineError as error:
+        return isinstance(error, LacksRight)

@@ -9,6 +9,7 @@ import uuid
 
 from engine.drivers._postgres.servers import Servers, revealed, sealed
 from engine.drivers._processes import wait_until
+from engine.drivers._stores import LacksRight
 from engine.errors import EngineError, Refused
 from engine.target import split_address
 from engine.target.capabilities import Captured, ReadBack
@@ -25,6 +26,7 @@ def capture(servers: Servers, name: str, me: str) -> Captured:
     """Raises Refused where the node follows nobody over TCP, or could not follow again."""
     if not servers.is_standby(me):
         raise Refused(f"{name} is not a standby.", "Select the followers.")
+    _require_rights(servers, name, me)
     primary = servers.sender_of(me)
     if primary is None:
         raise Refused(f"{name} does not stream from a primary over TCP.", "Is its primary running?")
@@ -43,6 +45,21 @@ def capture(servers: Servers, name: str, me: str) -> Captured:
         "slot": slot,
         **servers.captured,
     }
+
+
+def _require_rights(servers: Servers, name: str, me: str) -> None:
+    """Since PostgreSQL 15, the right to ALTER SYSTEM can be granted. Since 17, that command can be turned off."""
+    version, is_superuser, allowed = servers.show(
+        me, "server_version_num", "is_superuser", "allow_alter_system"
+    )
+    if allowed == "off":
+        raise LacksRight(f"Can't detach {name}: allow_alter_system is off.", "Turn it on for the test.")
+    granted = "SELECT has_parameter_privilege('primary_conninfo', 'ALTER SYSTEM')"
+    if is_superuser != "on" and not (int(version) >= 150_000 and servers.ask(me, granted)[0][0]):
+        raise LacksRight(
+            f"Can't detach {name}: the login may not ALTER SYSTEM.",
+            "Log in as a superuser, which a managed service does not offer.",
+        )
 
 
 def detach(captured: Captured) -> str:

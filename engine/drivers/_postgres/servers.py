@@ -1,7 +1,10 @@
 """Queries to PostgreSQL servers, and the standbys of a primary on this host."""
 
+import os
+import socket
+import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -16,7 +19,9 @@ from engine.wire import diagnosis
 from engine.wire.postgres import why_not_connected
 
 CONNECT_TIMEOUT = 2  # seconds for a server to take a connection
-STATEMENT_TIMEOUT = 15_000  # milliseconds for one statement
+STATEMENT_TIMEOUT = 15.0  # seconds for one statement
+# A pooler gives its clients a pid of its own making. It rejects startup options, and would pass a setting on to others.
+LIMIT_UNLESS_POOLED = "SELECT set_config('statement_timeout', %s, false) WHERE pg_backend_pid() = %s"
 OWN = "SELECT setting FROM pg_file_settings WHERE name = 'primary_conninfo' AND sourcefile = %s"
 LISTEN = psutil.CONN_LISTEN
 STANDBY_SETTINGS = (  # a standby with less of these than its primary does not start
@@ -40,11 +45,20 @@ class Standby:
 class Servers(Connected):
     """The servers of a service, by the service's connection."""
 
-    def ask(self, address: str, query: Any, *values: Any) -> list[tuple[Any, ...]]:
+    def ask(
+        self, address: str, query: Any, *values: Any, timeout: float = STATEMENT_TIMEOUT
+    ) -> list[tuple[Any, ...]]:
         """All rows. Raises Unreachable, or EngineError with the server's own words."""
-        with self.session(address) as connection:
+        with self.session(address) as connection, _cut_after(connection, timeout + CONNECT_TIMEOUT):
+            connection.execute(LIMIT_UNLESS_POOLED, (f"{timeout:g}s", connection.info.backend_pid))
             cursor = connection.execute(query, values or None)
             return list(cursor.fetchall()) if cursor.description else []
+
+    def is_pooled(self, address: str) -> bool:
+        """Whether the address is that of a pooler such as PgBouncer, whose clients share sessions."""
+        with self.session(address) as connection, _cut_after(connection, STATEMENT_TIMEOUT):
+            (pid,) = connection.execute("SELECT pg_backend_pid()").fetchone()
+            return bool(pid != connection.info.backend_pid)
 
     @contextmanager
     def session(self, address: str) -> Iterator[Any]:
@@ -56,7 +70,7 @@ class Servers(Connected):
             with psycopg.connect(
                 autocommit=True,
                 connect_timeout=CONNECT_TIMEOUT,
-                options=f"-c statement_timeout={STATEMENT_TIMEOUT}",
+                prepare_threshold=None,  # a prepared statement would stay in a pooler's session
                 **postgres_options(self.connection, host, port),
             ) as connection:
                 yield connection
@@ -146,6 +160,25 @@ class Servers(Connected):
             self.ask(address, "ALTER SYSTEM RESET primary_conninfo")
         else:
             self.ask(address, sql.SQL("ALTER SYSTEM SET primary_conninfo TO {}").format(sql.Literal(source)))
+
+
+@contextmanager
+def _cut_after(connection: Any, seconds: float) -> Iterator[None]:
+    """A pooler without a free session lets a query wait for minutes, and psycopg has no timeout for that."""
+    with socket.socket(fileno=os.dup(connection.fileno())) as line:
+
+        def cut() -> None:
+            with suppress(OSError):  # the query has just ended
+                line.shutdown(socket.SHUT_RDWR)
+
+        timer = threading.Timer(seconds, cut)
+        timer.daemon = True
+        timer.start()
+        try:
+            yield
+        finally:
+            timer.cancel()
+            timer.join()
 
 
 def _at(host: str, port: int) -> str:

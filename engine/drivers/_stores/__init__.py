@@ -1,14 +1,49 @@
 """Locks and read-only sessions, by the login of a store's connection. Each class is a part of that store's driver."""
 
+from collections.abc import Collection
 from dataclasses import replace
+from typing import Protocol, runtime_checkable
 
+from engine.drivers._processes import wait_until
+from engine.errors import Refused
 from engine.target import Node
+from engine.target.capabilities import Captured, Sessions
 from engine.target.connection import Connection
+
+__all__ = ["LacksRight", "exposed_sessions", "still_open"]
 
 RENEW_INTERVAL = 0.25  # seconds
 LEASE = 15  # seconds after which the server ends a session that holds a lock and has gone silent
 LOCK_TIMEOUT = 5  # seconds that it may take to get a lock
 
 
+class LacksRight(Refused):
+    """The node is a replica, and the login may not detach it or could not attach it again."""
+
+
 def connection_to(node: Node, database: str) -> Connection:
     return replace(node.connection, database=database or node.connection.database)
+
+
+@runtime_checkable
+class _SharesSetting(Protocol):
+    def exposed_sessions(self, captured: Captured) -> list[str]: ...
+
+
+def exposed_sessions(driver: Sessions, captured: Captured) -> list[str]:
+    """All sessions that the read-only setting may reach. `Sessions.sessions` gives only those of the application."""
+    if isinstance(driver, _SharesSetting):
+        return driver.exposed_sessions(captured)
+    return driver.sessions(captured)
+
+
+def still_open(driver: Sessions, captured: Captured, sessions: Collection[str], patience: float = 0.0) -> int:
+    """Counts those of `sessions` that have not closed within `patience` seconds."""
+    left = set(sessions)
+
+    def are_closed() -> bool:
+        left.intersection_update(exposed_sessions(driver, captured))
+        return not left
+
+    wait_until(are_closed, patience, RENEW_INTERVAL)
+    return len(left)

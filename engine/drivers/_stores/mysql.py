@@ -1,20 +1,27 @@
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import Any
+from functools import partial
+from typing import Any, NamedTuple
 
 from engine.drivers._mysql import Servers
 from engine.drivers._stores import LEASE, LOCK_TIMEOUT, RENEW_INTERVAL, connection_to
+from engine.drivers._stores.mysql_rights import missing_rights
 from engine.errors import Refused
 from engine.target import Node, identity
 from engine.target.capabilities import Captured
+from engine.text import join
 from engine.wire.mysql import Rows, ServerError
 from engine.wire.mysql_role import Member, is_on
 
 DENIED = 1044
 SETTINGS = "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('transaction_read_only', 'tx_read_only')"
-SESSIONS = """SELECT id FROM information_schema.processlist
-WHERE user = %s AND id != connection_id() AND command NOT LIKE 'Binlog Dump%%'"""
+SESSIONS = """SELECT id, user, db FROM information_schema.processlist WHERE id != connection_id()
+AND user NOT IN ('system user', 'event_scheduler') AND command != 'Daemon' AND command NOT LIKE 'Binlog Dump%'"""
+# HikariCP with Connector/J turns the setting off in each new session. MariaDB has no such table by default.
+TURNED_OFF = """SELECT processlist_id FROM performance_schema.variables_by_thread
+JOIN performance_schema.threads USING (thread_id)
+WHERE variable_name = 'transaction_read_only' AND variable_value = 'OFF'"""
 LONGEST = 86400.0  # seconds; the lease ends a fault
 
 
@@ -76,19 +83,26 @@ class MysqlStore:
         return any(int(accepted) for _, accepted in rows)
 
     def capture_sessions(self, node: Node, user: str, database: str) -> Captured:
-        """Also sets the variable to its present value, which shows that the user may roll back."""
+        """The setting reaches the new sessions of all users, so the rollback must be able to see and end them all."""
         captured = _place(node, database)
         setting, value = min(_ask(captured, SETTINGS))
         if is_on(value):
             raise Refused(f"{setting} is on in {node.name} already.", "Turn it off first.")
-        own = _ask(captured, "SELECT substring_index(user(), '@', 1)")[0][0]
-        captured |= {"setting": setting, "user": user or own}
-        try:
-            self.set_read_only(captured, on=False)
-        except Refused:
-            remedy = "Grant SUPER, or in MySQL SYSTEM_VARIABLES_ADMIN."
-            raise Refused(f"Can't set {setting} in {node.name}: the login lacks the right.", remedy) from None
-        return captured
+        if missing := Servers.of(captured).ask(captured["me"], partial(missing_rights, setting=setting)):
+            raise Refused(
+                f"Can't make the sessions in {node.name} read-only: the login lacks {join(missing)}.",
+                "Grant that, or use refuse-writes where a managed service does not allow it.",
+            )
+        ((own, database, newest),) = _ask(
+            captured, "SELECT substring_index(user(), '@', 1), database(), connection_id()"
+        )
+        return captured | {
+            "setting": setting,
+            "user": user,
+            "own": own,
+            "database": database,
+            "newest": newest,
+        }
 
     def set_read_only(self, captured: Captured, *, on: bool) -> None:
         _ask(captured, f"SET GLOBAL {captured['setting']} = {int(on)}")
@@ -97,16 +111,47 @@ class MysqlStore:
         return is_on(min(_ask(captured, SETTINGS))[1])
 
     def sessions(self, captured: Captured) -> list[str]:
-        return [str(id) for (id,) in _ask(captured, SESSIONS, captured["user"])]
+        """Sessions of chaosboard's own login count only while no other user has one."""
+        selected = [session for session in _all_sessions(captured) if _is_selected(captured, session)]
+        of_others = [session for session in selected if session.user != captured.get("own")]
+        writable: Rows = []
+        with suppress(Refused):  # the login may not read the performance schema
+            writable = _ask(captured, TURNED_OFF)
+        return [str(session.id) for session in of_others or selected if (session.id,) not in writable]
+
+    def exposed_sessions(self, captured: Captured) -> list[str]:
+        """In an undo record of 0.3.0, any session may be newer than the fault."""
+        return [
+            str(session.id)
+            for session in _all_sessions(captured)
+            if _is_selected(captured, session) or session.id > captured.get("newest", 0)
+        ]
 
     def end_sessions(self, captured: Captured, sessions: Sequence[str]) -> None:
-        _kill(captured, [int(id) for id in self.sessions(captured) if id in sessions])
+        _kill(captured, [int(id) for id in self.exposed_sessions(captured) if id in sessions])
+
+
+class _Session(NamedTuple):
+    id: int
+    user: str
+    database: str | None
+
+
+def _all_sessions(captured: Captured) -> list[_Session]:
+    return [_Session(*row) for row in _ask(captured, SESSIONS)]
+
+
+def _is_selected(captured: Captured, session: _Session) -> bool:
+    """Whether the fault aims at it: by the user, or else by the database."""
+    if captured["user"]:
+        return bool(session.user == captured["user"])
+    return captured["database"] in (None, session.database)
 
 
 def _kill(captured: Captured, sessions: Sequence[int]) -> None:
     async def kill(member: Member) -> None:
         for id in sessions:
-            with suppress(ServerError):  # it has ended
+            with suppress(ServerError):  # it has ended, or the read-back shows that it is left
                 await member.server.execute(f"KILL {id:d}")
 
     Servers.of(captured).ask(captured["me"], kill, LEASE)

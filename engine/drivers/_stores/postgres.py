@@ -1,9 +1,11 @@
 import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
+from typing import Any
 
 from engine.drivers._postgres.servers import Servers
 from engine.drivers._stores import LEASE, LOCK_TIMEOUT, RENEW_INTERVAL, connection_to
-from engine.errors import Refused
+from engine.errors import EngineError, Refused, Unreachable
 from engine.target import Node, identity
 from engine.target.capabilities import Captured
 
@@ -12,21 +14,32 @@ TABLE = """SELECT oid::regclass::text, has_table_privilege(oid, 'UPDATE, DELETE,
 FROM pg_class WHERE oid = to_regclass(%s) AND relkind IN ('r', 'p') AND relnamespace != 'pg_catalog'::regnamespace"""
 HOLDERS = """SELECT pid FROM pg_locks JOIN pg_stat_activity USING (pid)
 WHERE application_name = %s AND mode = 'ExclusiveLock' AND locktype = 'relation'"""
-# An ordinary user may change its own role, and end its own sessions.
-ROLE = """SELECT rolname, quote_ident(rolname), quote_ident(current_database()), rolname = current_user OR (
-    SELECT rolsuper OR (rolcreaterole AND pg_has_role('pg_signal_backend', 'USAGE'))
-    FROM pg_roles WHERE rolname = current_user
-) FROM pg_roles WHERE rolname = coalesce(nullif(%s, ''), current_user)"""
+# An ordinary user may end its own sessions, and only a superuser those of a superuser.
+ROLE = """SELECT role.rolname, quote_ident(role.rolname), quote_ident(current_database()), role.rolsuper,
+    me.rolsuper OR NOT role.rolsuper AND (pg_has_role(role.oid, 'USAGE') OR pg_has_role('pg_signal_backend', 'USAGE'))
+FROM pg_roles AS role, pg_roles AS me
+WHERE role.rolname = coalesce(nullif(%s, ''), current_user) AND me.rolname = current_user"""
 VALUE = f"""SELECT split_part(entry, '=', 2) FROM pg_db_role_setting, unnest(setconfig) AS entry
 WHERE setrole = (SELECT oid FROM pg_roles WHERE rolname = %s) AND entry LIKE '{SETTING}=%%'
 AND setdatabase = (SELECT oid FROM pg_database WHERE datname = current_database())"""
-CLIENTS = """FROM pg_stat_activity WHERE datname = current_database() AND usename IS NOT NULL
-AND pid != pg_backend_pid() AND application_name NOT LIKE 'chaosboard%%'"""
+CLIENTS = "FROM pg_stat_activity WHERE datname = current_database() AND usename = %s"
+NOT_THIS = "AND pid != pg_backend_pid()"
+NOT_OURS = f"{NOT_THIS} AND application_name NOT LIKE 'chaosboard%%'"
 SESSION = "pid || ' ' || coalesce(extract(epoch FROM backend_start)::text, '')"  # a pid is used again
+POOLED_TRIES = 3
 
 
 def _servers(node: Node, database: str) -> Servers:
     return Servers(connection_to(node, database))
+
+
+def _ask(captured: Captured, query: str, *values: object) -> list[tuple[Any, ...]]:
+    """A pooler may still hand out a session that the fault has just ended."""
+    servers = Servers.of(captured)
+    for _ in range(POOLED_TRIES - 1 if captured.get("is_pooled") else 0):
+        with suppress(Unreachable):
+            return servers.ask(captured["me"], query, *values, timeout=LOCK_TIMEOUT)
+    return servers.ask(captured["me"], query, *values)
 
 
 class PostgresStore:
@@ -37,6 +50,11 @@ class PostgresStore:
         name, may_lock, user = found[0]
         if not may_lock:
             raise Refused(f"Can't lock {name}: {user} lacks the right.", f"Grant UPDATE on {name} to {user}.")
+        if servers.is_pooled(me) and not _allows_transactions(servers, me):
+            raise Refused(
+                f"Can't lock {name}: the pooler at {me} allows no transactions.",
+                "Give the node the address of the server itself.",
+            )
         return {"me": me, "table": name, **servers.captured}
 
     def hold_lock(
@@ -60,7 +78,7 @@ class PostgresStore:
                 time.sleep(RENEW_INTERVAL)  # the server ends the lock if these queries stop
 
     def is_locked(self, captured: Captured, mark: str) -> bool:
-        return bool(Servers.of(captured).ask(captured["me"], HOLDERS, f"chaosboard {mark}"))
+        return bool(Servers.of(captured).ask(captured["me"], HOLDERS, f"chaosboard {mark}", timeout=1))
 
     def unlock(self, captured: Captured, mark: str) -> None:
         """A session that still waits for the lock does not notice that its client has left."""
@@ -75,31 +93,68 @@ class PostgresStore:
         servers, me = _servers(node, database), identity(node.own_address)
         if not (found := servers.ask(me, ROLE, user)):
             raise Refused(f"{node.name} has no user {user!r}.", "Set `user` to that of the application.")
-        user, role, own_database, may_change = found[0]
-        if not may_change:
-            remedy = f"Log in as {user}, or grant CREATEROLE and pg_signal_backend."
-            raise Refused(f"Can't make the sessions of {user} read-only: the login lacks the right.", remedy)
+        user, role, own_database, is_superuser, may_end = found[0]
+        place, failure = f"{role} IN DATABASE {own_database}", f"Can't make the sessions of {user} read-only"
+        if servers.is_standby(me):
+            raise Refused(f"{failure}: {node.name} is a standby.", "Select the leader.")
+        if is_superuser and not may_end:
+            raise Refused(f"{failure}: it is a superuser, and the login is not.", f"Log in as {user}.")
+        if not may_end or not _may_change(servers, me, place):
+            raise Refused(
+                f"{failure}: the login lacks the right.",
+                f"Log in as {user}, or grant CREATEROLE, pg_signal_backend, "
+                f"and since PostgreSQL 16 the ADMIN OPTION on {user}.",
+            )
         before = next((value for (value,) in servers.ask(me, VALUE, user)), None)
         if before not in (None, "off", "false"):
             raise Refused(f"{SETTING} is set for {user} already.", "Reset it first.")
-        place = f"{role} IN DATABASE {own_database}"
-        return {"me": me, "user": user, "role": place, "before": before, **servers.captured}
+        captured = {"me": me, "user": user, "role": place, "before": before, **servers.captured}
+        return captured | {"is_pooled": servers.is_pooled(me)}
 
     def set_read_only(self, captured: Captured, *, on: bool) -> None:
         """Our own session may be read-only by now."""
         value = "on" if on else captured["before"]
         change = f"SET {SETTING} = '{value}'" if value else f"RESET {SETTING}"
-        Servers.of(captured).ask(
-            captured["me"], f"BEGIN READ WRITE; ALTER ROLE {captured['role']} {change}; COMMIT"
-        )
+        _ask(captured, f"BEGIN READ WRITE; ALTER ROLE {captured['role']} {change}; COMMIT")
 
     def is_read_only(self, captured: Captured) -> bool:
-        return Servers.of(captured).ask(captured["me"], VALUE, captured["user"]) == [("on",)]
+        return _ask(captured, VALUE, captured["user"]) == [("on",)]
 
     def sessions(self, captured: Captured) -> list[str]:
-        query = f"SELECT {SESSION} {CLIENTS} AND usename = %s"
-        return [session for (session,) in Servers.of(captured).ask(captured["me"], query, captured["user"])]
+        """A pooler lends the application's sessions to chaosboard too, and renames them."""
+        return _sessions(captured, "" if captured.get("is_pooled") else NOT_OURS)
+
+    def exposed_sessions(self, captured: Captured) -> list[str]:
+        return _sessions(captured, "" if captured.get("is_pooled") else NOT_THIS)
 
     def end_sessions(self, captured: Captured, sessions: Sequence[str]) -> None:
-        query = f"SELECT pg_terminate_backend(pid) {CLIENTS} AND {SESSION} = ANY(%s)"
-        Servers.of(captured).ask(captured["me"], query, list(sessions))
+        """Behind a pooler, the query may run in one of these sessions. It ends that one last, and is sent again."""
+        query = f"""SELECT pg_terminate_backend(pid) {CLIENTS} AND {SESSION} = ANY(%s)
+        ORDER BY pid = pg_backend_pid()"""
+        _ask(captured, query, captured["user"], list(sessions))
+
+
+def _sessions(captured: Captured, condition: str) -> list[str]:
+    rows = _ask(captured, f"SELECT {SESSION} {CLIENTS} {condition}", captured["user"])
+    return [session for (session,) in rows]
+
+
+def _may_change(servers: Servers, address: str, place: str) -> bool:
+    """Tries the change and rolls it back, since the rules differ between versions and managed services."""
+    try:
+        servers.ask(address, f"BEGIN READ WRITE; ALTER ROLE {place} SET {SETTING} = on; ROLLBACK")
+    except Unreachable:
+        raise
+    except EngineError:
+        return False
+    return True
+
+
+def _allows_transactions(servers: Servers, address: str) -> bool:
+    """PgBouncer in statement mode closes the connection."""
+    try:
+        with servers.session(address) as session, session.transaction(force_rollback=True):
+            session.execute("SELECT 1")
+    except EngineError:
+        return False
+    return True

@@ -3,7 +3,7 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from engine.drivers._processes import wait_until
-from engine.drivers._redis import Servers
+from engine.drivers._redis import LoginRefused, Servers
 from engine.drivers._stores import RENEW_INTERVAL
 from engine.errors import EngineError, Refused, Unreachable
 from engine.target import Node
@@ -11,6 +11,12 @@ from engine.target.capabilities import Captured
 
 PAUSE = 1.0  # seconds, which the actor renews. CLIENT UNPAUSE would also end the pause of another client
 PATIENCE = 0.4  # seconds for which a write must wait to show the pause
+# Each waits as a write does, and stores nothing. A restricted user may be allowed only one of them.
+PROBES: tuple[tuple[str | int, ...], ...] = (
+    ("PUBLISH", "chaosboard", ""),
+    ("EVAL", "return 0", 0),
+    ("PFCOUNT", "chaosboard:none"),
+)
 
 
 class RedisStore:
@@ -24,9 +30,11 @@ class RedisStore:
         except Unreachable:
             raise
         except EngineError as error:
-            remedy = "It needs Redis 6.2, and the right +client|pause."
+            remedy = "It needs Redis 6.2 and the right +client|pause, which a managed service may withhold."
             raise Refused(f"Can't pause the writes: {error.message}", remedy) from None
-        return {"me": me, **servers.captured}
+        captured = {"me": me, **servers.captured}
+        self.is_locked(captured, "")  # refuses a login that could not verify the rollback
+        return captured
 
     def hold_lock(
         self, captured: Captured, mark: str, alive: Callable[[], bool], ready: Callable[[], None]
@@ -37,14 +45,33 @@ class RedisStore:
             time.sleep(RENEW_INTERVAL)  # each pause is short, so that it ends soon after a kill
 
     def is_locked(self, captured: Captured, mark: str) -> bool:
-        """PUBLISH waits as a write does, and stores nothing. A server that is down answers no PING either."""
         servers = Servers.of(captured)
-        try:
-            servers.ask(captured["me"], "PUBLISH", "chaosboard", "", timeout=PATIENCE)
-        except Unreachable:
-            return bool(servers.ask(captured["me"], "PING"))
-        return False
+        for probe in PROBES:
+            try:
+                servers.ask(captured["me"], *probe, timeout=PATIENCE)
+            except Unreachable:
+                _require_answer(servers, captured["me"])
+                return True
+            except LoginRefused:
+                raise
+            except EngineError:
+                continue
+            return False
+        raise Refused(
+            "Can't see whether writes wait: the login may not PUBLISH, EVAL or PFCOUNT.",
+            "Grant +publish and the channel &chaosboard.",
+        )
 
     def unlock(self, captured: Captured, mark: str) -> None:
         with suppress(EngineError):  # `is_locked` tells
             wait_until(lambda: not self.is_locked(captured, mark), 2 * PAUSE, 0.01)
+
+
+def _require_answer(servers: Servers, address: str) -> None:
+    """A server that is down answers no PING either. A refusal of PING is an answer too."""
+    try:
+        servers.ask(address, "PING")
+    except Unreachable:
+        raise
+    except EngineError:
+        return

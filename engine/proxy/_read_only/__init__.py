@@ -8,6 +8,8 @@ from engine.proxy._read_only.session import Session
 __all__ = ["Session", "session_for"]
 
 
-def session_for(data: bytes) -> Session:
-    """By the first bytes of the client."""
-    return next((kind() for kind in (Redis, Postgres, MySql) if kind.begins(data)), Session())
+def session_for(data: bytes, greeting: bytes) -> Session:
+    """By the first bytes of the client, and by what the server has sent before them."""
+    if greeting and MySql.begins(data):
+        return MySql(greeting)
+    return next((kind() for kind in (Redis, Postgres) if kind.begins(data)), Session())

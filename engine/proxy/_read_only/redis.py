@@ -1,43 +1,66 @@
 """Each write becomes an unknown command, whose error becomes READONLY.
 
 So replies keep their order in a pipeline, and the server aborts a transaction as a replica would.
+A script runs in its read-only form, and fails at its first write. Before Redis 7, each script fails.
 """
 
 import re
 
 from engine.proxy._exchanges import redis
-from engine.proxy._read_only.session import Session
+from engine.proxy._read_only.session import UNKNOWN, Session
 
 _UNKNOWN = b"*1\r\n$19\r\nCHAOSBOARD.READONLY\r\n"
-_ITS_ERROR = re.compile(rb"-ERR unknown command .CHAOSBOARD\.READONLY[^\r]*\r\n")
-_WRITES = re.compile(
-    r"(M|P|H|L|GET)?SET(NX|EX|RANGE|BIT)?|HMSET|APPEND|H?(IN|DE)CR(BY(FLOAT)?)?|ZINCRBY|(GET|H|X)?DEL|GETEX|UNLINK|"
-    r"H?P?EXPIRE(AT)?|PERSIST|RENAME(NX)?|COPY|[LR]PUSHX?|B?[LRSZ]M?POP(MIN|MAX|LPUSH)?|B?[LS]MOVE|LINSERT|"
-    r"[LX]TRIM|[LSZ]REM(RANGEBY\w+)?|(S|Z|X|PF|GEO)ADD|\w+STORE|X(ACK|READGROUP|(AUTO)?CLAIM|GROUP)|"
-    r"EVAL(SHA)?|FCALL|FLUSH(DB|ALL)|JSON\.(SET|DEL|MERGE)"
+_ITS_ERROR = re.compile(
+    rb"-(ERR unknown command .(CHAOSBOARD\.READONLY|\w+_RO)|NOPERM [^\r]*'\w+_ro'|"
+    rb"ERR Write commands are not allowed from read-only|ERR Can not execute a script with write flag)[^\r]*\r\n"
+)
+_UNFINISHED_ERROR = re.compile(rb"(?:\A|(?<=\r\n))-[^\n]{0,500}\Z")
+_SCRIPTS = ("EVAL", "EVALSHA", "FCALL")
+_WRITES = re.compile(  # the commands that Redis flags as writes
+    r"(M|P|H|HM|L|GET)?SET(NX|EX|RANGE|BIT)?|APPEND|H?(IN|DE)CR(BY(FLOAT)?)?|ZINCRBY|(H?GET|H|X|XACK)?DEL(EX|IFEQ)?|"
+    r"H?GETEX|UNLINK|H?P?EXPIRE(AT)?|H?PERSIST|RENAME(NX)?|COPY|MOVE|SWAPDB|MIGRATE|RESTORE|SORT|"
+    r"[LR]PUSHX?|B?[LRSZ]M?POP(MIN|MAX|LPUSH)?|B?[LS]MOVE|LINSERT|[LX]TRIM|[LSZ]REM(RANGEBY\w+)?|"
+    r"(S|Z|X|PF|GEO)ADD|\w+STORE|X(ACK|READGROUP|(AUTO)?CLAIM|GROUP|SETID)|PF(MERGE|DEBUG)|BIT(OP|FIELD)|"
+    r"GEORADIUS(BYMEMBER)?|FLUSH(DB|ALL)|FUNCTION (LOAD|DELETE|FLUSH|RESTORE)|"
+    r"JSON\.(M?SET|DEL|FORGET|MERGE|CLEAR|TOGGLE|NUM\w+BY|STRAPPEND|ARR(APPEND|INSERT|POP|TRIM))|"
+    r"(BF|CF|TS|TOPK|CMS)\.(M?ADD(NX)?|INSERT(NX)?|(IN|DE)CRBY|DEL|RESERVE|CREATE)"
 )
 
 
 class Redis(Session):
     begins = staticmethod(redis.Redis.begins)
-    _is_readable = True
 
-    def sent(self, data: bytes) -> tuple[bytes, bytes]:
-        if not self._is_readable:
-            return data, b""
-        data, passed, at = self.rest + data, b"", 0
+    def __init__(self) -> None:
+        super().__init__()
+        self._rest = self._error = b""  # an incomplete command, and an incomplete error
+
+    def sent(self, data: bytes) -> bytes:
+        if self.why_unread:
+            return data
+        data, passed, at = self._rest + data, b"", 0
         self.asks_role = False
         for verb, key, end in redis.commands(data):
             if end > len(data):
                 break
             self.asks_role |= verb == "ROLE" or (verb, key.lower()) == ("INFO", "replication")
-            passed, at = passed + (_UNKNOWN if _WRITES.fullmatch(verb) else data[at:end]), end
-        self.rest = data[at:]
-        if self.rest[:1] not in (b"", b"*") or (self.rest.count(b"\n") >= 3 and not self.begins(self.rest)):
-            self._is_readable, passed, self.rest = False, passed + self.rest, b""
-        return passed, b""
+            passed, at = passed + _guarded(verb, data[at:end]), end
+        self._rest = rest = data[at:]
+        if rest[:1] not in (b"", b"*") or (rest.count(b"\n") >= 3 and not self.begins(rest)):
+            self.why_unread, passed, self._rest = UNKNOWN, passed + rest, b""
+        return passed
 
     def answered(self, data: bytes) -> bytes:
-        data, refused = _ITS_ERROR.subn(redis.READ_ONLY, data)
+        data, refused = _ITS_ERROR.subn(redis.READ_ONLY, self._error + data)
         self.refused += refused
-        return data
+        unfinished = _UNFINISHED_ERROR.search(data)
+        self._error = unfinished[0] if unfinished else b""
+        return data.removesuffix(self._error)
+
+
+def _guarded(verb: str, command: bytes) -> bytes:
+    count, _, _, arguments = command.split(b"\r\n", 3)
+    if verb in _SCRIPTS:
+        return b"%b\r\n$%d\r\n%b_RO\r\n%b" % (count, len(verb) + 3, verb.encode(), arguments)
+    if verb == "FUNCTION" and arguments:
+        verb += " " + arguments.split(b"\r\n")[1].decode("latin-1").upper()
+    return _UNKNOWN if _WRITES.fullmatch(verb) else command

@@ -1,19 +1,24 @@
 from engine.proxy.tls import Records
 
+ENCRYPTED = "they use TLS"
+UNKNOWN = "they are not in the protocol of PostgreSQL, MySQL or Redis"
+
 
 class Session:
     """Passes everything on. A subclass refuses the writes of one protocol."""
 
+    has_setting = False  # the store can make sessions read-only itself
+
     def __init__(self) -> None:
         self.refused = 0
-        self.is_encrypted = False
+        self.why_unread = ""  # why the calls pass unchanged, as a clause
         self.asks_role = False  # the client has just asked whether its server takes writes
-        self.rest = b""  # an incomplete message of the client
 
-    def sent(self, data: bytes) -> tuple[bytes, bytes]:
-        """Returns the bytes for the server, and those for the client."""
-        self.is_encrypted |= Records.begin(data)
-        return data, b""
+    def sent(self, data: bytes) -> bytes:
+        """Returns the bytes for the server."""
+        self.why_unread = self.why_unread or (ENCRYPTED if Records.begin(data) else UNKNOWN)
+        return data
 
     def answered(self, data: bytes) -> bytes:
+        """Returns the bytes for the client."""
         return data

@@ -6,9 +6,8 @@ from engine.proxy._trust import UNREAD
 from engine.proxy.flow import Flow
 from engine.proxy.toxics import MS, Attributes, Stage, Toxic
 
-ENCRYPTED = (
-    f"{UNREAD} the calls: they use TLS. Give the store a login, so that the fault read-only can be used"
-)
+_REMEDY = "Give the store a login, so that the fault read-only can be used"
+ENCRYPTED = f"{UNREAD} the calls: they use TLS. {_REMEDY}"
 KEPT_AFTER = 3  # refusals on one connection
 
 
@@ -25,6 +24,7 @@ class RefuseWrites(Stage):
     flow: Flow
     _back: "_Back | None" = None
     _session: Session | None = None
+    _greeting = b""  # what the server has sent before the client spoke
     _counted = 0
 
     def start(self, before: Stage | None) -> None:
@@ -44,19 +44,19 @@ class RefuseWrites(Stage):
     def take(self, data: bytes) -> None:
         if self._back is None:
             return self.next.take(data)
-        self._session = self._session or session_for(data)
-        passed, reply = self._session.sent(data)
+        self._session = self._session or session_for(data, self._greeting)
+        passed = self._session.sent(data)
         if self._session.asks_role and not self._is_early(self.flow.loop.now):
             return self.flow.connection.abort()  # the true answer would make the client close it
         self._count(self._session)
-        if reply:
-            self._back.next.take(reply)
         return self.next.take(passed) if passed else None
 
     def answered(self, data: bytes) -> bytes:
         if self._session:
             data = self._session.answered(data)
             self._count(self._session)
+        else:
+            self._greeting = self._greeting or data
         return data
 
     def _count(self, session: Session) -> None:
@@ -64,11 +64,14 @@ class RefuseWrites(Stage):
         hits.count += session.refused - self._counted
         hits.figures["kept"] += self._counted < KEPT_AFTER <= session.refused
         self._counted = session.refused
-        if session.is_encrypted:
-            hits.obstacle = ENCRYPTED
+        if session.why_unread:
+            remedy = (
+                _REMEDY if session.has_setting else "Test against an address that speaks plain Redis or SQL"
+            )
+            hits.obstacle = f"{UNREAD} the calls: {session.why_unread}. {remedy}"
 
     def release(self) -> None:
-        if self._back and not (self._session and self._session.is_encrypted):
+        if self._back and not (self._session and self._session.why_unread and not self._session.refused):
             self.flow.loop.soon(self.flow.connection.abort)
         self.stop()
 
@@ -87,7 +90,8 @@ class _Back(Stage):
         self._refusing: RefuseWrites | None = refusing
 
     def take(self, data: bytes) -> None:
-        self.next.take(self._refusing.answered(data) if self._refusing else data)
+        if shown := self._refusing.answered(data) if self._refusing else data:
+            self.next.take(shown)
 
     def stop(self) -> None:
         self._refusing = None
