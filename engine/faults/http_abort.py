@@ -12,6 +12,7 @@ class HttpAbort(_RequestFault):
     """Return errors for HTTP requests before they reach the node, or reset them.
 
     In HTTP/2 it affects single streams. HTTPS needs `trust`. Clients of S3, Stripe and OpenAI get that API's error body.
+    S3 throttles with 503 SlowDown, so its clients get that in place of 429.
     """
 
     title = "HTTP errors"
@@ -25,7 +26,8 @@ class HttpAbort(_RequestFault):
 
     def line(self, nodes: Sequence[str]) -> str:
         which = self.told(nodes, f"{self.method} requests".strip())
-        return f"reset {which}" if self.reset else f"answer {which} with {self.status}"
+        status = "429 (503 for S3)" if self.status == 429 else self.status
+        return f"reset {which}" if self.reset else f"answer {which} with {status}"
 
     def how(self) -> LinkDisturbance:
         answer = {"status": self.status, "reset": self.reset, "method": self.method}

@@ -70,6 +70,11 @@ class Flow:
     def source(self) -> socket.socket:
         return self._source
 
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether a stage has ended it."""
+        return self._early
+
     # Events of the sockets
 
     def listener(self, other: "Flow") -> Callable[[int], None]:

@@ -3,8 +3,21 @@
 An exchange is what a caller sends, and what comes back before it sends again. Its name has no value and no header.
 """
 
-from engine.proxy._exchanges.names import Named, Refusal, of_request
+from engine.proxy._exchanges.names import COMPRESSED, ENCRYPTED, Named, Refusal, Rewrite, of_request
 from engine.proxy._exchanges.reader import Reader
 from engine.proxy._exchanges.tracer import Aim, Exchange, TraceOrder, tracer_of
 
-__all__ = ["Aim", "Exchange", "Named", "Reader", "Refusal", "TraceOrder", "of_request", "smtp", "tracer_of"]
+__all__ = [
+    "COMPRESSED",
+    "ENCRYPTED",
+    "Aim",
+    "Exchange",
+    "Named",
+    "Reader",
+    "Refusal",
+    "Rewrite",
+    "TraceOrder",
+    "of_request",
+    "smtp",
+    "tracer_of",
+]

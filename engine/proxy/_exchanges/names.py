@@ -1,13 +1,16 @@
 """What all protocols share: the name of an exchange, and the removal of values from paths, keys and SQL."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 ANY = "?"
 MAX_PARTS = 3  # commands or statements of one exchange that its name lists
 MAX_NAME = 120  # characters
 MAX_SQL = 16_384  # characters that are read of a statement
+ENCRYPTED, COMPRESSED = "encrypted", "compressed"  # why an exchange can't be read
+
+Rewrite = Callable[[bytes], bytes]
 
 _WORD = re.compile(
     r"[._]?[A-Za-z][a-z]{0,19}(?:(?:[._-][A-Za-z]|[A-Z][a-z])[a-z]{1,19}){0,3}|v\d{1,2}(?:\.\d)?|oauth2"
@@ -30,6 +33,9 @@ TRANSACTION = (
     "BEGIN",
     "START",
     "ROLLBACK",
+    "ABORT",
+    "SAVEPOINT",
+    "RELEASE",
     "SET",
     "RESET",
     "DISCARD",
@@ -43,6 +49,8 @@ class Refusal(NamedTuple):
     reply: bytes = b""  # for the caller
     closes: bool = True  # the connection ends, since the server's state would differ from the caller's
     instead: bytes = b""  # for the server, which then answers with an error itself
+    answers: Rewrite | None = None  # applies to all later data of the server
+    requests: Rewrite | None = None  # applies to all later data of the caller
 
 
 class Named(NamedTuple):
@@ -52,6 +60,7 @@ class Named(NamedTuple):
     protocol: str = ""
     writes: bool = False
     refusal: Refusal | None = None
+    unread: str = ""  # ENCRYPTED or COMPRESSED
 
 
 def without_values(text: str, separators: str) -> str:
@@ -75,6 +84,16 @@ def of_sql(sql: str) -> list[tuple[str, bool]]:
     """Returns the name of each statement, and whether it writes."""
     statements = _LOCK_CLAUSE.sub(" ", _LITERAL.sub(" ", sql[:MAX_SQL])).split(";")
     return [_statement(verb[1].upper(), text) for text in statements if (verb := _VERB.match(text))]
+
+
+def before_failure(sql: bytes) -> bytes:
+    """`BEGIN;` for `BEGIN; INSERT …`: the statements that have run when the first one that can fail does."""
+    text, at = _LITERAL.sub(lambda found: " " * len(found[0]), sql[:MAX_SQL].decode("latin-1")), 0
+    for statement in text.split(";")[:-1]:
+        if (verb := _VERB.match(statement)) and verb[1].upper() not in TRANSACTION:
+            break
+        at += len(statement) + 1
+    return sql[:at]
 
 
 def _statement(verb: str, text: str) -> tuple[str, bool]:

@@ -1,11 +1,19 @@
+import re
 import struct
 from collections.abc import Iterator
 
-from engine.proxy._exchanges.names import TRANSACTION, Named, Refusal, joined, of_sql
+from engine.proxy._exchanges.names import TRANSACTION, Named, Refusal, before_failure, joined, of_sql
 from engine.proxy._exchanges.protocol import MAX_STATEMENTS, Protocol
 
-# The server raises the error itself, so that it aborts an open transaction as it would for any failed statement.
-_RAISE = b"DO $$BEGIN RAISE 'canceling statement due to statement timeout' USING ERRCODE = '57014'; END$$\0"
+# The server fails the statement itself, and so aborts the transaction and skips the rest of the batch.
+_TIMEOUT = b"canceling statement due to statement timeout"
+_RAISE = b"DO $$BEGIN RAISE '%s' USING ERRCODE = '57014'; END$$\0" % _TIMEOUT
+_NO_PORTAL = b"chaosboard_fails_this_statement"
+_ITS_ERROR = re.compile(
+    rb"E\0\0..(?:[A-Z][^\0]*\0){2,3}M[^\0]*%s[^\0]*\0(?:[^\0]+\0)*\0" % _NO_PORTAL, re.DOTALL
+)
+_EMPTY = "Empty query"
+_FAIL_BY_SHUTDOWN = ("COMMIT", "END", _EMPTY)  # a failed COMMIT leaves no transaction open
 _SHUTDOWN = b"SFATAL\0VFATAL\0C57P01\0Mterminating connection due to administrator command\0\0"
 
 
@@ -19,23 +27,43 @@ class Postgres(Protocol):
         return data[:2] in (b"Q\0", b"P\0", b"B\0") and size > 4 and b"\0" in data[5 : size + 1]
 
     def read(self, data: bytes) -> Named | None:
-        statements, kinds = [], b""
+        statements: list[tuple[str, bool]] = []
+        portals: dict[bytes, list[tuple[str, bool]]] = {}
+        refusal, at = None, 0
         for kind, body in _messages(data):
-            kinds += kind
             first, second, *_ = (*body.split(b"\0", 2), b"")
+            run = []
             if kind == b"Q":
-                statements += of_sql(first.decode(errors="replace")) or [("Empty query", False)]
+                run = _named(first)
+                statements += run
             elif kind == b"P":
                 if len(self._statements) >= MAX_STATEMENTS:
                     del self._statements[next(iter(self._statements))]
-                self._statements[first] = of_sql(second.decode(errors="replace")) or [("Empty query", False)]
+                self._statements[first] = _named(second)
             elif kind == b"B":
                 self.misses_statement |= second not in self._statements
-                statements += self._statements.get(second, [("EXECUTE", True)])
+                portals[first] = self._statements.get(second, [("EXECUTE", True)])
+                statements += portals[first]
+            elif kind == b"E":
+                run = portals.get(first, [])
+            if not refusal and (name := _first_to_fail(run)):
+                refusal = _shutdown() if name in _FAIL_BY_SHUTDOWN else _timeout(data, at)
+            at += 5 + len(body)
         if not statements:
             return None
-        names = [name for name, _ in statements]
-        return Named(joined(names), "postgres", any(w for _, w in statements), _refusal(names, kinds, data))
+        if not refusal and _first_to_fail(statements):  # its Execute is still to come
+            refusal = _shutdown()
+        return Named(
+            joined(name for name, _ in statements), "postgres", any(w for _, w in statements), refusal
+        )
+
+
+def _named(sql: bytes) -> list[tuple[str, bool]]:
+    return of_sql(sql.decode(errors="replace")) or [(_EMPTY, False)]
+
+
+def _first_to_fail(statements: list[tuple[str, bool]]) -> str:
+    return next((name for name, _ in statements if name not in TRANSACTION), "")
 
 
 def _messages(data: bytes) -> Iterator[tuple[bytes, bytes]]:
@@ -50,11 +78,23 @@ def _message(kind: bytes, body: bytes) -> bytes:
     return kind + struct.pack("!I", len(body) + 4) + body
 
 
-def _refusal(names: list[str], kinds: bytes, data: bytes) -> Refusal | None:
-    if all(name in TRANSACTION for name in names):
-        return None
-    is_one = kinds.count(b"Q") + kinds.count(b"S") == 1 and kinds.rstrip(b"H")[-1:] in (b"Q", b"S")
-    is_whole = sum(len(body) + 5 for _, body in _messages(data)) == len(data) and data[-1] in (0, 4)
-    if is_one and is_whole and not {"COMMIT", "END", "ROLLBACK"} & {*names}:
-        return Refusal(instead=_message(b"Q", _RAISE))
+def _shutdown() -> Refusal:
     return Refusal(_message(b"E", _SHUTDOWN))
+
+
+def _timeout(data: bytes, at: int) -> Refusal:
+    """Replaces only the Query or Execute at `at`. What comes before it, such as a BEGIN or a Parse, takes effect."""
+    end = at + 1 + int.from_bytes(data[at + 1 : at + 5], "big")
+    if end > len(data):
+        return _shutdown()
+    if data[at : at + 1] == b"Q":
+        query = _message(b"Q", before_failure(data[at + 5 : end]) + _RAISE)
+        return Refusal(instead=data[:at] + query + data[end:])
+    # A statement of our own would add answers that the caller does not expect.
+    execute = _message(b"E", _NO_PORTAL + bytes(5))
+    return Refusal(instead=data[:at] + execute + data[end:], answers=_as_timeout)
+
+
+def _as_timeout(data: bytes) -> bytes:
+    error = _message(b"E", b"SERROR\0VERROR\0C57014\0M%s\0\0" % _TIMEOUT)
+    return _ITS_ERROR.sub(lambda _: error, data) if _NO_PORTAL in data else data

@@ -3,15 +3,15 @@
 import struct
 
 from engine.proxy._exchanges.mongodb import MongoDb
-from engine.proxy._exchanges.mysql import MySql
-from engine.proxy._exchanges.names import Named, Refusal, of_request
+from engine.proxy._exchanges.mysql import CompressedMySql, MySql
+from engine.proxy._exchanges.names import ENCRYPTED, Named, Refusal, of_request
 from engine.proxy._exchanges.postgres import Postgres
 from engine.proxy._exchanges.protocol import Protocol
 from engine.proxy._exchanges.redis import Redis
 from engine.proxy._exchanges.smtp import Smtp
 from engine.proxy.calls import MAX_GAP, Calls
 
-PROTOCOLS: tuple[type[Protocol], ...] = (Redis, Smtp, MongoDb, Postgres, MySql)
+PROTOCOLS: tuple[type[Protocol], ...] = (Redis, Smtp, MongoDb, Postgres, CompressedMySql, MySql)
 _AMQP_HEARTBEAT = b"\x08\0\0\0\0\0\0\xce"
 
 
@@ -40,8 +40,10 @@ class Reader:
         if goes_on or not (heads or (self._protocol and not self.is_encrypted)):
             self._spoke = now if goes_on else 0  # a login, a handshake or a body begins no exchange
             return None
-        named = Named() if self.is_encrypted else self._read(data)
-        self._spoke = now if named else 0
+        named = Named(unread=ENCRYPTED) if self.is_encrypted else self._read(data)
+        # pgJDBC may send a BEGIN by itself, and the statement after it without waiting.
+        is_preface = named is not None and named.protocol == "postgres" and not named.refusal
+        self._spoke = now if named and not is_preface else 0
         return named
 
     def _read(self, data: bytes) -> Named | None:

@@ -3,7 +3,7 @@
 import random
 from collections import deque
 from itertools import takewhile
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 from engine.proxy._exchanges.names import Named
 from engine.proxy.toxics import Toxic
@@ -20,6 +20,9 @@ class Exchange(TypedDict):
     began: int
     ended: int  # 0 without an answer
     hit: int  # when a fault took effect; 0 for none
+    unread: NotRequired[str]  # why it can't be read, as in `Named`
+    cut: NotRequired[str]  # what a cut has met, as in `engine.proxy._cuts`
+    status: NotRequired[int]  # of the HTTP error that the caller got
 
 
 class Aim(TypedDict):
@@ -54,6 +57,7 @@ class Tracer:
         self._share = share
         self._aim: Aim | None = None
         self._mark = b""
+        self.longest_pause = 0.0  # seconds, within an encrypted answer
         self._exchanges: deque[Exchange] = deque(maxlen=MAX_EXCHANGES)
 
     def follow(self, order: TraceOrder) -> list[Exchange]:
@@ -77,6 +81,7 @@ class Tracer:
             "began": now,
             "ended": 0,
             "hit": 0,
+            "unread": named.unread,
         }
         self._exchanges.append(exchange)
         return exchange, self._pick(exchange)

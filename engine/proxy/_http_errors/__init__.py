@@ -4,13 +4,13 @@ import re
 from http import HTTPStatus
 from string import Template
 
-from engine.proxy._http_errors.providers import PROVIDERS
+from engine.proxy._http_errors.providers import PROVIDERS, Provider
 from engine.proxy.http2.streams import Fields
 
 
 def of_http1(status: int, request: bytes, retry_after: int = 0) -> bytes:
     """The whole response to a request that begins with its head. It closes the connection."""
-    fields, body = _content(status, request.partition(b"\r\n\r\n")[0].replace(b"\r\n", b"\n"), retry_after)
+    status, fields, body = _content(status, request, retry_after)
     if not body and status >= HTTPStatus.BAD_REQUEST:
         body = f"{_phrase(status)}\n".encode()  # without a body, some clients free a response that was leaked
     body = b"" if request.startswith(b"HEAD ") else body
@@ -20,23 +20,33 @@ def of_http1(status: int, request: bytes, retry_after: int = 0) -> bytes:
 
 
 def of_http2(status: int, request: Fields, retry_after: int = 0) -> tuple[Fields, bytes]:
-    fields, body = _content(status, b"\n".join(b"%s: %s" % field for field in request), retry_after)
+    status, fields, body = _content(status, request, retry_after)
     body = b"" if (b":method", b"HEAD") in request else body
     return [(b":status", b"%d" % status), (b"content-length", b"%d" % len(body)), *fields], body
 
 
-def _content(status: int, head: bytes, retry_after: int) -> tuple[Fields, bytes]:
+def status_for(status: int, request: bytes | Fields) -> int:
+    """The status that the caller gets where `status` is asked for."""
+    provider = _provider(request) if status == HTTPStatus.TOO_MANY_REQUESTS else None
+    return provider.throttles_with if provider else status
+
+
+def _content(asked: int, request: bytes | Fields, retry_after: int) -> tuple[int, Fields, bytes]:
     fields = [(b"retry-after", b"%d" % retry_after)] if retry_after > 0 else []
+    status, provider = status_for(asked, request), _provider(request)
+    if not provider or asked not in provider.bodies:
+        return status, fields, b""
+    body = Template(provider.bodies[asked]).substitute(message=f"{_phrase(asked)} (injected by chaosboard)")
+    return status, [*fields, (b"content-type", provider.content_type.encode())], body.encode()
+
+
+def _provider(request: bytes | Fields) -> Provider | None:
+    if isinstance(request, bytes):
+        head = request.partition(b"\r\n\r\n")[0].replace(b"\r\n", b"\n")
+    else:
+        head = b"\n".join(b"%s: %s" % field for field in request)
     text = head.decode("latin-1").lower()
-    for provider in PROVIDERS:
-        error = provider.errors.get(status) or provider.errors.get(status // 100 * 100)
-        if error and re.search(provider.sign, text, re.MULTILINE):
-            message = f"{_phrase(status)} (injected by chaosboard)"
-            body = Template(provider.body).substitute(code=error[0], type=error[1], message=message)
-            return [*fields, (b"content-type", provider.content_type.encode())], body.replace(
-                '""', "null"
-            ).encode()
-    return fields, b""
+    return next((each for each in PROVIDERS if re.search(each.sign, text, re.MULTILINE)), None)
 
 
 def _phrase(status: int) -> str:

@@ -1,32 +1,48 @@
 """The error bodies of known APIs, whose clients choose an exception and a retry by them."""
 
+import json
 from typing import NamedTuple
 
 
 class Provider(NamedTuple):
     sign: str  # a pattern in the `name: value` lines of a request's head, in lower case
     content_type: str
-    body: str  # with $code, $type and $message
-    errors: dict[int, tuple[str, str]]  # the code and the type by status; 500 stands for other server errors
+    bodies: dict[int, str]  # by the status that is asked for, with $message. Other errors come from a gateway
+    throttles_with: int = 429  # the status that it sends in place of 429
+
+
+def _of_s3(code: str) -> str:
+    return (
+        '<?xml version="1.0" encoding="UTF-8"?>\n'
+        f"<Error><Code>{code}</Code><Message>$message</Message><RequestId>chaosboard</RequestId></Error>"
+    )
+
+
+def _json(**fields: str | None) -> str:
+    return json.dumps({"error": {"message": "$message", **fields}})
 
 
 S3 = Provider(
     r"^authorization: .*/s3/aws4_request|%2fs3%2faws4_request|^(host|:authority): (.*\.)?s3[.-].*amazonaws\.com",
     "application/xml",
-    '<?xml version="1.0" encoding="UTF-8"?>\n'
-    "<Error><Code>$code</Code><Message>$message</Message><RequestId>chaosboard</RequestId></Error>",
-    {429: ("SlowDown", ""), 503: ("ServiceUnavailable", ""), 500: ("InternalError", "")},
+    {429: _of_s3("SlowDown"), 500: _of_s3("InternalError"), 503: _of_s3("ServiceUnavailable")},
+    throttles_with=503,
 )
 STRIPE = Provider(
     r"^(host|:authority): api\.stripe\.com|^user-agent: stripe/",
     "application/json",
-    '{"error": {"code": "$code", "type": "$type", "message": "$message"}}',
-    {429: ("rate_limit", "invalid_request_error"), 500: ("", "api_error")},
+    {429: _json(code="rate_limit", type="invalid_request_error")}
+    | dict.fromkeys((500, 502, 503, 504), _json(type="api_error")),
+)
+AZURE_OPENAI = Provider(
+    r"^(host|:authority): .*\.openai\.azure\.com|^user-agent: (async)?azureopenai",
+    "application/json",
+    {429: _json(code="429"), 500: _json(code="InternalServerError"), 503: _json(code="ServiceUnavailable")},
 )
 OPENAI = Provider(
-    r"^(host|:authority): api\.openai\.com|^user-agent: (async)?(azure)?openai",
+    r"^(host|:authority): api\.openai\.com|^user-agent: (async)?openai",
     "application/json",
-    '{"error": {"message": "$message", "type": "$type", "param": null, "code": "$code"}}',
-    {429: ("rate_limit_exceeded", "requests"), 500: ("", "server_error")},
+    {429: _json(type="requests", param=None, code="rate_limit_exceeded")}
+    | dict.fromkeys((500, 503), _json(type="server_error", param=None, code=None)),
 )
-PROVIDERS = (S3, STRIPE, OPENAI)
+PROVIDERS = (S3, STRIPE, AZURE_OPENAI, OPENAI)

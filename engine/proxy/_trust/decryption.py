@@ -30,6 +30,7 @@ class _Peer:
         self.incoming, self.outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self.tls: ssl.SSLObject | None = None
         self.is_ready = self.has_closed = self.has_spoken = False
+        self.says_goodbye = False  # without that, the peer can tell that the data was cut off
         self._unsent: list[bytes | None] = []  # until the handshake is done; None is the end
 
     def receive(self, data: bytes) -> bytes:
@@ -57,7 +58,10 @@ class _Peer:
             self._unsent.append(data)
             return
         with suppress(ssl.SSLError):  # the peer has closed; `unwrap` also waits for that
-            self.tls.unwrap() if data is None else self.tls.write(data)
+            if data is not None:
+                self.tls.write(data)
+            elif self.says_goodbye and not self.flow.is_cut_off:
+                self.tls.unwrap()
         self._flush()
         if data is None and not self.flow.connection.closed:
             self.flow.end()
@@ -116,6 +120,7 @@ class Decryption:
 
     def ended(self, peer: _Peer) -> None:
         """Node.js checks a certificate after the handshake, and then only closes."""
+        (self._server if peer is self._client else self._client).says_goodbye = peer.has_closed
         if peer is self._client and peer.tls and self._caller not in self._grant.accepted:
             self._refuse(DISTRUSTED.format(self._caller[0]))
 

@@ -7,7 +7,7 @@ from hyperframe import frame as frames
 DATA, HEADERS, PRIORITY, RST_STREAM = 0, 1, 2, 3
 PUSH_PROMISE, GOAWAY, WINDOW_UPDATE, CONTINUATION, PRIORITY_UPDATE = 5, 7, 8, 9, 16
 PREFACE = -1  # the kind of the client's first bytes, which are no frame
-END_STREAM, END_HEADERS = 0x1, 0x4  # flags
+END_STREAM, END_HEADERS, PADDED = 0x1, 0x4, 0x8  # flags
 HEAD = 9  # bytes
 MAX_CONTENT = 16_384  # bytes of a frame that every receiver accepts
 _STREAM_BITS = 0x7FFFFFFF
@@ -70,6 +70,17 @@ def headers(stream: int, block: bytes, ended: bool) -> bytes:
     made += [frames.ContinuationFrame(stream, piece) for piece in pieces[1:]]
     made[-1].flags.add("END_HEADERS")
     return b"".join(frame.serialize() for frame in made)
+
+
+def content(frame: Frame) -> bytes:
+    """Of a DATA frame, without its padding."""
+    raw = frame.raw
+    return raw[HEAD + 1 : len(raw) - raw[HEAD]] if frame.flags & PADDED and len(raw) > HEAD else raw[HEAD:]
+
+
+def data(stream: int, content: bytes) -> bytes:
+    starts = range(0, len(content), MAX_CONTENT)
+    return b"".join(frames.DataFrame(stream, content[at : at + MAX_CONTENT]).serialize() for at in starts)
 
 
 def last_data(stream: int, data: bytes) -> bytes:

@@ -17,11 +17,16 @@ MAX_ENTRIES = 4096  # of the node's table: 128 KiB have room for no more
 
 @dataclass(slots=True)
 class Lost:
-    """A stream whose answer is dropped. `answered` is called once, when the node has sent data or its end."""
+    """A stream whose answer is dropped. `answered` is called once, when the node has sent data or its end.
+
+    With `received`, the headers pass, that gets the data, and `answered` is called at the end.
+    """
 
     by: str  # the name of the toxic
     answered: Callable[[], None] | None
     touched: bool = False  # the client misses a frame
+    received: Callable[[bytes], None] | None = None
+    held: int = 0  # bytes of the node's window that `received` has, and the client has not
 
 
 class LostAnswers:
@@ -34,12 +39,22 @@ class LostAnswers:
 
     def give_up(self, stream: int) -> None:
         """To be called when the client or the proxy resets the stream."""
-        del self.waiting[stream]
+        self._to_node(frames.window(self.waiting.pop(stream).held))
         self._reset.append(stream)
 
     def from_node(self, frame: Frame, stream: int) -> bytes:
         """The bytes for the client, whose number of the stream is `stream`. Raises as a malformed block does."""
-        drops = stream in self.waiting or stream in self._reset
+        lost, drops = self.waiting.get(stream), stream in self.waiting or stream in self._reset
+        if lost and lost.received:
+            if frame.kind == frames.DATA and (lost.touched or frames.content(frame)):
+                lost.touched, lost.held = True, lost.held + len(frame.raw) - frames.HEAD
+                lost.received(frames.content(frame))
+                self._dropped(stream, frame.ends())
+                return b""
+            drops = lost.touched
+            if frame.ends() and not drops:  # it has no body
+                self._dropped(stream, True)
+                del self.waiting[stream]
         if frame.kind == frames.PUSH_PROMISE and (drops or self._table):
             raise ValueError("server push")
         if frame.kind in (frames.HEADERS, frames.CONTINUATION) and (drops or self._table):

@@ -173,9 +173,23 @@ class Session:
         self._answers = self._answers or LostAnswers(self._to_node)
         self._answers.waiting[block.stream] = Lost(by, answered)
 
+    def cut(
+        self, block: Block, by: str, received: Callable[[bytes], None], ended: Callable[[], None]
+    ) -> None:
+        """Passes the headers of the answer, and gives its data to `received`. An answer without data passes whole."""
+        self._answers = self._answers or LostAnswers(self._to_node)
+        self._answers.waiting[block.stream] = Lost(by, ended, received=received)
+
+    def pass_data(self, stream: int, data: bytes) -> None:
+        """Gives the client a part of an answer that is being cut, after the frames that came with it."""
+        if self._answers and (lost := self._answers.waiting.get(stream)):
+            lost.held -= len(data)
+            self.up.flow.loop.soon(lambda: self.down.insert(frames.data(stream, data)))
+
     def reset_lost(self, stream: int) -> None:
         """Resets a stream whose answer was dropped, on both sides."""
-        assert self._answers
+        if not self._answers or stream not in self._answers.waiting:
+            return
         assert self._streams
         self._answers.give_up(stream)
         self.up.flow.loop.soon(lambda: self.down.insert(frames.reset(stream, INTERNAL_ERROR)))

@@ -1,11 +1,24 @@
 from contextlib import suppress
+from functools import partial
 from typing import ClassVar
 
-from engine.proxy import _http_errors, chain
-from engine.proxy._exchanges import Exchange, Named, Reader, Refusal, of_request, tracer_of
+from engine.clock import NS
+from engine.proxy import _cuts, _http_errors, chain
+from engine.proxy._exchanges import (
+    COMPRESSED,
+    ENCRYPTED,
+    Exchange,
+    Named,
+    Reader,
+    Refusal,
+    Rewrite,
+    of_request,
+    tracer_of,
+)
+from engine.proxy._trust import UNREAD
 from engine.proxy.flow import Flow
 from engine.proxy.http1 import Head
-from engine.proxy.http2.streams import Block
+from engine.proxy.http2.streams import Block, Fields
 from engine.proxy.interfaces import Http2Session
 from engine.proxy.loop import Timer
 from engine.proxy.toxics import Attributes, Stage, Toxic
@@ -14,8 +27,14 @@ from engine.target.disturbances import CALL_FAULTS, REQUEST_LOST, RESPONSE_CUT, 
 
 QUIET = 0.02  # seconds without data, after which a request or a response counts as complete
 QUIET_IN_TLS = 0.1  # what looks like the response may be a session ticket
+MAX_PAUSE = 0.5  # seconds between two pieces of one encrypted answer
+MAX_AWAITED = 2**16  # bytes of a failing response, after which its end is not awaited
 LINGER = 5.0  # seconds for which the dependency does not notice that a TLS connection was reset
-MAX_HELD = 2**16  # bytes of a response that is to be cut
+OBSTACLES = {
+    ENCRYPTED: f"{UNREAD} the calls: they use TLS. For HTTPS, start the caller with `exec --trust`",
+    COMPRESSED: f"{UNREAD} the calls: they are compressed. Turn off compression in the caller's client",
+    _cuts.NO_BODY: "found no body to cut in the responses. Choose the failure response-lost",
+}
 
 
 class FailCall(_Requests):
@@ -45,7 +64,11 @@ class FailCall(_Requests):
         self._tracer, self._reader = tracer_of(self.toxic), Reader()
         self._exchange: Exchange | None = None
         self._how, self._status = "", 0  # of the fault on the present exchange
-        self._held = b""  # the response that is to be cut, or the error that is to be sent
+        self._head = Head("", "")  # of the present exchange, in HTTP
+        self._error = b""  # that is to be sent before the close
+        self._cut: _cuts.Cut | _cuts.Response | None = None
+        self._withheld = 0  # bytes of the dependency
+        self._answered_at = 0  # when the latest data of the present answer came
         self._quiet: Timer | None = None
         self._is_old = self.flow.connection.began < self.toxic.hits.since
         down = self.flow.connection.flows()[1]
@@ -58,19 +81,20 @@ class FailCall(_Requests):
     def take(self, data: bytes) -> None:
         if self.flow.connection.http2 is not None:
             return self.next.take(data)
-        if self._quiet is None and (named := self._reader.sent(data, self.flow.loop.now)):
+        named = self._reader.sent(data, self.flow.loop.now)
+        if named and not self.is_failing:
             if self._is_old and self._reader.misses_statement:
                 return self.flow.connection.abort()
+            self._head = Head(named.name.partition(" ")[0] if named.protocol == "http" else "", "")
             self._begin(named, data)
             if self._how == REQUEST_LOST:
                 self._note_hit()
                 return self.flow.connection.abort()
+            if self._how == SERVER_ERROR and named.protocol == "http":
+                self._note_status(data)
+                return self._refuse(Refusal(_http_errors.of_http1(self._status, data)))
             if self._how == SERVER_ERROR and named.refusal:
-                return self._refuse(
-                    named.refusal
-                    if named.protocol != "http"
-                    else Refusal(_http_errors.of_http1(self._status, data))
-                )
+                return self._refuse(named.refusal)
         if self._quiet is not None:
             self._wait()
         return None if self._how == SERVER_ERROR else self.next.take(data)
@@ -79,6 +103,24 @@ class FailCall(_Requests):
         self._exchange, aim = self._tracer.add(named, data, self.flow.loop.now)
         is_possible = aim is not None and (aim["how"] != SERVER_ERROR or named.refusal is not None)
         self._how, self._status = (aim["how"], aim["status"]) if aim and is_possible else ("", 0)
+        self._answered_at = 0
+        if named.unread and (self.toxic.attributes["call"] or self.toxic.attributes["how"] == SERVER_ERROR):
+            self._note_obstacle(named.unread)
+
+    def _note_obstacle(self, what: str) -> None:
+        """A refused certificate is the more exact reason."""
+        if not self.toxic.attributes["each"]:
+            self.toxic.hits.obstacle = self.toxic.hits.obstacle or OBSTACLES[what]
+
+    def _note_status(self, request: bytes | Fields) -> None:
+        if self._exchange:
+            self._exchange["status"] = _http_errors.status_for(self._status, request)
+
+    def _note_cut(self, exchange: Exchange | None, what: str) -> None:
+        if exchange:
+            exchange["cut"] = what
+        if what == _cuts.NO_BODY:
+            self._note_obstacle(what)
 
     def _note_hit(self, exchange: Exchange | None = None) -> None:
         self.toxic.hits.count += 1
@@ -87,53 +129,99 @@ class FailCall(_Requests):
 
     def _refuse(self, refusal: Refusal) -> None:
         self._note_hit()
+        for flow, rewrite in ((self.flow, refusal.requests), (self._back.flow, refusal.answers)):
+            if rewrite and not any(isinstance(s, _Rewriting) and s.rewrite == rewrite for s in flow.chain):
+                chain.insert(flow, _Rewriting(flow, rewrite))
         if refusal.instead or not refusal.closes:
             self._how = ""
             self.next.take(refusal.instead) if refusal.instead else self._back.take(refusal.reply)
         else:
-            self._held = refusal.reply
+            self._error = refusal.reply
             self._wait()
 
     def answered(self, data: bytes) -> bool:
         """Returns whether this data of the dependency may pass."""
         if self.flow.connection.http2 is not None:
             return True
-        if not self._reader.received(data):
-            return self._quiet is None
+        if self._reader.received(data):
+            self._note_answer()
+            if self._how in (RESPONSE_LOST, RESPONSE_CUT) and not self.is_failing:
+                self._fail_response()
+        if not self.is_failing:
+            return True
+        self._withheld += len(data)
+        if self._quiet is not None and self._withheld < MAX_AWAITED:  # only silence tells its end
+            self._wait()
+        if self._cut:
+            self._cut.take(data)
+        return False
+
+    def _note_answer(self) -> None:
+        now = self.flow.loop.now
         if self._exchange and not self._exchange["ended"]:
-            self._exchange["ended"] = self.flow.loop.now
-        if self._how in (RESPONSE_LOST, RESPONSE_CUT):
-            if self._quiet is None:
-                self._note_hit()
-            if len(self._held) < MAX_HELD:
-                self._held += data
-                self._wait()
-        return self._quiet is None
+            self._exchange["ended"] = now
+        pause, self._answered_at = (now - self._answered_at) / NS, now
+        if self._reader.is_encrypted and self._tracer.longest_pause < pause <= MAX_PAUSE:
+            self._tracer.longest_pause = pause
+
+    def _fail_response(self) -> None:
+        loop = self.flow.loop
+        if self._how == RESPONSE_CUT and self._head.method:
+            self._cut = _cuts.Response(loop, self._head.method, self._send, self._note_hit, self._end_cut)
+            return
+        if self._how == RESPONSE_CUT:
+            self._cut = _cuts.Cut(loop, _cuts.Events(), self._send, self._end_cut)
+        self._note_hit()
+        self._wait()
+
+    def closed(self) -> bool:
+        """Returns whether the dependency's close may pass."""
+        if self._cut:
+            self._cut.end()
+        return not self.is_failing
 
     @property
     def is_failing(self) -> bool:
-        return self._quiet is not None
+        return self._quiet is not None or self._cut is not None
 
     def _wait(self) -> None:
         if self._quiet is not None:
             self._quiet.cancel()
-        self._quiet = self.flow.loop.after(QUIET_IN_TLS if self._reader.is_encrypted else QUIET, self._finish)
+        quiet = QUIET_IN_TLS if self._reader.is_encrypted else QUIET
+        self._quiet = self.flow.loop.after(quiet + self._tracer.longest_pause * bool(self._cut), self._finish)
 
     def _finish(self) -> None:
-        down = self._back.flow
         if self.flow.pending or self.flow.backlog:
             return self._wait()
         if self._reader.is_encrypted:
             with suppress(OSError):
-                self.flow.loop.after(LINGER, down.source.dup().close)
+                self.flow.loop.after(LINGER, self._back.flow.source.dup().close)
         if self._how == RESPONSE_LOST:
             return self.flow.connection.abort()
-        self._back.next.take(_first_half(self._held) if self._how == RESPONSE_CUT else self._held)
-        return None if self.flow.connection.closed else down.finish_early(self._back.next)
+        if self._cut:
+            return self._cut.end()
+        self._send(self._error)
+        return self._close()
+
+    def _send(self, data: bytes) -> None:
+        if data and not self.flow.connection.closed:
+            self._back.next.take(data)
+
+    def _end_cut(self, what: str) -> None:
+        self._note_cut(self._exchange, what)
+        if what == _cuts.NO_BODY:
+            self._how, self._cut = "", None
+        else:
+            self._close()
+
+    def _close(self) -> None:
+        if not self.flow.connection.closed:
+            self._back.flow.finish_early(self._back.next)
 
     # HTTP/2, whose session asks about each request
 
     def hits(self, head: Head) -> bool:
+        self._head = head
         self._begin(
             of_request(head.method, head.path)._replace(refusal=Refusal()), head.path.encode("latin-1")
         )
@@ -151,12 +239,37 @@ class FailCall(_Requests):
             self._note_hit(exchange)
             session.reset_lost(block.stream)
 
-        if self._how in (RESPONSE_LOST, RESPONSE_CUT):
+        if self._how == RESPONSE_CUT:
+            return self._cut_stream(session, block)
+        if self._how == RESPONSE_LOST:
             return session.lose(block, self.toxic.name, answered)
         self._note_hit()
         if self._how == REQUEST_LOST:
             return session.reset(block)
+        self._note_status(block.fields)
         return session.answer(block, *_http_errors.of_http2(self._status, block.fields))
+
+    def _cut_stream(self, session: Http2Session, block: Block) -> None:
+        exchange, has_body = self._exchange, False
+
+        def received(data: bytes) -> None:
+            nonlocal has_body
+            if not has_body:
+                has_body = True
+                self._note_hit(exchange)
+            cut.take(data)
+
+        def ended() -> None:
+            cut.end() if has_body else self._note_cut(exchange, _cuts.NO_BODY)
+
+        def close(what: str) -> None:
+            self._note_cut(exchange, what)
+            session.reset_lost(block.stream)
+
+        is_grpc = self._head.content_type.startswith("application/grpc")
+        events = _cuts.Messages() if is_grpc else _cuts.Lines()
+        cut = _cuts.Cut(self.flow.loop, events, partial(session.pass_data, block.stream), close)
+        session.cut(block, self.toxic.name, received, ended)
 
     def release(self) -> None:
         self.flow.loop.soon(self._leave)
@@ -174,6 +287,9 @@ class FailCall(_Requests):
     def stop(self) -> None:
         if self._quiet is not None:
             self._quiet.cancel()
+        if self._cut is not None:
+            self._cut.stop()
+            self._cut = None
 
 
 class _Back(Stage):
@@ -191,7 +307,7 @@ class _Back(Stage):
             self.next.take(data)
 
     def end(self) -> None:
-        if self._reading is None or not self._reading.is_failing:
+        if self._reading is None or self._reading.closed():
             self.next.end()
 
     def stop(self) -> None:
@@ -199,9 +315,15 @@ class _Back(Stage):
         self._reading = None
 
 
-def _first_half(response: bytes) -> bytes:
-    """Of HTTP, the whole head and half of the body: that is what a client may take for a success."""
-    head, gap, body = response.partition(b"\r\n\r\n")
-    if response.startswith(b"HTTP/1.") and body:
-        return head + gap + body[: len(body) // 2]
-    return response[: len(response) // 2]
+class _Rewriting(Stage):
+    """Stays after the fault, since the data that it is for may still come."""
+
+    fixed: ClassVar[bool] = True
+
+    def __init__(self, flow: Flow, rewrite: Rewrite) -> None:
+        super().__init__(flow, Toxic("", "", flow.side.stream, 1.0, {}, type(self)))
+        self.rewrite = rewrite
+
+    def take(self, data: bytes) -> None:
+        if data := self.rewrite(data):
+            self.next.take(data)
