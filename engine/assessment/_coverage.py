@@ -11,6 +11,8 @@ from engine.assessment.questions import Trait, named
 from engine.assessment.reading import Reading
 from engine.assessment.result import CLEAR, FOUND, NOT_TESTED, Cleared, KindState
 from engine.assessment.rules import DATA, REGISTRY, Rule
+from engine.journeys._each_call import checks
+from engine.judge._call_table import blind_spots
 
 QUICK, SELECTED = "Not covered by this quick assessment", "Not covered by the selected faults"
 
@@ -35,6 +37,9 @@ def _state(
         return KindState(kind, FOUND)
     if any(finding.kind == kind for finding in reading.unconfirmed):
         return KindState(kind, NOT_TESTED, "Seen once, not confirmed")
+    rows = (row for each in latest for row in each.observation.result.traced_calls)
+    if kind == checks.WRONG_ANSWER and (row := next(filter(blind_spots.may_use_a_part, rows), None)):
+        return KindState(kind, NOT_TESTED, f"Not verified for a cut response of {row.dependency}")
     own = [
         (c.observation, each)
         for c in latest

@@ -7,7 +7,7 @@ from engine.assessment.plan_parts import EACH_CALL, Step, Try
 from engine.journeys._each_call import CallLog
 from engine.judge._call_table import rows_of
 from engine.judge._call_table.traced_calls import CallArrow
-from engine.target.disturbances import CALL_FAULTS
+from engine.target.disturbances import CALL_FAULTS, SERVER_ERROR
 from tests.support.assessed import Taken, result, shop_plan
 
 CALLS = (("db", "INSERT INTO orders", "postgres"), ("payments", "POST /charges", "http"))
@@ -32,11 +32,12 @@ def plan_with_calls():
     return replace(plan, steps=(step, *plan.steps))
 
 
-def traced_run(plan, cells=None, *, run="1", calls=CALLS, exits=(), steady=True, only=None):
+def traced_run(plan, cells=None, *, run="1", calls=CALLS, exits=(), steady=True, only=None, unread=""):
     """`cells` has the tries of a call and fault, as changes to a sound one. With `only`, no other cell is tried."""
     log, ids, cells = CallLog(), count(1), cells or {}
     for i, (dependency, name, protocol) in enumerate(calls):
         faults = [fault for fault in CALL_FAULTS if only is None or (name, fault) in only]
+        faults = [fault for fault in faults if not (unread and fault == SERVER_ERROR)]
         arrow = {"id": f"f{i}", "service": "api", "dependency": dependency, "is_optional": False}
         call = {"id": i, "arrow": f"f{i}", "journey": "order", "name": name, "number": 1, "repeats": 1}
         call |= {
@@ -46,6 +47,7 @@ def traced_run(plan, cells=None, *, run="1", calls=CALLS, exits=(), steady=True,
             "took": 0.002,
             "pass_took": 0.05,
             "faults": faults,
+            "unread": unread,
         }
         log.add([{"arrow": arrow}, {"call": call}])
         for fault in faults:

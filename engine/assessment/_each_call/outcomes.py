@@ -12,7 +12,7 @@ from engine.assessment.plan_parts import LOST_RESPONSE, PART
 from engine.assessment.result import Cleared
 from engine.assessment.rules import Found, NotMeasured, crash
 from engine.journeys._each_call import checks
-from engine.judge._call_table import circumstance, traced_calls
+from engine.judge._call_table import blind_spots, circumstance, traced_calls
 
 DIRECTNESS = 5  # above that of any other question: it names the call
 MAX_NAMED = 3  # calls in one sentence
@@ -42,6 +42,18 @@ GAPS = {
     traced_calls.UNSETTLED: (
         "The result of {count} could not be verified in time",
         "See the run for the cause.",
+    ),
+    traced_calls.ENCRYPTED: (
+        "Could not test {count}: the calls use TLS",
+        "For HTTPS, start the caller with `exec --trust`. For a store, turn off TLS during the test.",
+    ),
+    traced_calls.COMPRESSED: (
+        "Could not test {count}: the calls are compressed",
+        "Turn off compression in the caller's client during the test.",
+    ),
+    traced_calls.PART_USED: (
+        "Under {count}, the request succeeded with only a part of the response",
+        "Check what the caller stored. To have that checked, let an effect count only whole answers.",
     ),
 }
 
@@ -174,10 +186,15 @@ def cleared(observation: Observation, part: Part) -> Iterator[Cleared]:
     }
     if _has_exited(observation) or not paths.service(observation.plan, arrow.service).has_driver:
         unclear.add(checks.CRASH)
+    if any(map(blind_spots.may_use_a_part, rows)):
+        unclear.add(checks.WRONG_ANSWER)
     is_whole = len(tried) == len(cells) and not arrow.narrowed and not arrow.stopped
     of_run = result.traced_calls if arrow.narrowed else rows
     entries = (
-        row.entry(each.fault) for row in of_run for each in row.results if each.level != traced_calls.UNTESTED
+        row.entry(each.fault)
+        for row in of_run
+        for each in row.results
+        if each.level != traced_calls.UNTESTED or blind_spots.is_unverified_cut(each)
     )
     own = Cleared(
         observation.again,

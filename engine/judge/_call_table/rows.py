@@ -1,12 +1,13 @@
 """Joins the tries of each call and fault into one result. A problem counts if all of three tries have it."""
 
 from collections.abc import Callable, Iterator, Sequence
+from typing import cast
 
 from engine import text
 from engine.journeys._each_call import FILE_NAME, ArrowState, Call, CallLog, Try, checks
 from engine.json_object import Json
+from engine.judge._call_table import blind_spots, words
 from engine.judge._call_table import traced_calls as types
-from engine.judge._call_table import words
 from engine.judge._call_table.traced_calls import (
     DEFECT,
     DOUBT,
@@ -21,6 +22,7 @@ from engine.judge._call_table.traced_calls import (
 from engine.judge.journey_result import FailedRequest
 from engine.judge.recording import Recording
 from engine.samples import LineTail
+from engine.target.disturbances import SERVER_ERROR
 from engine.verdict import Judgement, Verdict
 
 NAME = "calls"
@@ -96,8 +98,12 @@ def rows_of(log: CallLog, at: At, exits: Sequence[Json] = (), *, is_over: bool =
         arrow = log.arrows[call["arrow"]]
         cell, results = _Cell(call, arrow, at, exits, is_over=is_over), []
         for fault in call["faults"]:
-            each = [cell.result(fault, own) for own in by_cell.get((call["id"], fault), {0: []}).values()]
-            results.append(max(each, key=lambda result: LEVELS.index(result.level)))
+            tries = by_cell.get((call["id"], fault), {0: []}).values()
+            if not all(own and all(_unverified(one) == blind_spots.NO_BODY for one in own) for own in tries):
+                each = [cell.result(fault, own) for own in tries]
+                results.append(max(each, key=lambda result: LEVELS.index(result.level)))
+        if (unread := cast("blind_spots.Call", call).get("unread")) and not arrow.get("is_narrowed"):
+            results.append(CallResult(SERVER_ERROR, unread, UNTESTED, words.LABELS[unread]))
         rows.append(
             TracedCall(
                 call["id"],
@@ -116,6 +122,10 @@ def rows_of(log: CallLog, at: At, exits: Sequence[Json] = (), *, is_over: bool =
             )
         )
     return rows
+
+
+def _unverified(tried: Try) -> str:
+    return cast("blind_spots.Try", tried).get("unverified", "")
 
 
 def _dated(exited: Json, log: CallLog, at: At) -> Json:
@@ -163,7 +173,7 @@ class _Cell:
             level,
             found[0][1] if found else words.LABELS[result],
             len(tries),
-            shown["status"],
+            cast("blind_spots.Try", shown).get("sent_status", shown["status"]),
             tuple(problem for problem, _ in found),
             tuple(tried["mark"] for tried in tries if found and tried["mark"]),
             f"{self._arrow['id']}.{shown['id']}" if _has_period(shown) else "",
@@ -216,6 +226,8 @@ class _Cell:
         last = tries[-1]
         if not all(tried["is_settled"] and not tried.get("is_cut_short") for tried in tries):
             return types.UNSETTLED if self._is_over else types.PENDING, UNTESTED
+        if unverified := next(filter(None, map(_unverified, tries)), ""):
+            return unverified, UNTESTED
         if not (first := last["first"]):
             return "handled", SOUND
         if all(tried["outage"] > SLOW_RECOVERY for tried in tries):

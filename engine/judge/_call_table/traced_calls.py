@@ -9,6 +9,8 @@ from engine.judge.journey_result import FailedRequest
 
 SOUND, DOUBT, RISK, DEFECT, UNTESTED = "sound", "doubt", "risk", "defect", "untested"
 PENDING, LEFT_OUT, NOT_HIT, UNSETTLED = "pending", "left-out", "not-hit", "unsettled"
+ENCRYPTED, COMPRESSED = "encrypted", "compressed"  # the proxy could not read the call
+PART_USED = "part-used"  # the request succeeded with a part of a stream
 
 
 @dataclass(frozen=True)
@@ -34,7 +36,7 @@ class CallResult(JsonObject):
     result: Annotated[
         str,
         "the kind of its worst problem; or handled, clean-error, stored, fallback, slow-recovery; "
-        "or pending, left-out, not-hit, unsettled",
+        "or pending, left-out, not-hit, unsettled, encrypted, compressed, part-used",
     ]
     level: Annotated[str, "sound, doubt, risk, defect or untested"]
     label: Annotated[str, "the result in a few words"]

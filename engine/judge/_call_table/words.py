@@ -2,9 +2,13 @@
 
 from engine import text
 from engine.journeys._each_call import OPEN_CONNECTIONS, Try, checks
+from engine.judge._call_table.blind_spots import SHORTENED
 from engine.judge._call_table.traced_calls import (
+    COMPRESSED,
+    ENCRYPTED,
     LEFT_OUT,
     NOT_HIT,
+    PART_USED,
     PENDING,
     UNSETTLED,
     CallResult,
@@ -27,6 +31,9 @@ LABELS = {
     LEFT_OUT: "Left out",
     NOT_HIT: "Not hit",
     UNSETTLED: "Not verified",
+    PART_USED: "Not verified",
+    ENCRYPTED: "Not tested",
+    COMPRESSED: "Not tested",
     checks.WRONG_ANSWER: "Wrong answer",
     checks.RETRY_REFUSED: "Retry refused",
     checks.NO_RECONNECT: "Stays broken",
@@ -36,6 +43,7 @@ LABELS = {
 LACKS = {
     checks.ENTRIES: "had only a part of its entries",
     checks.OWN_WRITE: "did not show the user's own change",
+    SHORTENED: "had only a part of its text",
 }
 
 

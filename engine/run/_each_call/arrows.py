@@ -22,6 +22,7 @@ class ArrowSpec(TypedDict):
     service: str
     dependency: str
     is_optional: bool
+    may_stream: bool  # the dependency speaks HTTP, or is no known service
     hides_names: bool  # the service has `logs: false`
     records: list[str]
     only: list[str]

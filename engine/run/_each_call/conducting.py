@@ -87,11 +87,13 @@ class Conductor:
         optional = {name for service in self._services for name in service.optional}
         for _ in self._services:
             optional |= {name for each in self._services if each.name in optional for name in each.depends_on}
+        kinds = (service.kind for service in self._services if service.name == to.name)
         return {
             "id": window.id,
             "service": caller.name,
             "dependency": to.name,
             "is_optional": to.name in optional,
+            "may_stream": all(kind in ("http", "grpc") for kind in kinds),
             "hides_names": caller.logs is False,
             "records": [record.id for record in window.records],
             "only": list(vars(window.step.fault)["only"]),

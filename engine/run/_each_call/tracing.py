@@ -10,7 +10,7 @@ from statistics import median
 
 from engine.clock import NS, now_ns
 from engine.journeys import templates
-from engine.journeys._each_call import Call
+from engine.judge._call_table import blind_spots
 from engine.proxy._exchanges import Exchange, smtp
 from engine.run._each_call.arrows import Arrow, exchanges
 from engine.run._each_call.visitor import POLL_INTERVAL, Visit, Visitor
@@ -33,12 +33,13 @@ _ids = count()
 class Traced:
     """A call, with what is needed to aim at it."""
 
-    call: Call
+    call: blind_spots.Call
     arrow: Arrow
     visitor: Visitor | None  # None for a background call
     name: str
     skip: int = 0
     marked: bool = False
+    usual: int = 1  # calls of this name in a pass
 
 
 async def watch_idle(arrows: Sequence[Arrow], seconds: float = IDLE) -> dict[Key, list[Exchange]]:
@@ -158,10 +159,12 @@ def _common(
             median((each["ended"] - each["began"]) / NS for _, each in seen) if is_answered else None
         )
         is_marked = all(each["marked"] for n in range(1, number + 1) for _, each in common[key, n])
-        yield Traced(call, arrow, visitor, name, number - 1, is_marked)
+        yield Traced(
+            call, arrow, visitor, name, number - 1, is_marked, max(n for k, n in samples if k == key)
+        )
 
 
-def _call(arrow: Arrow, journey: str, name: str, exchange: Exchange, faults: list[str]) -> Call:
+def _call(arrow: Arrow, journey: str, name: str, exchange: Exchange, faults: list[str]) -> blind_spots.Call:
     return {
         "id": next(_ids),
         "arrow": arrow.state["id"],
@@ -175,6 +178,7 @@ def _call(arrow: Arrow, journey: str, name: str, exchange: Exchange, faults: lis
         "took": None,
         "pass_took": 0.0,
         "faults": faults,
+        "unread": exchange.get("unread", ""),
     }
 
 

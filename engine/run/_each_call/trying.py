@@ -5,12 +5,15 @@ from collections.abc import Collection, Sequence
 from itertools import count
 
 from engine.clock import NS, now_ns
-from engine.journeys._each_call import Try, checks
+from engine.journeys._each_call import checks
 from engine.journeys.player import is_past_redirect
-from engine.proxy._exchanges import Aim
+from engine.judge._call_table import Try, blind_spots, traced_calls
+from engine.proxy import _cuts
+from engine.proxy._exchanges import ENCRYPTED, Aim
 from engine.run._each_call.arrows import Arrow, Recorder, exchanges
 from engine.run._each_call.tracing import Key, Traced
 from engine.run._each_call.visitor import PATIENCE, POLL_INTERVAL, Stop, Visit, Visitor
+from engine.target.disturbances import RESPONSE_CUT
 
 ISOLATION = 0.35  # seconds, which is longer than the logs are polled
 RETRY_PAUSES = (0.0, 0.1, 0.5)  # seconds before a failed pass is sent again
@@ -72,10 +75,13 @@ class Trier:
             traced, tried, 2 * (visitor.delay + traced.call["at"]) + 1 if is_late else 0.2
         )
         tried["first"] = first = visitor.reply(visit)
+        if tried["fault"] == RESPONSE_CUT:
+            await self._check_cut(traced, tried, visit, is_late=is_late)
         if tried["is_hit"]:
             self._open.setdefault(visitor, []).append((tried, visit))
             if not first["ok"] and not first["acknowledged"]:
                 await self._send_again(visitor, tried, visit)
+                _note_shortened(visitor, tried, visit)  # the repeat may get the part that was stored
         if is_late or visitor.delay or not (tried["again"] and tried["again"]["ok"]):
             await self.check_health(visitor, tried)
             first["blame"] = first["blame"] or visitor.blame
@@ -87,6 +93,19 @@ class Trier:
         tried["ended"] = now_ns()
         await self.read(visitor)
         self._recorder.write("try", tried)
+
+    async def _check_cut(self, traced: Traced, tried: Try, visit: Visit, *, is_late: bool) -> None:
+        """A caller that succeeds with a part of a stream, and does not ask again, may have stored that part."""
+        assert traced.visitor
+        cut, is_repeated = await _cut_of(traced, tried, NEXT_HIT * is_late)
+        is_silent = traced.visitor.hides_a_problem(visit)
+        _note_shortened(traced.visitor, tried, visit)
+        if cut == _cuts.NO_BODY:
+            tried["unverified"] = blind_spots.NO_BODY
+        elif _may_cut_the_head(traced):
+            tried["unverified"] = traced_calls.ENCRYPTED
+        elif cut == _cuts.STREAM and is_silent and not is_repeated:
+            tried["unverified"] = traced_calls.PART_USED
 
     async def check_health(self, visitor: Visitor, tried: Try, *, with_effects: bool = False) -> None:
         with_effects = bool(visitor.journey.effects) and (with_effects or bool(visitor.delay))
@@ -108,8 +127,9 @@ class Trier:
     async def _wait_for_hits(self, traced: Traced, tried: Try, patience: float) -> None:
         hits, end = 0, now_ns() + int(patience * NS)
         while True:
-            if (seen := sum(bool(each["hit"]) for each in await traced.arrow.since(tried["began"]))) > hits:
-                hits, end = seen, now_ns() + int(NEXT_HIT * NS)
+            if len(seen := [each for each in await traced.arrow.since(tried["began"]) if each["hit"]]) > hits:
+                hits, end = len(seen), now_ns() + int(NEXT_HIT * NS)
+                tried["sent_status"] = seen[0].get("status", tried["status"])
             if hits >= tried["times"] or now_ns() > end:
                 break
             await asyncio.sleep(POLL_INTERVAL)
@@ -194,6 +214,33 @@ class Trier:
                 )
         tried["ended"] = now_ns()
         self._recorder.write("try", tried)
+
+
+def _may_cut_the_head(traced: Traced) -> bool:
+    """That does not matter where the tries only repeat the faults that showed a finding."""
+    arrow = traced.arrow
+    return (
+        traced.call.get("unread") == ENCRYPTED and arrow.spec["may_stream"] and not arrow.state["is_narrowed"]
+    )
+
+
+def _note_shortened(visitor: Visitor, tried: Try, visit: Visit) -> None:
+    is_cut = tried["fault"] == RESPONSE_CUT and tried["is_hit"]
+    if is_cut and tried["first"] and visitor.hides_a_problem(visit) and (request := visitor.shortened(visit)):
+        tried["first"]["loss"], tried["first"]["request"] = blind_spots.SHORTENED, request
+
+
+async def _cut_of(traced: Traced, tried: Try, patience: float) -> tuple[str, bool]:
+    """What the cut has met, and whether the caller made the call again. A worker gets `patience` seconds for that."""
+    end = now_ns() + int((patience + _cuts.PATIENCE) * NS)
+    while True:
+        own = [each for each in await traced.arrow.since(tried["began"]) if each["name"] == traced.name]
+        cut, is_repeated = next(filter(None, (each.get("cut") for each in own)), ""), len(own) > traced.usual
+        if cut:
+            end = min(end, now_ns() + int(patience * NS) * (cut == _cuts.STREAM))
+        if is_repeated or not tried["is_hit"] or now_ns() >= end:
+            return cut, is_repeated
+        await asyncio.sleep(POLL_INTERVAL)
 
 
 def _aim(traced: Traced, tried: Try) -> Aim:

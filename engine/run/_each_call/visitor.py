@@ -12,7 +12,9 @@ from engine.journeys._answers import LOSSES, Shapes
 from engine.journeys._each_call import Reply, checks
 from engine.journeys._passes import logins, trails
 from engine.journeys.player import Pass, Progress
+from engine.journeys.recorded import FailedPass
 from engine.journeys.sending import Failure
+from engine.run._each_call.texts import UsualTexts
 from engine.run._track import Track
 from engine.samples import Status
 from engine.wire.http_body import Response
@@ -58,6 +60,7 @@ class Visitor:
         self._interval = 1 / self.journey.rate / (1 if is_slowed or self.journey.rate < RATE else SPEED_UP)
         self._next = 0
         self._shapes: dict[int, Shapes] = {}
+        self._texts: dict[int, UsualTexts] = {}
         self._varying: Counter[int] = Counter()  # by step, the bits that differ without a fault
         self._entries: dict[int, set[int | None]] = {}  # by step, the lengths of its answers without a fault
 
@@ -85,6 +88,7 @@ class Visitor:
             if trail.answer and trail.answer.status < 300:
                 shapes = self._shapes.setdefault(i, Shapes(self.journey.steps[i], trail.answer))
                 self._varying[i] |= shapes.of(trail.answer) or 0
+                self._texts.setdefault(i, UsualTexts(trail.answer)).learn(trail.answer)
         self._count_entries(visit)
 
     def _count_entries(self, visit: Visit) -> None:
@@ -98,6 +102,26 @@ class Visitor:
         usual, *others = self._entries.get(i, {None})
         entries = self._shapes[i].entries(answer) if usual and not others else None
         return checks.ENTRIES if usual and entries is not None and entries < usual else ""
+
+    def _answers(self, visit: Visit) -> list[tuple[int, trails.Trail, Response]]:
+        """Those with an undisturbed one to compare, and the number of their step."""
+        steps = enumerate(visit.trail.steps or ())
+        return [(i, step, step.answer) for i, step in steps if step.answer and i in self._texts]
+
+    def hides_a_problem(self, visit: Visit) -> bool:
+        """Whether the pass was answered, and no answer tells the user that anything went wrong."""
+        answers = self._answers(visit)
+        return (visit.outcome.ok or 0 < visit.status < 300) and all(
+            self._shapes[i].looks_usual(answer) and not self._texts[i].have_a_notice(answer)
+            for i, _, answer in answers
+        )
+
+    def shortened(self, visit: Visit) -> FailedPass | None:
+        """The first answer with only a part of its usual text."""
+        for i, step, answer in self._answers(visit):
+            if self._texts[i].are_shortened(answer):
+                return self.track.failures.shown_answer(visit.began, visit.ended, i, step)
+        return None
 
     def _lacks_own_write(self, visit: Visit) -> bool:
         """Whether a step that reads the pass's mark back failed on an answer that looks good."""
