@@ -311,13 +311,14 @@ class Process(FoundProcess):
         if unit:
             self._start_unit(captured)
         elif how:
-            if waited > SUPERVISOR_POLL_INTERVAL:
-                captured["own_wait"] = captured.get("own_wait", 0.0) + waited
+            _count_wait(captured, waited)
             self._clear_pid_file(captured)
             started = self._start(captured, {**how, "argv": argv or how["argv"]})
             if "place" in captured:
                 stand_in.watch(captured["place"], started)
-        elif program := captured.get("supervisord"):
+        elif (program := captured.get("supervisord")) and supervisord.state(program) in supervisord.RESTING:
+            _count_wait(captured, waited)
+            captured["asked"] = True
             supervisord.start(program)
 
     def _clear_pid_file(self, captured: Captured) -> None:
@@ -504,6 +505,12 @@ class Process(FoundProcess):
         if astray := cgroups.astray(captured["cgroups"], alive):
             return ReadBack(False, f"{short(astray[0])} is not in the control groups that it was in")
         return ReadBack(True, f"{short(captured['family'][0]['pid'])} is in its own control groups again")
+
+
+def _count_wait(captured: Captured, waited: float) -> None:
+    """The seconds in which no supervisor has started the node are no recovery time."""
+    if waited > SUPERVISOR_POLL_INTERVAL:
+        captured["own_wait"] = captured.get("own_wait", 0.0) + waited
 
 
 def _is_portless(captured: Captured) -> bool:
