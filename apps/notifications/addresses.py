@@ -12,6 +12,7 @@ from functools import cache
 from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
 
+from apps.notifications import _mail
 from apps.notifications.message import board
 from engine import credentials
 from engine._secrets import masked_everywhere
@@ -57,8 +58,8 @@ def services(url: str) -> list[Any]:
     _filter_logs()
     if url.startswith(credentials.REFERENCES):
         raise _refused(OWN_HOST)
-    if re.fullmatch(r"mailto:[^/\s@]+@[^?\s]+", url):
-        return [Mail(url.removeprefix("mailto:").split(","))]
+    if re.match(r"mailto:(?!//).*@", url):
+        return [Mail([str(mailbox) for mailbox in _mail.mailboxes(url.removeprefix("mailto:"))])]
     try:
         parts = urlsplit(url)
         parse: Callable[[str], object] = apprise.plugins.url_to_dict
@@ -72,10 +73,19 @@ def services(url: str) -> list[Any]:
     names_file = any(part in name.lower() for name, _ in parse_qsl(parts.query) for part in FILES)
     if names_file or LOCAL & {*re.findall(r"(?:^|[\s,])(\w+)://", url.lower())}:
         raise _refused(OWN_HOST)
-    asset = apprise.AppriseAsset(app_id="chaosboard", app_url=board(), async_mode=False, secure_logging=True)
+    asset = apprise.AppriseAsset(
+        app_id="chaosboard",
+        app_url=board(),
+        async_mode=False,
+        secure_logging=True,
+        service_timeout=0,  # after a timeout, Apprise would report a failure and still send
+    )
     found = apprise.Apprise(asset=asset)
-    if not found.add(url):
-        raise _refused(UNKNOWN)
+    split: Callable[[str], list[str]] = apprise.utils.parse.parse_urls
+    for one in split(url) or [url]:
+        service = _mail.service_of(one, asset) if one.lower().startswith(_mail.SCHEMES) else one
+        if not service or not found.add(service):
+            raise _refused(UNKNOWN)
     for service in found:
         if host := host_of(service):
             _permit(host, service.port or (443 if service.secure else 80))

@@ -10,6 +10,7 @@ from django.utils import timezone
 
 from apps import sites
 from apps.notifications import sender
+from apps.notifications._attempts import MAX_SENDING, Attempt, renewed
 from apps.notifications.models import Closing, Delivery, Notice, Route, Severity
 
 FIRST_RETRY = timedelta(seconds=10)  # doubles up to MAX_RETRY
@@ -68,11 +69,15 @@ def send_due(now: datetime) -> int:
 def send(closing: Closing, now: datetime) -> None:
     """Unless another worker does. The time of the next attempt is stored first, should this one never end."""
     row = Closing.objects.filter(pk=closing.pk)
-    delay = min(FIRST_RETRY * 2 ** min(closing.attempts, 10), MAX_RETRY)
-    if not row.filter(attempts=closing.attempts).update(attempts=closing.attempts + 1, due_at=now + delay):
+    until = max(now, timezone.now()) + MAX_SENDING
+    if not row.filter(attempts=closing.attempts).update(attempts=closing.attempts + 1, due_at=until):
         return
-    sent, answer = sender.close(closing.url, closing.key)
+    attempt = Attempt()
+    with renewed(row):
+        sent, answer = sender.close(closing.url, closing.key, attempt)
     if not sent:
+        delay = min(FIRST_RETRY * 2 ** min(closing.attempts, 10), MAX_RETRY)
+        row.update(due_at=max(now, timezone.now()) + max(delay, attempt.wait))
         log.warning("Alert %s was not resolved: %s", closing.key, answer)
     if sent or closing.attempts + 1 >= MAX_ATTEMPTS:
         row.delete()

@@ -103,6 +103,7 @@ class Delivery(models.Model):
     )
     due_at = models.DateTimeField(help_text="when it is sent, or sent again")
     answer = models.CharField(max_length=300, blank=True)
+    reached = models.JSONField(null=True, help_text="digests of the receivers that a retry leaves out")
 
     objects = VisibleManager()
 

@@ -1,22 +1,23 @@
 """Sending: to a plain webhook, or through Apprise, which knows more than a hundred services by their URLs."""
 
+import html
 import logging
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import urlsplit
 
 from django.conf import settings
-from django.core.mail import send_mail
 
-from apps.notifications import addresses, markup, message
+from apps.notifications import _mail, addresses, markup, message
+from apps.notifications._attempts import PATIENCE, Attempt, watched
 from apps.notifications.addresses import EXAMPLE as EXAMPLE
 from apps.notifications.addresses import FILES as FILES
 from apps.notifications.addresses import LOCAL as LOCAL
 from apps.notifications.message import Entry, Message, size
 from apps.notifications.models import Delivery, Severity
 from engine import credentials
-from engine.errors import EngineError
+from engine.errors import BadInput, EngineError
 from engine.wire import WireError, web
 
 ALERT_KEYS = {  # for each pager, the attribute of Apprise's service that names an alert
@@ -49,6 +50,7 @@ class _Letter:
     severity: Severity = Severity.INFO
     resolved: bool = False
     refusals: int = 0
+    attempt: Attempt = field(default_factory=Attempt)
 
     @property
     def type(self) -> str:
@@ -67,7 +69,7 @@ def check(url: str) -> str:
     return addresses.shown(addresses.services(url)[0])[:300]
 
 
-def send(delivery: Delivery, alert: str = "") -> tuple[bool, str]:
+def send(delivery: Delivery, alert: str = "", attempt: Attempt | None = None) -> tuple[bool, str]:
     """Whether the service took the message, and its answer. `alert` replaces its key at a pager."""
     letter = _Letter(
         message.of(delivery),
@@ -75,14 +77,16 @@ def send(delivery: Delivery, alert: str = "") -> tuple[bool, str]:
         Severity(delivery.severity),
         delivery.resolved,
         delivery.refusals,
+        attempt or Attempt(),
     )
     return _send(delivery.route.url, letter)
 
 
-def close(url: str, alert: str) -> tuple[bool, str]:
+def close(url: str, alert: str, attempt: Attempt | None = None) -> tuple[bool, str]:
     """Resolves an alert at the pager of a sealed URL."""
     title = "Closed by chaosboard"
-    return _send(url, _Letter(Message(title, [Entry(title, title)]), alert, resolved=True))
+    content = Message(title, [Entry(title, title)])
+    return _send(url, _Letter(content, alert, resolved=True, attempt=attempt or Attempt()))
 
 
 def alert_key(delivery: Delivery) -> str:
@@ -103,22 +107,43 @@ def _send(sealed: str, letter: _Letter) -> tuple[bool, str]:
     except EngineError as error:
         return False, str(error)[:300]
     if isinstance(services[0], addresses.Mail):
-        return _mail(services[0].recipients, letter.message)
-    results = []
-    for service in services:
-        with addresses.guarded(url, service) as forbidden:
-            try:
-                sent, answer = _send_to(service, letter)
-            except WireError as error:
-                sent, answer = False, str(error)
-        answer = forbidden[0] if forbidden and not sent else answer
-        results.append((sent, message.clean(addresses.without_secrets(answer, url, service))[:300]))
-    return min(results)  # a failure, if there is one
+        results = [_send_by_own_server(services[0].recipients, letter)]
+    else:
+        results = [_send_once(service, url, place, letter) for place, service in enumerate(services)]
+    sent, answer = min(results)  # a failure, if there is one
+    return sent, message.clean(answer)[:300]
+
+
+def _send_once(service: Any, url: str, place: int, letter: _Letter) -> tuple[bool, str]:
+    """To one of the services of a URL, unless an earlier attempt has reached it."""
+    name, attempt = f"{url} {place}", letter.attempt
+    if attempt.has_reached(name):
+        return True, "Sent in an earlier attempt."
+    with addresses.guarded(url, service) as forbidden:
+        try:
+            if isinstance(service, addresses.Webhook):
+                sent, answer = _post(service.url, letter)
+            elif "mailto" in service.schemas():
+                sent, answer = _mail.send_by_url(service, *_fitted(service, letter)[:2], attempt)
+            else:
+                with watched(service, name, attempt):
+                    sent, answer = _send_to(service, letter)
+                answer = addresses.without_secrets(answer, url, service)
+        except WireError as error:
+            if isinstance(error, web.ErrorStatus):
+                attempt.note_refusal(error.status, error.retry_after)
+            sent, answer = False, addresses.without_secrets(str(error), url, service)
+    if sent:
+        attempt.note_reached(name)
+    elif forbidden:
+        answer = addresses.without_secrets(forbidden[0], url, service)
+    elif attempt.is_rate_limited:
+        answer = "The service limits the rate of messages (status 429)."
+    return sent, answer
 
 
 def _send_to(service: Any, letter: _Letter) -> tuple[bool, str]:
-    if isinstance(service, addresses.Webhook):
-        return _post(service.url, letter)
+    service.socket_read_timeout = max(service.socket_read_timeout, PATIENCE)
     if pagers := service.schemas() & ALERT_KEYS.keys():
         attribute = ALERT_KEYS[pagers.pop()]
         setattr(service, attribute, letter.alert)
@@ -129,20 +154,38 @@ def _send_to(service: Any, letter: _Letter) -> tuple[bool, str]:
         own = service.payload_extras  # from the URL, which may also rename a key
         facts = {key: value for key, value in letter.message.facts().items() if key not in own.values()}
         service.payload_extras = facts | own
+    if "slack" in service.schemas():
+        _add_preview(service, letter.message.title)
     return _notify(service, letter)
 
 
-def _mail(recipients: list[str], content: Message) -> tuple[bool, str]:
+def _add_preview(slack: Any, title: str) -> None:
+    """Apprise puts the message into an attachment, of which a notification shows only the `fallback`."""
+    post, preview = slack._send, html.escape(markup.TEXT.title(message.clean(title)), quote=False)
+
+    def post_with_preview(url: str, payload: dict[str, Any], **options: Any) -> Any:
+        for attachment in payload.get("attachments", ()):
+            attachment["fallback"] = preview
+        return post(url, payload, **options)
+
+    slack._send = post_with_preview
+
+
+def _send_by_own_server(recipients: list[str], letter: _Letter) -> tuple[bool, str]:
     if not settings.CHAOSBOARD_SENDS_MAIL:
         return False, "chaosboard has no mail server. Set EMAIL_URL, or enter a server for this destination."
+    subject = markup.MAIL.title(message.clean(letter.message.title))
     try:
-        send_mail(markup.MAIL.title(message.clean(content.title)), content.text(), None, recipients)
+        to = [mailbox.in_ascii() for mailbox in _mail.mailboxes(",".join(recipients))]
+        return _mail.send_by_own_server(to, subject, letter.message.text(), letter.attempt)
+    except BadInput as error:
+        return False, error.problems[0].message
     except (OSError, ValueError) as error:
-        return False, message.clean(f"The mail server did not accept the message: {error}")[:300]
-    return True, "Accepted by the mail server."
+        return False, f"The mail server did not accept the message: {error}"
 
 
-def _notify(service: Any, letter: _Letter) -> tuple[bool, str]:
+def _fitted(service: Any, letter: _Letter) -> tuple[str, str, Any]:
+    """The title and the body that the service takes, and their format."""
     import apprise
 
     dialect = markup.dialect_of(service)
@@ -158,6 +201,13 @@ def _notify(service: Any, letter: _Letter) -> tuple[bool, str]:
     title, body = letter.message.fitted(dialect, fits, service.title_maxlen)
     if service.body_max_line_count:
         body = " ".join(body.split())
+    return title, body, format
+
+
+def _notify(service: Any, letter: _Letter) -> tuple[bool, str]:
+    import apprise
+
+    title, body, format = _fitted(service, letter)
     with apprise.Apprise([service]).notify(
         body, title, letter.type, format, log_level=logging.INFO
     ) as result:
@@ -178,7 +228,7 @@ def _post(url: str, letter: _Letter) -> tuple[bool, str]:
         "url": entries[0].link if len(entries) == 1 and entries[0].link else message.board(),
         **letter.message.facts(),
     }
-    web.ask("POST", url, json=body)
+    web.ask("POST", url, json=body, patience=PATIENCE)
     return True, "Accepted by the webhook."
 
 
@@ -188,5 +238,6 @@ def _close_by_alias(service: Any, note: str) -> tuple[bool, str]:
 
     regions = jira.JIRA_API_LOOKUP if isinstance(service, jira.NotifyJira) else opsgenie.OPSGENIE_API_LOOKUP
     url = f"{regions[service.region_name]}/{service.alias}/close?identifierType=alias"
-    web.ask("POST", url, json={"note": note}, headers={"Authorization": f"GenieKey {service.apikey}"})
+    headers = {"Authorization": f"GenieKey {service.apikey}"}
+    web.ask("POST", url, json={"note": note}, headers=headers, patience=PATIENCE)
     return True, "Alert closed."

@@ -13,6 +13,8 @@ from django.utils import timezone
 
 from apps import sites
 from apps.notifications import _routing, alerts, message, sender
+from apps.notifications._attempts import MAX_SENDING as MAX_SENDING
+from apps.notifications._attempts import Attempt, renewed, turn_of
 from apps.notifications._events import About, Event
 from apps.notifications.message import MAX_LISTED as MAX_LISTED
 from apps.notifications.message import MAX_UNTIMED as MAX_UNTIMED
@@ -25,7 +27,6 @@ from engine.wire._guards import quoted_bodies
 GROUP_WAIT = timedelta(seconds=5)  # in which more may happen that is sent along
 RETRY_AFTER = tuple(timedelta(seconds=s) for s in (10, 60, 300, 900, 3600))
 KEPT = timedelta(days=30)
-MAX_SENDING = timedelta(minutes=2)  # that one attempt can take
 _TEST_TITLE = "Test message from chaosboard"
 
 
@@ -160,9 +161,10 @@ def send_due(now: datetime | None = None) -> int:
     for delivery in _due(now, quiet).select_related("route").order_by("pk"):
         # Each is claimed when its turn comes: a claim that waits runs out, and another worker sends it too.
         at = max(now, timezone.now())
-        if _claim(delivery, at):
-            _send(delivery, at)
-            sent += 1
+        with turn_of(delivery.route_id) as is_free:
+            if is_free and _claim(delivery, at):
+                _send(delivery, at)
+                sent += 1
     return sent
 
 
@@ -284,8 +286,8 @@ def _deliver(route: Route, notices: list[Notice], now: datetime, incident: int |
 
 def _claim(delivery: Delivery, now: datetime) -> bool:
     """Whether this worker sends it. The time of the next attempt is stored first, should this one never end."""
-    last = delivery.attempts >= len(RETRY_AFTER)
-    delay = KEPT if last else RETRY_AFTER[delivery.attempts]
+    is_extra = delivery.attempts > len(RETRY_AFTER)  # the worker of the last regular attempt has died
+    delay = KEPT if is_extra else MAX_SENDING
     claimed = _due(now).filter(pk=delivery.pk, attempts=delivery.attempts)
     delivery.attempts += 1
     return bool(claimed.update(attempts=delivery.attempts, due_at=now + delay))
@@ -297,15 +299,7 @@ def _send(delivery: Delivery, now: datetime) -> None:
     passing = pager and not delivery.incident and delivery.severity == Severity.INFO
     if passing:
         alerts.close([delivery], now + MAX_SENDING)
-    sent, delivery.answer = sender.send(delivery)
-    if sent:
-        delivery.state = Delivery.State.SENT
-    elif delivery.attempts > len(RETRY_AFTER):
-        delivery.state = Delivery.State.FAILED
-    status = 0 if sent else sender.status_in(delivery.answer)
-    delivery.refusals += status in sender.REFUSALS
-    row = Delivery.objects.filter(pk=delivery.pk)  # its route may have been deleted meanwhile
-    row.update(answer=delivery.answer, state=delivery.state, refusals=delivery.refusals)
+    sent, status = _attempt(delivery, now)
     closings = Closing.objects.filter(key=sender.alert_key(delivery), attempts=0)
     if passing and sent:
         for closing in closings:
@@ -314,6 +308,31 @@ def _send(delivery: Delivery, now: datetime) -> None:
         closings.delete()
     elif pager and _outlives_end(delivery):
         alerts.close([delivery], now)
+
+
+def _attempt(delivery: Delivery, now: datetime) -> tuple[bool, int]:
+    """Sends, and stores the outcome. Returns whether the message was sent, and the HTTP status of a failure."""
+    row = Delivery.objects.filter(pk=delivery.pk)  # its route may be deleted meanwhile
+    attempt = Attempt(frozenset(delivery.reached or ()))
+    with renewed(row):
+        sent, delivery.answer = sender.send(delivery, attempt=attempt)
+    ended = max(now, timezone.now())
+    if sent:
+        delivery.state = Delivery.State.SENT
+    elif delivery.attempts > len(RETRY_AFTER):
+        delivery.state = Delivery.State.FAILED
+    else:
+        delivery.due_at = ended + max(RETRY_AFTER[delivery.attempts - 1], attempt.wait)
+        delivery.reached = sorted(attempt.earlier | attempt.reached)
+    status = 0 if sent else sender.status_in(delivery.answer)
+    delivery.refusals += status in sender.REFUSALS
+    row.update(
+        **{name: getattr(delivery, name) for name in ("answer", "state", "refusals", "due_at", "reached")}
+    )
+    if attempt.wait:  # it holds for the destination's other messages too
+        waiting = Delivery.objects.filter(route=delivery.route_id, state=Delivery.State.WAITING)
+        waiting.filter(due_at__lt=ended + attempt.wait).update(due_at=ended + attempt.wait)
+    return sent, status
 
 
 def _outlives_end(delivery: Delivery) -> bool:

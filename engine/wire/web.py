@@ -14,27 +14,45 @@ TIMEOUT = 10.0  # seconds
 MAX_ANSWER = 10 << 20  # bytes
 
 
-def ask(method: str, url: str, **request: Any) -> bytes:
-    """What the service answers. `request`: as httpx takes it. Raises WireError, without the URL, which may hold secrets."""
-    end = monotonic() + TIMEOUT
+class ErrorStatus(Lost):
+    """The service answered with another status than 2xx. `retry_after` is the value of that header."""
+
+    status = 0
+    retry_after = ""
+
+
+def ask(method: str, url: str, *, patience: float = 0.0, **request: Any) -> bytes:
+    """What the service answers. `request`: as httpx takes it. Raises WireError, without the URL, which may hold secrets.
+
+    `patience` replaces TIMEOUT once the service is connected.
+    """
+    patience = patience or TIMEOUT
+    end = monotonic() + patience
     authorities = ssl.create_default_context()  # the system's, with those of the company; httpx has its own
+    timeout = httpx.Timeout(patience, connect=TIMEOUT)
     client = httpx.Client(
-        transport=_Transport(verify=authorities), timeout=TIMEOUT, follow_redirects=method == "GET"
+        transport=_Transport(verify=authorities), timeout=timeout, follow_redirects=method == "GET"
     )
     try:
         with client, client.stream(method, url, **request) as answer:
             if not answer.is_success:
-                raise Lost(f"status {answer.status_code}")
+                refusal = ErrorStatus(f"status {answer.status_code}")
+                refusal.status, refusal.retry_after = (
+                    answer.status_code,
+                    answer.headers.get("Retry-After", ""),
+                )
+                raise refusal
             body = bytearray()
             for chunk in answer.iter_bytes():
                 body += chunk
                 if len(body) > MAX_ANSWER:
                     raise Lost("the answer is too large")
                 if monotonic() > end:
-                    raise Lost(f"no complete answer within {TIMEOUT:.0f} s")
+                    raise Lost(f"no complete answer within {patience:.0f} s")
             return bytes(body)
-    except httpx.TimeoutException:
-        raise Lost(f"no answer within {TIMEOUT:.0f} s") from None
+    except httpx.TimeoutException as error:
+        waited = TIMEOUT if isinstance(error, httpx.ConnectTimeout) else patience
+        raise Lost(f"no answer within {waited:.0f} s") from None
     except httpx.ConnectError as error:
         raise NotConnected(reason(root(error))) from None
     except (httpx.HTTPError, httpx.InvalidURL) as error:

@@ -28,6 +28,7 @@ class Receiver(ThreadingHTTPServer):
         self.looked_up: list[str] = []
         self.status: Callable[[str], int] = lambda _: 200
         self.location = ""
+        self.retry_after = ""
 
 
 class _Answer(BaseHTTPRequestHandler):
@@ -39,6 +40,8 @@ class _Answer(BaseHTTPRequestHandler):
         self.server.posts.append(Post(self.path, text, status))
         self.send_response(status)
         self.send_header("Location", self.server.location)
+        if self.server.retry_after:
+            self.send_header("Retry-After", self.server.retry_after)
         self.end_headers()
         slack = self.path.startswith("/services/")
         self.wfile.write(b"ok" if slack else b'{"ok": true, "requestId": "1"}')

@@ -1,6 +1,5 @@
 """The name and address of a destination. Stored secrets never reach the page."""
 
-import re
 from itertools import chain, count
 from typing import Any
 
@@ -9,6 +8,7 @@ from django.conf import settings
 from django.core.validators import EmailValidator
 
 from apps.notifications import sender, services
+from apps.notifications._mail import Mailbox, mailboxes
 from apps.notifications._providers import urls
 from apps.notifications._providers.urls import Provider
 from apps.notifications.models import Route
@@ -60,7 +60,7 @@ class AddressForm(forms.Form):
         choices=[("starttls", "STARTTLS"), ("ssl", "TLS"), ("insecure", "None")],
         required=False,
     )
-    sender = forms.EmailField(label="Sender address", required=False)
+    sender = forms.CharField(label="Sender address", required=False, max_length=320)
     username = forms.CharField(required=False, widget=forms.TextInput({"autocomplete": "off"}))
     password = forms.CharField(
         required=False,
@@ -98,10 +98,13 @@ class AddressForm(forms.Form):
         return name
 
     def clean_recipients(self) -> str:
-        recipients = re.findall(r"[^\s,;]+", self.cleaned_data["recipients"])
-        for recipient in recipients:
-            EmailValidator("“%(value)s” is not an e-mail address.")(recipient)
-        return ", ".join(dict.fromkeys(recipients))
+        return ", ".join(map(str, _valid_mailboxes(self.cleaned_data["recipients"])))
+
+    def clean_sender(self) -> str:
+        senders = _valid_mailboxes(self.cleaned_data["sender"])
+        if len(senders) > 1:
+            raise forms.ValidationError("Enter one address.")
+        return str(senders[0]) if senders else ""
 
     def clean(self) -> dict[str, Any]:
         data = self.cleaned_data
@@ -149,3 +152,13 @@ class AddressForm(forms.Form):
             raise forms.ValidationError({"sender": "Enter the address that the messages come from."})
         elif fields["username"] and not fields["password"]:
             raise forms.ValidationError({"password": "Enter the password for this server."})
+
+
+def _valid_mailboxes(text: str) -> list[Mailbox]:
+    try:
+        typed = mailboxes(text)
+        for mailbox in typed:
+            EmailValidator("“%(value)s” is not an e-mail address.")(mailbox.in_ascii().address)
+    except BadInput as error:
+        raise forms.ValidationError(error.problems[0].message) from None
+    return typed

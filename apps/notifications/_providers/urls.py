@@ -7,6 +7,9 @@ from urllib.parse import parse_qsl, quote, unquote, urlencode, urlsplit
 
 from django.db import models
 
+from apps.notifications._mail import mailboxes
+from engine.errors import BadInput
+
 
 class Provider(models.TextChoices):
     SLACK = "slack", "Slack"
@@ -46,7 +49,7 @@ def build(provider: str, fields: Mapping[str, str]) -> str:
 
 
 def _mail(fields: Mapping[str, str]) -> str:
-    recipients = fields["recipients"].replace(" ", "")
+    recipients = ",".join(map(str, mailboxes(fields["recipients"])))
     if not (server := fields["server"]):
         return f"mailto:{recipients}"
     login = f"{quote(fields['username'], '')}:{quote(fields['password'], '')}@" if fields["username"] else ""
@@ -56,7 +59,7 @@ def _mail(fields: Mapping[str, str]) -> str:
         "from": fields["sender"],
         "to": recipients,
     }
-    return f"mailto://{login}{server}?{urlencode(query)}"
+    return f"mailto://{login}{server}?{urlencode(query, quote_via=quote)}"  # Apprise reads + as a plus sign
 
 
 def read(provider: Provider, url: str) -> dict[str, str]:
@@ -64,14 +67,16 @@ def read(provider: Provider, url: str) -> dict[str, str]:
     fields = {"provider": provider.value, "url": url}
     if provider not in (Provider.EMAIL, Provider.PAGERDUTY):
         return fields
-    with suppress(ValueError):
-        parts = urlsplit(url)
+    with suppress(ValueError, BadInput):
+        is_own_server = not url.partition(":")[2].startswith("//")  # then ? and # belong to the addresses
+        parts = urlsplit("" if is_own_server else url)
         query, user = dict(parse_qsl(parts.query)), unquote(parts.username or "")
         if provider == Provider.PAGERDUTY:
             fields |= {"key": user, "region": query.get("region", "")}
         else:
+            recipients = url.partition(":")[2] if is_own_server else query.get("to", "")
             fields |= {
-                "recipients": query.get("to", parts.path).replace(",", ", "),
+                "recipients": ", ".join(map(str, mailboxes(recipients))),
                 "server": parts.netloc.rpartition("@")[2],
                 "security": query.get("mode", ""),
                 "sender": query.get("from", ""),

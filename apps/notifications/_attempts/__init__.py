@@ -1,0 +1,7 @@
+"""One attempt to send a message: its claim, whom it reached, and when the service allows the next one."""
+
+from apps.notifications._attempts.attempt import PATIENCE, Attempt
+from apps.notifications._attempts.claims import MAX_SENDING, renewed, turn_of
+from apps.notifications._attempts.watching import watched
+
+__all__ = ["MAX_SENDING", "PATIENCE", "Attempt", "renewed", "turn_of", "watched"]

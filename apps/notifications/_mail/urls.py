@@ -1,0 +1,43 @@
+"""Apprise's `mailto://` URLs. Apprise misreads some legal addresses: of o'clock@example.com, it takes `o` for a name."""
+
+from typing import Any
+
+from apps.notifications._mail.mailboxes import Mailbox, mailboxes
+from engine.errors import BadInput
+
+SCHEMES = ("mailto://", "mailtos://")
+STAND_IN = "sender@example.com"  # Apprise needs a sender that it can read
+
+
+def service_of(url: str, asset: Any) -> Any:
+    """Apprise's service with the addresses as typed; None for a URL that Apprise refuses. Raises BadInput."""
+    import apprise
+
+    options = apprise.plugins.url_to_dict(url)  # type: ignore[no-untyped-call]
+    if not options:
+        return None
+    query = options["qsd"]
+    senders, targets = _typed(query.get("from", "")), _typed(",".join(options["targets"]))
+    copies = {key: typed for key in ("cc", "bcc", "reply_to") if (typed := _typed(options.get(key, "")))}
+    others = {key: value for key, value in options.items() if key not in copies}
+    if senders:
+        others["from_addr"] = STAND_IN
+    if not (service := apprise.Apprise.instantiate(others, asset)):
+        return None
+    if senders:
+        service.from_addr = Mailbox(query.get("name") or senders[0].name, senders[0].address)
+    if targets or not options["targets"]:
+        service.targets = targets or [service.from_addr]
+    for key, typed in copies.items():
+        setattr(service, key, {one.address for one in typed})
+        service.names |= {one.address: one.name for one in typed}
+    return service
+
+
+def _typed(text: str) -> list[Mailbox]:
+    """Empty for Apprise's own notations, such as `Name:address`, which are left to it."""
+    try:
+        found = mailboxes(text)
+    except BadInput:
+        return []
+    return [one.in_ascii() for one in found]
