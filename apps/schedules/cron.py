@@ -15,12 +15,12 @@ from cron_descriptor.Exception import FormatError
 from cronsim import CronSim, CronSimError
 
 from apps import hours
-from apps.schedules import phrases
+from apps.schedules import _ranges, phrases
 from engine.errors import BadInput, Problem
 
 EXAMPLE = "30 2 * * 1-5"
 FIELDS = ("minute", "hour", "day", "month", "weekday")
-BOUNDS = ((0, 59), (0, 23), (1, 31), (1, 12), (0, 6))  # of the values of each field
+BOUNDS = tuple(_ranges.BOUNDS[field] for field in FIELDS)  # of the values of each field
 NICKNAMES = {
     "@hourly": "0 * * * *",
     "@daily": "0 0 * * *",
@@ -71,9 +71,17 @@ def check(cron: str, zone: str) -> None:
 
 
 def fields(line: str) -> str:
-    """The five fields of a line, also of a nickname such as @daily and of plain words."""
+    """The five fields of a line, also of a nickname such as @daily, of plain words and of ranges such as 22-6."""
     line = " ".join(line.split())
+    if _is_cron(line):
+        return " ".join(map(_ranges.unwrapped, line.split(), FIELDS))
     return NICKNAMES.get(line.lower()) or phrases.line(line) or line
+
+
+def _is_cron(line: str) -> bool:
+    """Whether it has five fields, of which the minute and the hour are no words."""
+    parts = line.split()
+    return len(parts) == len(FIELDS) and not re.search("[a-zA-Z:]", parts[0] + parts[1])
 
 
 def once(line: str) -> datetime | None:
@@ -97,8 +105,9 @@ def _wrong(cron: str) -> str:
         return ""
     if cron.startswith("@"):
         return f"Unknown expression {cron}. Use {', '.join(NICKNAMES)} or five fields like {EXAMPLE}"
-    parts = cron.split()
-    if len(parts) != len(FIELDS) or parts[0].isalpha():
+    if not _is_cron(cron):
+        if re.search("[a-zA-Z]", cron) and "*" not in cron and (why := phrases.objection(cron)):
+            return why
         return f"Enter words like “weekdays at 9:30”, or five fields: {', '.join(FIELDS)}. Example: {EXAMPLE}"
     try:
         next(CronSim(cron, datetime.now(UTC)))
@@ -124,6 +133,8 @@ def words(cron: str) -> str:
         text = str(get_description(_even(cron), options))
     except (FormatError, ValueError, IndexError):
         return cron
+    if any(part.startswith("*") for part in cron.split()[2::2]):  # then both day and weekday must fit
+        text = text.replace(", or on ", ", only on ")
     daily = text.startswith("At ") and "past" not in text and cron.split()[2:] == ["*"] * 3
     return f"{text}, every day" if daily else text
 
@@ -142,7 +153,8 @@ def _values(part: str, first: int, last: int) -> str:
     start, _, end = (f"{first}-{last}" if span == "*" else span).partition("-")
     if not all(number.isdecimal() for number in (step, start, end or "0")) or not int(step):
         return part  # no step, or names of days or months
-    values = range(int(start), int(end or last) + 1, int(step))
+    is_weekday = (first, last) == BOUNDS[-1]
+    values = range(int(start), int(end or (_ranges.SUNDAY if is_weekday else last)) + 1, int(step))
     even = bool(values) and values[-1] + int(step) - values[0] == last - first + 1
     return part if even else ",".join(map(str, values))
 

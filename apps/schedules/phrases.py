@@ -2,6 +2,8 @@
 
 import re
 
+from apps.schedules._ranges import unwrapped
+
 DAYS = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday")
 ORDINALS = {"first": "#1", "second": "#2", "third": "#3", "fourth": "#4", "last": "L"}
 NAMED = {  # day, month and weekday
@@ -23,24 +25,92 @@ MINUTES = {"m": 1, "h": 60, "d": 1440, "w": 10080}
 FILLERS = re.compile(r"\b(every|each|on|the|of|and)\b|,")
 INTERVAL = re.compile(r"@?every ([1-9]\d{0,4})? ?(m|mins?|minutes?|h|hours?|d|days?|w|weeks?)")
 TIME = re.compile(r"(?:\bat |\b(?=\d\d?(?::| ?[ap]m)))(\d\d?)(?::([0-5]\d))? ?([ap]m)?\b")
+_PARTS = {  # the hours that each part of a day can mean
+    "morning": {*range(12)},
+    "afternoon": {*range(12, 19)},
+    "evening": {*range(16, 24)},
+    "night": {*range(18, 24), *range(7)},
+}
+_PART = re.compile(rf"\b(?:in the |at )?({'|'.join(_PARTS)})(?:s|ly)?\b")
+_SYNONYMS = {
+    r"\b(12(:00)? )?(noon|midday)\b": "12:00pm",
+    r"\b(12(:00)? )?midnight\b": "12:00am",
+    r"\bhourly\b": "every hour",
+    r"\b(?:at )?(?<!:)(\d\d?)(?: o['’]clock|(?= at night| in the ))": r"at \1",
+}
+# In `every 3rd month` and `every 2nd night`, the number is no day of the month.
+_COUNTED = re.compile(rf"\d+(?:st|nd|rd|th) (?:month|noon|midday|midnight|{'|'.join(_PARTS)})")
+_WEEKS = ORDINALS | {"1st": "#1", "2nd": "#2", "3rd": "#3", "4th": "#4"}
+
+
+class _Unclear(ValueError):
+    """Says what to write instead."""
 
 
 def line(phrase: str) -> str:
     """The line that means the same; "" where the phrase is not understood as a whole."""
-    phrase = (
-        phrase.lower().replace("noon", "12:00").replace("midnight", "0:00").replace("hourly", "every hour")
-    )
+    try:
+        return _line(phrase)
+    except _Unclear:
+        return ""
+
+
+def objection(phrase: str) -> str:
+    """Why the phrase is not understood; "" where there is nothing specific to say."""
+    try:
+        _line(phrase)
+    except _Unclear as error:
+        return str(error)
+    return ""
+
+
+def _line(phrase: str) -> str:
+    phrase = phrase.lower()
+    if counted := _COUNTED.search(phrase):
+        raise _Unclear(f"Can't count “{counted[0]}”. Use an interval (every 3 days) or cron (0 9 1 */3 *).")
+    for pattern, meaning in _SYNONYMS.items():
+        phrase = re.sub(pattern, meaning, phrase)
     if every := INTERVAL.fullmatch(phrase):
         return _every(int(every[1] or 1) * MINUTES[every[2][0]])
-    time = TIME.search(phrase)
-    hour, minute = (int(time[1]), int(time[2] or 0)) if time else (0, 0)
-    if time and time[3]:
-        if not 1 <= hour <= 12:
-            return ""
-        hour = hour % 12 + 12 * (time[3] == "pm")
-    words = FILLERS.sub(" ", TIME.sub(" ", phrase, count=1)).split()
-    days = _days(" ".join(word.removesuffix("s") for word in words))
-    return f"{minute} {hour} {days}" if days and (time or words) else ""
+    time, part = TIME.search(phrase), _PART.search(phrase)
+    rest = _PART.sub("\0", TIME.sub("\0", phrase, count=1), count=1)
+    if _PART.search(rest) or re.search(r"\band (every )?\0|\0 ?and\b", rest):
+        raise _Unclear("Words can name one time of day. For several, use cron like 0 9,17 * * *.")
+    words = FILLERS.sub(" ", rest.replace("\0", " ")).split()
+    if not (time or part or words):
+        return ""
+    if not (days := _days(" ".join(word.removesuffix("s") for word in words))):
+        unknown = " ".join(words)[:40]
+        raise _Unclear(
+            f"Can't read “{unknown}”. Enter words like “weekdays at 9:30”, or five fields like 30 2 * * 1-5."
+        )
+    hour = _hour(time, part[1] if part else "")
+    if part and ("week" in words or (part[1] == "night" and days == NAMED["weekend"])):
+        raise _Unclear(
+            f"It is unclear which {part[1]}s are meant. Name the days, as in “mon to fri at 23:00”."
+        )
+    if part and part[1] == "night" and hour < 12 and days != NAMED["day"]:
+        raise _Unclear("After midnight, a night is on the next day. Name that day, as in “saturday at 2:00”.")
+    return f"{int(time[2] or 0) if time else 0} {hour} {days}"
+
+
+def _hour(time: re.Match[str] | None, part: str) -> int:
+    """From 0 to 23. Without am, pm or a part of the day, the clock has 24 hours."""
+    if not time:
+        if part not in ("", "night"):
+            raise _Unclear(f"Add the time, as in “every {part} at 5”.")
+        return 0
+    hour, is_of_twelve = int(time[1]), 1 <= int(time[1]) <= 12
+    if time[3]:
+        meant = {hour % 12 + 12 * (time[3] == "pm")} if is_of_twelve else set()
+    elif part and is_of_twelve and not time[1].startswith("0"):
+        meant = {hour % 12, hour % 12 + 12}
+    else:
+        meant = {hour}
+    meant &= _PARTS.get(part, set(range(24)))
+    if len(meant) != 1:
+        raise _Unclear("The hour is unclear. Write only the day and a time from 0:00 to 23:59.")
+    return meant.pop()
 
 
 def _every(minutes: int) -> str:
@@ -60,11 +130,12 @@ def _days(words: str) -> str:
         return NAMED[words]
     if day := re.fullmatch(r"(?:month(?:ly)? )?(\d\d?)(?:st|nd|rd|th)(?: month)?", words):
         return f"{day[1]} * *"
-    if (nth := re.fullmatch(r"(\w+) (\w+) month", words)) and nth[1] in ORDINALS and _weekday(nth[2]):
-        return f"* * {_weekday(nth[2])}{ORDINALS[nth[1]]}"
-    spans = [span.split("-") for span in re.sub(r" (to|through|-) ", "-", words).split()]
-    if all(_weekday(day) for span in spans for day in span):
-        return "* * " + ",".join("-".join(str(_weekday(day)) for day in span) for span in spans)
+    if (nth := re.fullmatch(r"(\w+) (\w+) month", words)) and nth[1] in _WEEKS and _weekday(nth[2]):
+        return f"* * {_weekday(nth[2])}{_WEEKS[nth[1]]}"
+    ranges = re.sub(r"(?:from )?(\w+) (?:to|through|-) ", r"\1-", words)
+    spans = [[_weekday(day.removesuffix("s")) for day in span.split("-", 1)] for span in ranges.split()]
+    if all(all(span) and len(set(span)) == len(span) for span in spans):
+        return "* * " + unwrapped(",".join("-".join(map(str, span)) for span in spans), "weekday")
     return ""
 
 

@@ -118,9 +118,11 @@ def _take(schedule: Schedule, data: Mapping[str, object]) -> list[Problem]:
     problems = [
         Problem(str(key), f"unknown key; there are: {', '.join(keys)}") for key in data if key not in keys
     ]
-    schedule.cron = cron.fields(str(data.get("cron", schedule.cron)))[:100]
+    schedule.cron = cron.fields(str(data.get("cron", schedule.cron)))
     schedule.timezone = str(data.get("timezone", schedule.timezone)).strip()
-    schedule.window = " ".join(str(data.get("window", schedule.window) or "").split())[:100]
+    schedule.window = " ".join(str(data.get("window", schedule.window) or "").split())
+    too_long = (name for name in ("cron", "window") if len(getattr(schedule, name)) > 100)
+    problems += [Problem(name, "Too long: more than 100 characters. Use fewer values.") for name in too_long]
     try:
         hours.window(schedule.window)
     except BadInput as error:

@@ -104,6 +104,8 @@ def test_a_line_is_told_in_words() -> None:
         ("0 3 */10 * *", "At 03:00, on day 1, 11, 21, and 31 of the month"),
         ("0 3 1 */5 *", "At 03:00, on day 1 of the month, only in January, June, and November"),
         ("0 3 * * */2", "At 03:00, only on Sunday, Tuesday, Thursday, and Saturday"),
+        ("0 3 * * 1/2", "At 03:00, only on Monday, Wednesday, Friday, and Sunday"),
+        ("0 3 */15 * MON", "At 03:00, on day 1, 16, and 31 of the month, only on Monday"),
         ("0 1-23/2 * * *", "Every 2 hours, between 01:00 and 23:59"),
     ],
 )
@@ -169,6 +171,71 @@ def test_plain_words_are_understood(phrase: str, fires: list[str]) -> None:
 def test_words_are_never_understood_in_part(phrase: str) -> None:
     with pytest.raises(BadInput):
         cron.check(cron.fields(phrase), "UTC")
+
+
+@pytest.mark.parametrize(
+    ("typed", "line"),
+    [
+        ("every night at 11", "0 23 * * *"),
+        ("nightly at 11:30", "30 23 * * *"),
+        ("every night at 2", "0 2 * * *"),
+        ("every night at 06:00", "0 6 * * *"),
+        ("every night", "0 0 * * *"),
+        ("12 at night", "0 0 * * *"),
+        ("daily at 11 at night", "0 23 * * *"),
+        ("daily at 10:30 at night", "30 22 * * *"),
+        ("friday nights at 10", "0 22 * * 5"),
+        ("every evening at 7", "0 19 * * *"),
+        ("3 in the afternoon on weekdays", "0 15 * * MON-FRI"),
+        ("every morning at 7 o'clock", "0 7 * * *"),
+        ("12 noon", "0 12 * * *"),
+        ("every night at midnight", "0 0 * * *"),
+        ("every 3rd of the month", "0 0 3 * *"),
+        ("2nd monday of the month at 9", "0 9 * * 1#2"),
+        ("sunday to thursday at 9:00", "0 9 * * 0,1,2,3,4"),
+        ("from friday to monday", "0 0 * * 5,6,0,1"),
+        ("tues-thurs at 9", "0 9 * * 2-4"),
+        ("0 22-2 * * fri-mon", "0 22,23,0,1,2 * * 5,6,0,1"),
+        ("0 22-6/2 * * 7-2", "0 22,0,2,4,6 * * 0,1,2"),
+        ("50-10 9 30-2 NOV-FEB *", "50-59,0-10 9 30,31,1,2 11,12,1,2 *"),
+        ("0 9 * * SAT-SUN", "0 9 * * 6,0"),
+        ("0 9 * * 5-7", "0 9 * * 5-7"),
+    ],
+)
+def test_parts_of_the_day_and_ranges_mean_what_people_mean(typed: str, line: str) -> None:
+    assert cron.fields(typed) == line
+    cron.check(line, "UTC")
+
+
+@pytest.mark.parametrize(
+    ("typed", "says"),
+    [
+        ("every 3rd month", "Can't count “3rd month”"),
+        ("every 2nd night at 11", "Can't count “2nd night”"),
+        ("every 2nd week", "Can't read “2nd week”"),
+        ("every other day", "Can't read “other day”"),
+        ("daily except sunday at 9", "Can't read “daily except sunday”"),
+        ("november to february", "Can't read “november to february”"),
+        ("22:00 to 6:00", "Can't read “to 6:00”"),
+        ("monday to monday", "Can't read"),
+        ("from monday", "Can't read"),
+        ("every morning", "Add the time"),
+        ("every night at 6", "hour is unclear"),
+        ("every night at noon", "hour is unclear"),
+        ("every evening at 7am", "hour is unclear"),
+        ("friday night at 2", "next day"),
+        ("friday night", "next day"),
+        ("week nights at 11", "which nights"),
+        ("every morning, nightly at 9", "one time of day"),
+        ("day and night", "one time of day"),
+        ("monday at 9 and friday night", "one time of day"),
+        ("0 25-3 * * *", "Invalid hour"),
+        ("0 9 28-3/2 * *", "Invalid day"),
+    ],
+)
+def test_unclear_words_are_refused_with_the_reason(typed: str, says: str) -> None:
+    with pytest.raises(BadInput, match=says):
+        cron.check(cron.fields(typed), "UTC")
 
 
 def test_an_interval_stays_the_same_when_clocks_change() -> None:

@@ -3,6 +3,8 @@ from django.test import Client
 
 from apps.experiments.models import Experiment
 from apps.schedules.models import Schedule, Slot
+from apps.schedules.services import save_schedule
+from engine.errors import BadInput
 from tests.support import factories
 
 FIELDS = {"cron": "30 2 * * 1-5", "timezone": "Europe/Berlin", "catch_up": "skip", "enabled": "on"}
@@ -22,6 +24,12 @@ def test_a_nickname_is_saved_as_five_fields(ada: Client, dies: Experiment) -> No
     assert "At 00:00, every day" in ada.get("/schedules/preview/?cron=@daily&timezone=UTC").content.decode()
     ada.post("/schedules/add/", {**FIELDS, "experiment": dies.pk, "cron": "@daily"})
     assert Schedule.objects.get().cron == "0 0 * * *"
+
+
+def test_a_long_line_is_refused_and_not_cut(dies: Experiment) -> None:
+    line = f"{','.join(map(str, range(33)))} 9 * * 1,2,3,4,5"
+    with pytest.raises(BadInput, match="Too long"):
+        save_schedule({"experiment": dies, "cron": line, "timezone": "UTC"}, by="ada")
 
 
 def test_saving_a_schedule_that_is_off_says_so(ada: Client, dies: Experiment) -> None:
