@@ -2,6 +2,7 @@ from collections.abc import Callable, Iterator
 from http import HTTPStatus
 from typing import Any
 
+from django.contrib import messages
 from django.contrib.auth.middleware import LoginRequiredMiddleware
 from django.http import HttpRequest, HttpResponse, JsonResponse, QueryDict
 from django.http.response import HttpResponseBase
@@ -15,6 +16,7 @@ from apps.audit.models import Entry
 from apps.audit.origin import of_request
 from chaosboard import access, without_database
 from chaosboard.mcp import USER_AGENT
+from engine import _venv
 from engine.errors import Unreachable
 
 API = "/api/"
@@ -79,6 +81,26 @@ class AssistantCalls(MiddlewareMixin):
         if request.headers.get("User-Agent") == USER_AGENT and hasattr(request, "token"):
             call, status = f"{request.method} {request.path}", {"status": [None, response.status_code]}
             record(Entry.Action.CALLED, "", call, status, source=of_request(request))
+        return response
+
+
+class Installs:
+    """Lets only a signed-in user's request install a package, and tells that user of it."""
+
+    def __init__(self, get_response: Next) -> None:
+        self.get_response = get_response
+
+    def __call__(self, request: HttpRequest) -> HttpResponse:
+        def is_signed_in() -> bool:
+            """Asked late, since the API finds the user of a token in its view."""
+            if not request.user.is_authenticated:
+                return False
+            return hasattr(request, "token") or not two_factor.missing(request.user, request.session)
+
+        with _venv.serving(is_signed_in) as visitor:
+            response = self.get_response(request)
+        for label in () if request.path.startswith(API) else visitor.installed:
+            messages.info(request, f"Installed {label}.")
         return response
 
 

@@ -100,6 +100,7 @@ MIDDLEWARE = [
     "chaosboard.middleware.SiteAway",
     "chaosboard.middleware.AssistantCalls",
     "django.contrib.messages.middleware.MessageMiddleware",
+    "chaosboard.middleware.Installs",
     "django.middleware.clickjacking.XFrameOptionsMiddleware",
     "django_htmx.middleware.HtmxMiddleware",
     "axes.middleware.AxesMiddleware",

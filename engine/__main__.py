@@ -30,7 +30,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from engine import VERSION, inspection, state, undo
+from engine import VERSION, extras, inspection, state, undo
 from engine import proxy as link_proxy
 from engine import text as words
 from engine._recording import options as init_options
@@ -56,7 +56,7 @@ def main(
         state.keep_private(arguments.state.absolute())
         if arguments.do in (run_command.run, assess):  # a wrong link must never stop `halt` or `heal`
             tracing.check()
-        return _terminal.exit_status(arguments.do(arguments))
+        return _terminal.exit_status(_perform(arguments))
     except BadInput as error:
         for problem in error.problems:
             print(f"error: {problem}", file=sys.stderr)
@@ -73,6 +73,31 @@ def main(
         print("error: chaosboard crashed. Report this with the lines above.", file=sys.stderr)
         return CRASHED
     return BAD_INPUT
+
+
+def _perform(arguments: Any) -> int:
+    """A command installs the extras that it needs, unless it only validates."""
+    do: Callable[[Any], int] = arguments.do
+    if getattr(arguments, "dry_run", False):
+        return _dry_run(do, arguments)
+    if do in (doctor_command.doctor, import_):
+        return do(arguments)
+    with extras.on_first_use():
+        return do(arguments)
+
+
+def _dry_run(do: Callable[[Any], int], arguments: Any) -> int:
+    began = time.monotonic()
+    try:
+        status = do(arguments)
+    except extras.Missing as error:
+        if not error.is_installable:
+            raise
+        print("No plan is shown, because the nodes can't be listed yet.")
+        status = 0
+    for label in extras.missed_since(began).values():
+        print(f"The run installs {label}. The checks that need it were left out.")
+    return status
 
 
 def _parser(prog: str = ENGINE, others: Mapping[str, str] | None = None) -> argparse.ArgumentParser:

@@ -1,7 +1,14 @@
-"""Large clients that an installation may lack. A checkout installs each on first use; others get the command."""
+"""Large clients that an installation may lack. A checkout installs them; others get the command.
+
+`require` and `install` are for what a person has asked for, such as a run. Code that uses a client calls `need`.
+"""
 
 import shlex
 import sys
+import threading
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
 from importlib.util import find_spec
 from pathlib import Path
 
@@ -15,6 +22,21 @@ _WITHOUT_KIND = {
 }
 # Each has the name of the kind, driver or command that needs it.
 EXTRAS = kinds.Table(lambda name, kind: {name: kind.extra} if kind.extra else {}, first=_WITHOUT_KIND)
+_installs_on_first_use = threading.Event()
+_missed: dict[str, float] = {}
+
+
+class Missing(Refused):
+    """The extra of the plug-in called `name` is not installed. `why` is "" if nothing is in the way of that."""
+
+    def __init__(self, name: str, why: str = "") -> None:
+        self.is_installable = why in ("", _venv.IN_PROGRESS)
+        remedy = f"Run `{install_command(name)}`."
+        if self.is_installable:
+            remedy = "" if why else "The next run installs it, and so does Test connection."
+        super().__init__(
+            f"The {EXTRAS[name].label} client is not installed (extra `{name}`). {why}".strip(), remedy
+        )
 
 
 def missing() -> list[str]:
@@ -28,25 +50,75 @@ def comes_on_first_use(name: str) -> bool:
 
 
 def why_not_installed(name: str) -> str:
-    """As `require`, but returns the error's text, or ""."""
-    try:
+    """Why a run can't use the plug-in called `name`; "" if its extra is there, or the run installs it. Installs nothing."""
+    error = _missing(name)
+    return str(error) if error and not error.is_installable else ""
+
+
+def to_install(names: Iterable[str]) -> dict[str, str]:
+    """Those of these plug-ins whose extra `require` would install, each with its label. Installs nothing."""
+    errors = {name: _missing(name) for name in names}
+    return {name: _label(name) for name, error in errors.items() if error and error.is_installable}
+
+
+def missed_since(moment: float) -> dict[str, str]:
+    """As `to_install`, of the extras that this process has looked for in vain after that time of `time.monotonic`."""
+    return to_install(name for name, at in list(_missed.items()) if at >= moment)
+
+
+def need(name: str) -> None:
+    """For code that is about to import the extra of a plug-in. Raises Missing, except within `on_first_use`."""
+    if _installs_on_first_use.is_set():
         require(name)
-    except Refused as error:
-        return str(error)
-    return ""
+    elif error := _missing(name):
+        raise error
+
+
+@contextmanager
+def on_first_use() -> Iterator[None]:
+    """For a command: `need` installs, in all threads."""
+    _installs_on_first_use.set()
+    try:
+        yield
+    finally:
+        _installs_on_first_use.clear()
 
 
 def require(name: str) -> None:
     """Installs the extra of the plug-in called `name` if it is missing. Raises Refused where that is impossible."""
-    extra = _WITHOUT_KIND.get(name) or kinds.of(name).extra  # imports no other kind
-    if not extra:
-        return
+    if extra := _extra(name):
+        package = _venv.name_of(extra.requirement)
+        if why := _venv.provide(package, _label(name), lambda: find_spec(extra.module)):
+            raise Missing(name, why)
+
+
+def install(names: Iterable[str]) -> list[str]:
+    """As `require` for each plug-in, but leaves the errors to `need`. Returns the labels of what it has installed."""
+    installed = []
+    for name in dict.fromkeys(names):
+        with suppress(Missing):
+            if to_install([name]):
+                require(name)
+                installed.append(_label(name))
+    return installed
+
+
+def _extra(name: str) -> Extra | None:
+    return _WITHOUT_KIND.get(name) or kinds.of(name).extra  # imports no other kind
+
+
+def _label(name: str) -> str:
+    return f"the {EXTRAS[name].label} client"
+
+
+def _missing(name: str) -> Missing | None:
+    if not (extra := _extra(name)):
+        return None
     package = _venv.name_of(extra.requirement)
-    if why := _venv.provide(package, f"the {extra.label} client", lambda: find_spec(extra.module)):
-        raise Refused(
-            f"The {extra.label} client is not installed (extra `{name}`). {why}",
-            f"Run `{install_command(name)}`.",
-        )
+    if find_spec(extra.module) and not _venv.unfinished(package).exists():
+        return None
+    _missed[name] = time.monotonic()
+    return Missing(name, _venv.IN_PROGRESS if _venv.is_in_progress(package) else _venv.obstacle(package))
 
 
 def install_command(name: str) -> str:

@@ -27,6 +27,7 @@ READ_ELSEWHERE = {
     "CHAOSBOARD_STATE": ("path", "`~/.local/share/chaosboard`; in a clone `var`"),
     "CHAOSBOARD_SEAL_KEY": ("text", "`seal.key` in the state directory"),
     "CHAOSBOARD_FETCH": ("`on` or `off`", "`on`"),
+    "CHAOSBOARD_FETCH_TIMEOUT": ("duration", "`10m`"),
     "CHAOSBOARD_TRACE_URL": ("URL", "none"),
     "CHAOSBOARD_PRELOAD": ("`0` or `1`", "`1`"),
     "CHAOSBOARD_REACH": ("list", "none"),
@@ -60,6 +61,7 @@ SECTIONS = {
         "SECRET_KEY": "signs sessions",
         "CHAOSBOARD_SEAL_KEY": "encrypts the passwords of services",
         "CHAOSBOARD_FETCH": "`off` stops the [download of missing servers](install.md#missing-servers) and extras",
+        "CHAOSBOARD_FETCH_TIMEOUT": "the time limit of each such download or install",
         "CHAOSBOARD_BROWSER": "the browser that `chaosboard record` opens",
     },
     "Messages": {

@@ -1,6 +1,5 @@
-"""Builds the manual of a checkout at the first visit of /docs/."""
+"""Builds the manual of a checkout at the first visit of /docs/ by a signed-in user."""
 
-import threading
 from collections.abc import Callable
 
 from django.http import HttpRequest, HttpResponse
@@ -8,18 +7,25 @@ from django.shortcuts import render
 
 from engine import _venv
 
-_building = threading.Lock()
-
 
 def page_instead(request: HttpRequest, is_built: Callable[[], bool]) -> HttpResponse | None:
     """The page that says why there is no manual yet, or None if there is one.
 
-    A browser gets a notice at once. Other clients wait for the build, and so does the script of that notice.
+    A browser gets a notice at once. Other clients wait briefly for the build, and so does the script of that notice.
     """
-    why = "" if is_built() else _venv.obstacle(_venv.MANUAL)
-    if not (why or is_built()):
-        if "text/html" in request.headers.get("Accept", ""):
-            return render(request, "dashboard/docs.html", {"missing": True, "building": True}, status=202)
-        with _building:
-            why = _venv.provide(_venv.MANUAL, "Sphinx, which builds the manual,", is_built)
-    return render(request, "dashboard/docs.html", {"missing": True, "why": why}, status=404) if why else None
+    if is_built():
+        return None
+    if why := _venv.obstacle(_venv.MANUAL):
+        return _notice(request, 404, why=why)
+    if _venv.is_anonymous():
+        return _notice(request, 404, anonymous=True)
+    if "text/html" in request.headers.get("Accept", ""):
+        return _notice(request, 202, building=True)
+    why = _venv.provide(_venv.MANUAL, "Sphinx for the manual", is_built)
+    if why == _venv.IN_PROGRESS:
+        return _notice(request, 202, building=True)
+    return _notice(request, 404, why=why) if why else None
+
+
+def _notice(request: HttpRequest, status: int, **context: object) -> HttpResponse:
+    return render(request, "dashboard/docs.html", {"missing": True, **context}, status=status)

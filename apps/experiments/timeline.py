@@ -49,6 +49,7 @@ class Drawing:
     ticks: tuple[Tick, ...]
     words: tuple[tuple[str, str], ...]
     whole: float  # seconds from the left end to the right end
+    installs: tuple[str, ...] = ()
 
 
 def draw(experiment: Experiment, plan: Plan) -> Drawing:
@@ -63,7 +64,8 @@ def draw(experiment: Experiment, plan: Plan) -> Drawing:
         lanes.append(
             Lane(service or "probe", _outside_faults(label, plan, whole), service or experiment.target)
         )
-    return Drawing(_phases(plan.phases, whole), tuple(lanes), _ticks(whole), _words(experiment, plan), whole)
+    words = _words(experiment, plan)
+    return Drawing(_phases(plan.phases, whole), tuple(lanes), _ticks(whole), words, whole, plan.installs)
 
 
 def sketch(baseline: float, faults: Sequence[tuple[str, float, float]], recovery: float) -> Drawing:

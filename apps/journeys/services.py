@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from django.db import IntegrityError, transaction
+from django.utils import timezone
 
 from apps import rights
 from apps.accounts.visibility import all_that_is_seen
@@ -17,7 +18,7 @@ from apps.targets.dependencies import dependencies
 from apps.targets.hidden import neutral
 from apps.targets.models import Target
 from apps.targets.services import complete
-from engine import kinds, units
+from engine import extras, kinds, units
 from engine._recording import replay
 from engine.document import Lines, check_size, line_of
 from engine.errors import BadInput, Problem, Unreachable
@@ -108,7 +109,7 @@ def save(
     row = instance or Journey(target=target, created_by=str(by))
     row.name, row.document, row.every = checked.definition.name, checked.definition.to_dict(), checked.every
     row.services = {other.name: other.pk for other in checked.others}
-    row.checked_at, row.failures, row.error = None, 0, ""
+    _forget_results(row)
     try:
         with transaction.atomic():
             row.save()
@@ -118,6 +119,11 @@ def save(
             [Problem("name", f"Journey “{row.name}” already exists. Choose another name.")]
         ) from None
     return row
+
+
+def _forget_results(row: Journey) -> None:
+    """Once the row is saved, the monitor sends a pass at once."""
+    row.checked_at, row.failures, row.error, row.refusal, row.reset_at = None, 0, "", None, timezone.now()
 
 
 def save_all(target: Target, listed: Sequence[Json], by: By, only: bool) -> None:
@@ -192,15 +198,29 @@ def with_journeys(services: Iterable[EngineTarget]) -> list[EngineTarget]:
 def try_once(checked: Checked, target: Target) -> trial.Trial:
     """Sends one pass, and looks for its effects. Raises an EngineError where that can't be done."""
     services = [service.to_engine() for service in (target, *checked.others)]
+    extras.install(service.kind for service in services)
     with calls.watching(target), suppress(TimeoutError):
-        return asyncio.run(asyncio.wait_for(trial.perform(checked.definition, services), MAX_TRY))
+        tried = asyncio.run(asyncio.wait_for(trial.perform(checked.definition, services), MAX_TRY))
+        if tried.ok:
+            _end_pause(checked.definition, target)
+        return tried
     raise Unreachable(f"The journey did not end within {MAX_TRY:g} s.", "Lower its timeout.")
+
+
+def _end_pause(working: Definition, target: Target) -> None:
+    """The monitor need not wait any longer with a login that has just worked."""
+    for row in target.journeys.filter(name=working.name, refusal__isnull=False):
+        if definition_of(documents([row])[0]) == working:
+            _forget_results(row)
+            row.save(update_fields=["checked_at", "failures", "error", "refusal", "reset_at"])
+            tell_monitor(target)
 
 
 def prove(checked: Checked, target: Target, *, is_proposed: bool = False) -> replay.Proof:
     """Sends several passes, corrects the journey and searches its effects. Raises an EngineError as `try_once` does."""
     service, document = target.to_engine(), checked.definition.to_dict()
     others = [row.to_engine() for row in dict.fromkeys([*checked.others, *_stores(target)]) if row != target]
+    extras.install(other.kind for other in others)
     with calls.watching(target), suppress(TimeoutError):
         proving = replay.prove_document(document, service, others, is_proposed=is_proposed)
         proof = asyncio.run(asyncio.wait_for(proving, MAX_PROOF))

@@ -57,6 +57,10 @@ table.grid tbody th { min-width: 0; }
 """
 WITHOUT = "Can't create PDF: Pango is missing. Install libpango."
 REMEDY = "Install libpango-1.0-0 and libpangoft2-1.0-0 (Debian), pango (Fedora, Homebrew), or print the page."
+PENDING = {
+    _venv.IN_PROGRESS: "",
+    _venv.SIGN_IN: "Ask a user to export one PDF, or print the page.",
+}  # remedies
 
 
 def as_html(context: dict[str, object]) -> str:
@@ -73,16 +77,19 @@ def as_pdf(context: dict[str, object]) -> bytes:
 
 def laid_out(template: str, context: dict[str, object], more_style: str = "") -> "Document":
     """The pages of a template that puts `style` into its head. Raises Refused as `as_pdf` does."""
-    if why := _venv.provide("weasyprint", "WeasyPrint, for PDF reports,", lambda: find_spec("weasyprint")):
-        raise Refused(
-            f"Can't create PDF: WeasyPrint is not installed. {why}", "Run `make install`, or print the page."
-        )
+    if why := _venv.provide("weasyprint", "WeasyPrint for PDF reports", lambda: find_spec("weasyprint")):
+        remedy = PENDING.get(why, "Run `make install`, or print the page.")
+        raise Refused(f"Can't create PDF: WeasyPrint is not installed. {why}", remedy)
     why_no_pango = _fetch_pango()
     _load_fetched_pango()
     try:
         from weasyprint import HTML
         from weasyprint.urls import URLFetcher
     except OSError as error:
+        if why_no_pango in PENDING:
+            raise Refused(
+                f"Can't create PDF: Pango is missing. {why_no_pango}", PENDING[why_no_pango]
+            ) from None
         raise Refused(f"{WITHOUT} ({why_no_pango or error.args[0]})", REMEDY) from None
     sheet = _light(font() + style() + LAID_OUT + more_style)
     text = render_to_string(template, {**context, "paper": True, "style": mark_safe(sheet)})
@@ -95,7 +102,11 @@ def _fetch_pango() -> str:
     """Returns why that failed, or ""."""
     if programs.PANGO.find() or not apt.available():
         return ""
-    return fetching.fetch([programs.PANGO], programs.folder(), _venv.say).get(programs.PANGO, "")
+
+    def fetch() -> str:
+        return fetching.fetch([programs.PANGO], programs.folder(), _venv.say).get(programs.PANGO, "")
+
+    return _venv.perform(programs.PANGO.package, "Pango for PDF reports", fetch)
 
 
 def _load_fetched_pango() -> None:

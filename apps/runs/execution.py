@@ -24,13 +24,14 @@ from apps.runs.injections import state_directory
 from apps.runs.models import Run
 from apps.runs.recorder import Recorder
 from apps.targets._ownership import RunGuard
+from engine import extras, undo
 from engine import state as files
-from engine import undo
 from engine._compatibility import dictionaries
 from engine.ending import ending_of, last_events
 from engine.errors import EngineError
 from engine.events import Verdict, read
 from engine.experiment import Experiment
+from engine.experiment.plan import plug_ins
 from engine.host import locks, reserves
 from engine.judge.result import Result, beyond_headline, not_started
 from engine.run import conclusion, runner
@@ -96,6 +97,8 @@ def _perform(run: Run, recorder: Recorder, perform: Perform) -> Result:
     run.involved = involved.of_run(run.target_document, {}, run.directory, services.names)
     Run.objects.filter(pk=run.pk).update(involved=run.involved)
     rights.refuse_unlisted(services.privileges())  # a journey may have changed since the run was requested
+    for label in extras.install(plug_ins(experiment, services.target, *services.watched, *services.others)):
+        recorder.note(f"Installed {label}.")
     return perform(
         experiment,
         services.target,

@@ -119,8 +119,11 @@ def _prepare(node: Node, where: str) -> list[Problem]:
 
 def _silent(target: Target, fresh: Mapping[int, Node]) -> list[Problem]:
     """A problem for each new node whose address does not answer."""
-    if fresh and (why := extras.why_not_installed(target.kind)):
-        return [Problem("kind", why)]
+    try:
+        if fresh:
+            extras.need(target.kind)
+    except extras.Missing as error:
+        return [Problem("kind", str(error))]
     looks = inspection.check(replace(target, nodes=tuple(fresh.values()), entry="")).nodes if fresh else ()
     return [
         _idle(i, look) if fresh[i].portless else _problem(i, look)

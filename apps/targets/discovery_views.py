@@ -1,6 +1,7 @@
 """Adding services that run already."""
 
 import json
+import time
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
@@ -17,7 +18,7 @@ from apps.targets import discovery, views
 from apps.targets._discovery_form import DiscoveryForm
 from apps.targets.forms import CONNECTION_LABELS, TargetForm, entry_field
 from apps.targets.models import Target
-from engine import credentials, inspection, kinds
+from engine import credentials, extras, inspection, kinds
 from engine.errors import BadInput, EngineError
 from engine.json_object import Json
 from engine.target.connection import Connection
@@ -29,10 +30,13 @@ SECRETS = ("password", "token")
 
 @require_http_methods(["GET", "HEAD", "POST"])
 def index(request: HttpRequest) -> HttpResponse:
-    """The services that run here, or those of the text that was sent."""
+    """The services that run here, or those of the text that was sent. Only the button installs a client."""
     text, error = request.POST.get("text", ""), ""
     found = inspection.Discovery((), {})
-    if request.method == "POST":
+    wanted = [name for name in request.POST.getlist("install") if name in extras.EXTRAS]
+    _install(request, wanted)
+    began = time.monotonic()
+    if request.method == "POST" and (text or not wanted):
         try:
             found = inspection.read_text(text)
         except BadInput as refusal:
@@ -41,8 +45,17 @@ def index(request: HttpRequest) -> HttpResponse:
         found = inspection.discover()
     table = DiscoveryForm.offering(discovery.offers(found.services))
     context = {"table": table, "problems": found.problems, "text": text, "error": error}
+    context["clients"] = extras.missed_since(began)
     template = "_discovered" if request.htmx else "discovery"
     return render(request, f"targets/{template}.html", context, status=400 if error else 200)
+
+
+def _install(request: HttpRequest, names: list[str]) -> None:
+    for name in names:
+        try:
+            extras.require(name)
+        except extras.Missing as error:
+            messages.error(request, str(error))
 
 
 @require_POST

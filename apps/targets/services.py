@@ -29,7 +29,7 @@ from apps.targets.reading import MAX_THRESHOLD as MAX_THRESHOLD
 from apps.targets.reading import name_taken, node_count, read
 from apps.targets.storing import UNSEEN as UNSEEN
 from apps.targets.storing import store, store_found
-from engine import drivers, inspection
+from engine import drivers, extras, inspection
 from engine.drivers import privileges_of
 from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.inspection import Check
@@ -55,6 +55,7 @@ def save_target(data: object, *, instance: Target | None = None, force: bool = F
     if instance is not None and _has_active_run(instance):
         raise Refused(f"{instance.name} has an active run.", "Wait until the run ends.")
     described, own = read(data, instance)
+    extras.install(described.plug_ins)
     described = _find(described, instance, by)
     if described.selector and (why := why_too_many_nodes(described.nodes, node_count(instance))):
         raise BadInput([Problem("selector", why)])
@@ -182,7 +183,8 @@ def _refuse_while_faulted(target: Target) -> None:
 
 def check_target(target: Target) -> Json:
     """Checks every node now, stores the results and returns them (`Inspection.to_dict()`)."""
-    found = drivers.find(target.to_engine())
+    extras.install((described := target.to_engine()).plug_ins)
+    found = drivers.find(described)
     store_found(target, found.nodes)
     seen = inspection.check(found).to_dict()
     results.store([(target.pk, timezone.now(), cast("Check", seen))])

@@ -1,4 +1,4 @@
-from typing import Any
+from typing import Annotated, Any
 
 from django.http import HttpRequest
 from django.shortcuts import get_object_or_404
@@ -96,6 +96,7 @@ class Plan(Schema):
     duration: float
     phases: list[PlannedPhase]
     steps: list[PlannedStep]
+    installs: Annotated[list[str], "the clients that the run installs first"]
     watched: list[str]
 
 
@@ -174,7 +175,8 @@ def _get(pk: int) -> Experiment:
 
 
 def _plan(definition: Definition, target: Target) -> Json:
-    return services.planned(definition, target).to_dict()
+    plan = services.planned(definition, target)
+    return {**plan.to_dict(), "installs": plan.installs}
 
 
 def _document(request: HttpRequest) -> Json | str:

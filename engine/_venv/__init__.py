@@ -1,4 +1,4 @@
-"""Adds packages to the `.venv` of a checkout when they are first needed. Needs only the standard library.
+"""Adds packages to the `.venv` of a checkout when a command or a signed-in user needs them. Needs only the standard library.
 
 `make up` leaves out the extras of requirements.txt and the builder of the manual. `provide` runs `__main__` for them.
 """
@@ -17,24 +17,35 @@ from pathlib import Path
 from typing import Any
 
 from engine import ROOT, state
+from engine._venv.limit import time_limit, too_late
 from engine._venv.pins import MANUAL, name_of, pinned, unfinished
+from engine._venv.visitors import IN_PROGRESS, SIGN_IN, is_anonymous, is_in_progress, perform, serving
 
 __all__ = [
+    "IN_PROGRESS",
     "MANUAL",
     "NOTICES",
+    "SIGN_IN",
     "SWITCH",
+    "is_anonymous",
+    "is_in_progress",
     "is_off",
     "is_own",
     "name_of",
     "obstacle",
+    "perform",
     "provide",
     "say",
+    "serving",
+    "time_limit",
+    "too_late",
+    "unfinished",
     "waited_since",
 ]
 
 SWITCH = "CHAOSBOARD_FETCH"
 NOTICES = "logs/installs.log"  # in the state directory: the supervisor prints its lines
-RETRY_AFTER = 60.0  # seconds; without a network, each check of a service would wait for the installer
+RETRY_AFTER = 60.0  # seconds; without a network, each attempt would wait for the installer
 
 _attempts: dict[str, tuple[float, str]] = {}  # by package: when the installer ended, and why it failed
 
@@ -69,8 +80,12 @@ def provide(package: str, label: str, is_there: Callable[[], object]) -> str:
         return ""
     if why := obstacle(package):
         return why
+    return perform(package, label, lambda: _attempt(package, label, is_there))
+
+
+def _attempt(package: str, label: str, is_there: Callable[[], object]) -> str:
     say(f"Installing {label} into {sys.prefix} (once)")
-    error = _install(package)
+    why, error = "", _install(package)
     importlib.invalidate_caches()
     if error or not is_there():
         why = f"Installing it failed: {(error or 'it is still missing').rstrip('.')}."

@@ -76,7 +76,7 @@ class _Watch:
     """Records in the name of the service's first node."""
 
     def __init__(self, owner: WatchedNode, service: Target) -> None:
-        extras.require("kafka")
+        extras.need("kafka")
         self.owner = owner
         self._first = replace(owner, service=service.name, node=service.nodes[0])
         self._options = service.connection.options

@@ -6,6 +6,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from typing import TypeVar
 
+from engine import extras
 from engine.drivers._connected import Connected
 from engine.errors import Refused, Unreachable
 from engine.target import split_address
@@ -22,6 +23,7 @@ TIMEOUT = 2.0  # seconds for a server to answer, at least
 class Servers(Connected):
     def ask(self, address: str, question: Callable[[Member], Awaitable[T]], timeout: float = 0.0) -> T:
         """Raises Refused for an error of the server, and Unreachable without an answer."""
+        extras.need("mariadb")
 
         async def answer() -> T:
             options = mariadb_options(self.connection, *split_address(address))

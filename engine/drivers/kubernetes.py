@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
+from engine import extras
 from engine.drivers import REGISTRY, Driver, Life, RemoteDriver, Selector
 from engine.drivers._kubernetes import (
     chaos,
@@ -198,6 +199,8 @@ class Kubernetes(Driver):
         return "" if runs else f"not running: {pods.why_not_ready(pod)}"
 
     def why_not_offered(self, capability: type) -> str:
+        if extras.to_install(["kubernetes"]):  # the run asks, once it has installed the client
+            return ""
         key = (self.kubeconfig, self.context, self.namespace, self.workload.partition("/")[0], capability)
         asked, why = _known.get(key, (-ANSWER_MAX_AGE, ""))
         if time.monotonic() - asked > ANSWER_MAX_AGE:

@@ -4,6 +4,7 @@ import random
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
+from engine import extras
 from engine.drivers import called_at, driver_for, find
 from engine.errors import EngineError, Refused
 from engine.experiment.timing import Moments, Pulse
@@ -159,6 +160,12 @@ class Step:
     def rehearse(self, target: Target) -> None:
         """Checks every node that the fault may hit now; raises Refused or Unreachable where an injection would be."""
         target = self.service_in(target)
+        try:
+            for name in target.plug_ins:
+                extras.need(name)
+        except extras.Missing as error:
+            if error.is_installable:  # the run installs the client, and then checks the nodes
+                return
         for node in self.fault.candidates(target):
             _, driver = driver_for(node, self.fault.required())
             if why := self.fault.why_not_inject(driver, node):

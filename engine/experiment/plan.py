@@ -66,12 +66,16 @@ class PlannedPhase:
 
 @dataclass(frozen=True)
 class Plan:
-    """`watched` are the names of the services that are watched beside the target."""
+    """`watched` are the names of the services that are watched beside the target.
+
+    `installs` are the clients that the run installs first, in words.
+    """
 
     duration: float
     phases: tuple[PlannedPhase, ...]
     steps: tuple[PlannedStep, ...]
     watched: tuple[str, ...] = ()
+    installs: tuple[str, ...] = ()
 
     def to_dict(self) -> events.Plan:
         return {
@@ -102,7 +106,14 @@ def plan(experiment: Experiment, target: Target, seed: str = "", leader: str | N
     steps: list[PlannedStep] = []
     for i, step in enumerate(destinations.bound(experiment).faults):
         steps += _planned(i, step, step.service_in(target), start, seed, None if step.service else leader)
-    return Plan(end + experiment.recovery.timeout, tuple(phases), tuple(steps), experiment.watched)
+    installs = tuple(extras.to_install(plug_ins(experiment, target)).values())
+    return Plan(end + experiment.recovery.timeout, tuple(phases), tuple(steps), experiment.watched, installs)
+
+
+def plug_ins(experiment: Experiment, *services: Target) -> list[str]:
+    """The names of the probes, kinds and drivers that a run with these services uses."""
+    known = (*services, *experiment.watched_targets, *experiment.targets)
+    return [*(name for s in known for name in s.plug_ins), *(state.kind for state in experiment.steady_state)]
 
 
 def times(i: int, step: Step, seed: str) -> list[tuple[str, float, float]]:

@@ -35,7 +35,7 @@ class Grpc(Probe):
         return f"Health/Check {self.service}".rstrip()
 
     def session(self, node: Node) -> Session:
-        extras.require("grpc")
+        extras.need("grpc")
         name = self.service.encode()
         return _Session(node, b"\x0a" + bytes([len(name)]) + name if name else b"")
 

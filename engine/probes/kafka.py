@@ -77,7 +77,7 @@ class Kafka(Probe):
         )
 
     def session(self, node: Node) -> Session:
-        extras.require("kafka")
+        extras.need("kafka")
         options = node.connection.options
         topic, number = self.topic or str(options.get("topic", "")), str(options.get("partition", "0"))
         if topic and not records.TOPIC.fullmatch(topic):

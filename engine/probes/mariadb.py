@@ -52,7 +52,7 @@ class Mariadb(Probe):
         return QUERIES[self.check]
 
     def session(self, node: Node) -> Session:
-        extras.require(REGISTRY.name_of(type(self)))
+        extras.need(REGISTRY.name_of(type(self)))
         options = mariadb_options(node.connection, node.host, node.port, self.user, self.password)
         return _Session(self.check, options, identity(node.own_address), node.name == ENTRY)
 

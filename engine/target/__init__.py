@@ -205,6 +205,11 @@ class Target:
         return "tcp" if self.connection.port_only and self.kind != WORKER else self.kind
 
     @property
+    def plug_ins(self) -> tuple[str, ...]:
+        """The names of its kind and its drivers."""
+        return tuple(dict.fromkeys((self.kind, *self.selector, *(node.control for node in self.nodes))))
+
+    @property
     def entry_node(self) -> Node | None:
         """The entry address as a node that nothing controls; None without one."""
         if not self.entry:

@@ -81,7 +81,7 @@ def test_discovery_asks_once_more_after_an_install_held_it_up(
     asked = []
 
     async def ask_all(endpoints: object) -> list[object]:
-        asked.append(installs and extras.why_not_installed("grpc"))
+        asked.append(installs and extras.install(["grpc"]))
         return []
 
     monkeypatch.setattr(protocols, "_ask_all", ask_all)

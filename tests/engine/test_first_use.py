@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import signal
 import socket
 import subprocess
 import sysconfig
@@ -9,27 +10,49 @@ import venv
 import zipfile
 from pathlib import Path
 
+import psutil
 import pytest
 
 from engine import ROOT
+from tests.support.deadline import until
 
 PINS = """\
 base[more]==1.0  # the start needs it
 
 # Extras
-playwright==1.0  # a stand-in of that name
+playwright==1.0  # stand-ins of these names
+asyncmy==1.0
+kubernetes==1.0
 
 # Indirect
 helper==1.0
 """
 USE = """
 from engine import extras
-for _ in range(2):
-    why = extras.why_not_installed("record")
-if why:
-    raise SystemExit(why)
+extras.install(["record"])
+try:
+    extras.require("record")
+except extras.Missing as error:
+    raise SystemExit(error)
 import helper, playwright
 print("works with", playwright.VERSION, helper.VERSION)
+"""
+
+# Makes pip hang after it has written the first file of playwright.
+STALL = """
+import sys, time
+def stall(event, arguments):
+    if event == "open" and str(arguments[0]).endswith("playwright-1.0.dist-info/METADATA") and arguments[1] == "w":
+        open("stalled", "w").close()
+        time.sleep(600)
+sys.addaudithook(stall)
+"""
+EXPERIMENT = """
+name: it dies
+target: db
+targets: [{name: db, SERVICE}]
+steady_state: [{probe: {tcp: {}}, tolerance: {availability: ">= 99%"}}]
+faults: [{at: 0s, for: 1s, FAULT}]
 """
 
 
@@ -48,6 +71,8 @@ class Checkout:
         for version in ("1.0", "2.0"):
             for name, needs in (("base", ""), ("helper", ""), ("playwright", "Requires-Dist: helper\n")):
                 self._wheel(name, version, needs)
+        self._wheel("asyncmy", "1.0", "")
+        self._wheel("kubernetes", "1.0", "")
         self.environ = {
             "PATH": os.environ["PATH"],
             "PIP_CONFIG_FILE": os.devnull,
@@ -82,6 +107,18 @@ class Checkout:
 
     def run(self, *words: str, before: tuple[str, ...] = ()) -> str:
         return self.start(*words, before=before).communicate()[0]
+
+    def lend_packages(self) -> None:
+        """All that the tests have, except the extras."""
+        for entry in Path(sysconfig.get_path("purelib")).iterdir():
+            if (
+                not entry.name.startswith(("pip", "asyncmy", "kubernetes", "__"))
+                and entry.suffix != ".dist-info"
+            ):
+                (self.packages / entry.name).symlink_to(entry)
+
+    def processes(self) -> list[psutil.Process]:
+        return [p for p in psutil.process_iter(["cwd"]) if p.info["cwd"] == str(self.root)]
 
     def installed(self) -> set[str]:
         return {path.stem for path in self.packages.glob("*.dist-info")}
@@ -158,3 +195,64 @@ def test_where_it_may_not_install_it_names_the_cause_and_the_remedy(checkout: Ch
     assert cause in said
     assert "-m pip install 'playwright>=" in said
     assert not checkout.installed()
+
+
+def test_an_index_that_hangs_ends_the_install_with_its_remedy_and_leaves_no_process(
+    checkout: Checkout,
+) -> None:
+    (scratch := checkout.root / "tmp").mkdir()
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        url = f"http://127.0.0.1:{silent.getsockname()[1]}/"
+        checkout.environ |= {"PIP_FIND_LINKS": url, "PIP_TIMEOUT": "600", "TMPDIR": str(scratch)}
+        checkout.environ["CHAOSBOARD_FETCH_TIMEOUT"] = "2s"
+        said = checkout.run()
+        until(lambda: not checkout.processes())
+    assert "it did not end within 2s. Check the network, or raise CHAOSBOARD_FETCH_TIMEOUT. Run `" in said
+    assert not [*checkout.venv.glob(".installing-*"), *scratch.iterdir(), *checkout.installed()]
+
+
+def test_an_install_that_is_stopped_halfway_leaves_only_whole_packages(checkout: Checkout) -> None:
+    (checkout.packages / "stall.pth").write_text("import stall\n")
+    (hook := checkout.packages / "stall.py").write_text(STALL)
+    installer = checkout.start("-m", "engine._venv", "playwright")
+    until((checkout.root / "stalled").exists)
+    assert (checkout.packages / "playwright.py").exists()
+    installer.send_signal(signal.SIGALRM)
+    assert "it did not end within 10m" in installer.communicate()[0]
+    until(lambda: not checkout.processes())
+    assert not [*checkout.packages.glob("playwright*"), *checkout.venv.glob(".installing-*")]
+    assert checkout.installed() == {"helper-1.0"}
+    hook.write_text("")
+    assert checkout.run().endswith("works with 1.0 1.0\n")
+
+
+@pytest.mark.parametrize(
+    ("service", "fault", "client"),
+    [
+        ("kind: mariadb, nodes: [{name: one, address: '127.0.0.1:1'}]", "read-only: {nodes: one}", "MariaDB"),
+        ("selector: {kubernetes: {workload: deployment/db}}", "kill: {nodes: random}", "Kubernetes"),
+    ],
+    ids=["kind", "selector"],
+)
+def test_a_dry_run_installs_nothing_and_says_that_the_run_will(
+    checkout: Checkout, service: str, fault: str, client: str
+) -> None:
+    checkout.lend_packages()
+    (checkout.root / "kubeconfig").touch()
+    checkout.environ["KUBECONFIG"] = str(checkout.root / "kubeconfig")
+    (checkout.root / "it.yaml").write_text(EXPERIMENT.replace("SERVICE", service).replace("FAULT", fault))
+    dry_run = checkout.start("-m", "engine", "run", "--dry-run", "it.yaml")
+    said = dry_run.communicate()[0]
+    assert (dry_run.returncode, checkout.installed()) == (0, set()), said
+    assert f"The run installs the {client} client." in said
+
+
+def test_a_command_installs_the_client_that_it_meets(checkout: Checkout) -> None:
+    checkout.lend_packages()
+    (checkout.root / "kubeconfig").touch()
+    checkout.environ["KUBECONFIG"] = str(checkout.root / "kubeconfig")
+    service = "selector: {kubernetes: {workload: deployment/db}}"
+    text = EXPERIMENT.replace("SERVICE", service).replace("FAULT", "kill: {nodes: random}")
+    (checkout.root / "it.yaml").write_text(text)
+    assert "Installing the Kubernetes client" in checkout.run("-m", "engine", "run", "it.yaml")
+    assert checkout.installed() == {"kubernetes-1.0"}

@@ -27,7 +27,7 @@ def connect(kubeconfig: str, context: str) -> Any:
         file
     ):  # without a cluster, the client is not needed
         raise _unconfigured(f"can't find {file}")
-    extras.require("kubernetes")
+    extras.need("kubernetes")
     from kubernetes import config  # type: ignore[import-untyped]  # it has no types
 
     try:

@@ -29,7 +29,7 @@ def why_not_valid(query: str) -> str:
 
 async def read(effect: Effect, service: Target, since: float) -> list[Any]:
     """Key, value and headers of each record."""
-    extras.require("kafka")
+    extras.need("kafka")
     topic = effect.query.strip()
     with kafka_cluster(service.for_clients().nodes) as cluster:
         try:

@@ -14,7 +14,7 @@ from engine.wire.mysql_role import Member
 
 
 async def read(effect: Effect, node: Node) -> Reading:
-    extras.require("mariadb")
+    extras.need("mariadb")
     options = mariadb_options(node.connection, node.host, node.port, database=effect.database)
     try:
         with closing(await Mysql.connect({**options, "connect_timeout": CONNECT_TIMEOUT})) as server:

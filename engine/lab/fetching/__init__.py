@@ -7,12 +7,14 @@ Root installs Debian's packages. Other users get them unpacked into a folder: th
 import os
 import shutil
 import threading
+import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
 from engine import _venv, state
+from engine.errors import EngineError
 from engine.lab import CannotRun
 from engine.lab.fetching import apt, conda, maven, unpacked
 from engine.lab.fetching.commands import Commands, Interrupted
@@ -37,6 +39,8 @@ def fetch(
                     failed[program] = session.get(program)
     except Interrupted:
         pass
+    except EngineError as error:
+        failed = {program: why and str(error).rstrip(".") for program, why in failed.items()}
     except OSError as error:
         failed = {
             program: why and f"can't write to {folder} ({error.strerror})" for program, why in failed.items()
@@ -152,11 +156,13 @@ def _session(folder: Path, say: Callable[[str], None], stop: threading.Event) ->
 
 def _lock(folder: Path, say: Callable[[str], None], stop: threading.Event) -> tuple[IO[str], bool]:
     """The lock of the folder, and whether another process held it."""
-    waited = False
+    waited, deadline = False, time.monotonic() + _venv.time_limit()
     while isinstance(lock := state.lock(folder / "lock", str(os.getpid())), str):
         if not waited:
             say(f"Waiting for another download into {folder}")
         waited = True
+        if time.monotonic() > deadline:
+            raise CannotRun(f"another download into {folder} is still running")
         if stop.wait(LOCK_POLL_INTERVAL):
             raise Interrupted
     return lock, waited

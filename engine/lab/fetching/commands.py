@@ -5,13 +5,14 @@ import signal
 import subprocess
 import tempfile
 import threading
+import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
 
-from engine import state
+from engine import _venv, state
 from engine.lab import CannotRun
 
 POLL_INTERVAL = 0.05  # seconds
@@ -42,9 +43,10 @@ class Commands:
     def run(
         self, *argv: str, cwd: Path = Path("/"), finish: bool = False, variables: Mapping[str, str] = {}
     ) -> str:
-        """Returns the output. Raises Failed, or Interrupted; with `finish`, only before the command starts."""
+        """Returns the output. Raises CannotRun or Interrupted. With `finish`, a command that has started is never ended."""
         if self.stop.is_set():
             raise Interrupted
+        deadline = time.monotonic() + _venv.time_limit()
         hidden = (
             *state.SECRETS,
             state.OWNER,
@@ -64,10 +66,12 @@ class Commands:
                 start_new_session=True,
             )
             while process.poll() is None:
-                if self.stop.is_set() and not finish:
+                if (self.stop.is_set() or time.monotonic() > deadline) and not finish:
                     os.killpg(process.pid, signal.SIGKILL)
                     process.wait()
-                    raise Interrupted
+                    if self.stop.is_set():
+                        raise Interrupted
+                    raise CannotRun(f"{Path(argv[0]).name} was stopped, because {_venv.too_late()}")
                 with suppress(subprocess.TimeoutExpired):
                     process.wait(POLL_INTERVAL)
             log.seek(0)

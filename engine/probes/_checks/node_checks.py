@@ -5,10 +5,10 @@ import socket
 import time
 from contextlib import suppress
 
-from engine import kinds
+from engine import extras, kinds
 from engine._causes import Cause, cause_of
 from engine.errors import EngineError, Refused
-from engine.probes import ODD_ANSWER, Probe, Reading, Session, unanswered
+from engine.probes import ODD_ANSWER, Probe, Reading, Session, unanswered, untested
 from engine.samples import Status
 from engine.target import UDP, WORKER, Node
 from engine.wire import (
@@ -66,6 +66,8 @@ class CheckedSession(Session):
             reading = Reading(False, str(error.strerror), Status.CONNECTION)
         except (WireError, OSError) as error:
             reading = unanswered(error)
+        except extras.Missing as error:
+            return untested(str(error))
         except EngineError as error:
             reading = Reading(False, str(error))
         except ODD_ANSWER:

@@ -21,8 +21,8 @@ def unbuilt(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("CHAOSBOARD_FETCH", raising=False)
 
 
-def test_browsers_see_a_notice_and_other_clients_wait_for_one_build(
-    client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_only_a_signed_in_user_starts_the_one_build_and_browsers_see_a_notice(
+    admin_client: Client, client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     builds = []
 
@@ -34,18 +34,22 @@ def test_browsers_see_a_notice_and_other_clients_wait_for_one_build(
         return ""
 
     monkeypatch.setattr(_venv, "_install", build)
-    notice = client.get("/docs/", headers={"Accept": "text/html"})
+    for accept in ("*/*", "text/html"):
+        page = client.get("/docs/start/", headers={"Accept": accept})
+        assert (page.status_code, builds) == (404, [])
+        assert 'href="/login/?next=/docs/start/"' in page.text
+    notice = admin_client.get("/docs/", headers={"Accept": "text/html"})
     assert (notice.status_code, builds) == (202, [])
     assert "js/manual.js" in notice.text
-    assert "the text" in client.get("/docs/").text
+    assert "the text" in admin_client.get("/docs/").text
     assert "the text" in client.get("/docs/", headers={"Accept": "text/html"}).text
     assert builds == ["docs"]
 
 
-def test_a_failed_build_shows_its_cause(client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failed_build_shows_its_cause(admin_client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(_venv, "_install", lambda name: "no space left")
     for accept in ("*/*", "text/html"):
-        page = client.get("/docs/", headers={"Accept": accept})
+        page = admin_client.get("/docs/", headers={"Accept": accept})
         assert page.status_code == 404
         assert "Installing it failed: no space left. Run <code>make docs</code>" in page.text
 

@@ -2,6 +2,7 @@
 
 import fcntl
 import os
+import socket
 import subprocess
 import threading
 from collections.abc import Iterator
@@ -206,3 +207,15 @@ def test_root_leaves_no_unit_enabled_and_restarts_nothing(
     assert fetch([TOY], programs.folder(), print) == {}
     assert os.listdir(apt.UNIT_LINKS / "multi-user.target.wants") == ["own.service"]
     assert (source.folder / "dpkg.suspend").read_text() == "1\n"
+
+
+def test_a_source_that_hangs_ends_the_fetch_with_its_remedy(
+    source: Source, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("CHAOSBOARD_FETCH_TIMEOUT", "1s")
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        line = f"deb [trusted=yes] http://127.0.0.1:{silent.getsockname()[1]}/ ./\n"
+        (source.folder / "sources.list").write_text(line)
+        error = fetch([TOY], programs.folder(), print)[TOY]
+    assert "apt-get was stopped, because it did not end within 1s. Check the network, or raise" in error
+    assert left() == ["bin", "lock", "packages"]

@@ -1,0 +1,79 @@
+"""Installs for a request to the dashboard: only for a signed-in user, and the request waits only briefly."""
+
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, wait
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+
+PATIENCE = 20.0  # seconds that a request waits for all its installs; proxies give up after a minute
+MAX_WAITING = 4  # requests, so that most of the dashboard's threads stay free
+SIGN_IN = "Only a signed-in user can install it."
+IN_PROGRESS = "It is being installed. Try again in a minute."
+
+
+@dataclass
+class Visitor:
+    is_signed_in: Callable[[], bool]
+    deadline: float
+    installed: list[str] = field(default_factory=list)  # labels
+
+
+_visitor = ContextVar[Visitor | None]("visitor", default=None)
+_installs: dict[str, Future[str]] = {}  # the latest one of each package
+_starting = threading.Lock()
+_places = threading.Semaphore(MAX_WAITING)
+
+
+@contextmanager
+def serving(is_signed_in: Callable[[], bool]) -> Iterator[Visitor]:
+    """The block answers a request."""
+    token = _visitor.set(visitor := Visitor(is_signed_in, time.monotonic() + PATIENCE))
+    try:
+        yield visitor
+    finally:
+        _visitor.reset(token)
+
+
+def is_anonymous() -> bool:
+    visitor = _visitor.get()
+    return visitor is not None and not visitor.is_signed_in()
+
+
+def is_in_progress(package: str) -> bool:
+    return package in _installs and not _installs[package].done()
+
+
+def perform(package: str, label: str, install: Callable[[], str]) -> str:
+    """Calls `install`, which returns why it failed. For a request, it does so in a thread that all requests share."""
+    if (visitor := _visitor.get()) is None:
+        return install()
+    if is_anonymous():
+        return SIGN_IN
+    with _starting:
+        if not is_in_progress(package):
+            _installs[package] = _in_thread(install)
+        future = _installs[package]
+    if _places.acquire(blocking=False):
+        wait([future], max(visitor.deadline - time.monotonic(), 0.0))
+        _places.release()
+    why = future.result() if future.done() else IN_PROGRESS
+    if not why:
+        visitor.installed.append(label)
+    return why
+
+
+def _in_thread(install: Callable[[], str]) -> Future[str]:
+    """No executor, because the process would wait for that at its exit."""
+    future = Future[str]()
+
+    def run() -> None:
+        try:
+            future.set_result(install())
+        except Exception as error:
+            future.set_exception(error)
+
+    threading.Thread(target=run, name="install", daemon=True).start()
+    return future
