@@ -6,10 +6,11 @@ from typing import Any, ClassVar
 
 from engine import units
 from engine.drivers import driver_for
-from engine.drivers._stores import exposed_sessions, still_open
+from engine.drivers._stores import exposed_sessions, still_open, write_marker
 from engine.faults import Fault, Part
 from engine.host import actor
 from engine.host._actors import actor_notes
+from engine.json_object import Json
 from engine.parameters import param
 from engine.state import MARK
 from engine.target import Node, Target
@@ -18,7 +19,11 @@ from engine.text import count, join
 
 POLL_INTERVAL = 0.1  # seconds
 LATE_ORDER_TIME = 0.5  # seconds in which an order of a killed process may still take effect
+WRITES_INTERVAL = (
+    0.6  # seconds between two looks for writes. The ended sessions have reported theirs by the first
+)
 END_TIMEOUT = 5.0  # seconds for ended sessions to be gone
+_TURNED_OFF = "did not stop the writes: a client may turn the setting off, as HikariCP does with Connector/J. Use refuse-writes"
 
 
 @dataclass(frozen=True)
@@ -59,19 +64,23 @@ class ReadOnly(Fault):
         actor.start(mark)
 
     def act(self, driver: Sessions, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
-        mark, seen = os.environ[MARK], set[str]()
-        actor_notes.write(mark, {"seen": 0})  # from now on, a rollback must end sessions
+        mark, seen, markers = os.environ[MARK], set[str](), set[str]()
+        notes: Json = {"seen": 0}
+        actor_notes.write(mark, notes)  # from now on, a rollback must end sessions
         driver.set_read_only(captured, on=True)
         driver.end_sessions(captured, ended := exposed_sessions(driver, captured))
         actor.acting()
-        end = time.monotonic() + self.lasts
-        while alive() and time.monotonic() < end:
-            read_only = {*driver.sessions(captured)}.difference(ended)
-            seen = seen.difference(exposed_sessions(driver, captured)) | read_only
-            actor_notes.write(mark, {"seen": len(seen)})
+        began = looked = time.monotonic()
+        while alive() and time.monotonic() < began + self.lasts:
+            seen |= {*driver.sessions(captured)}.difference(ended)
+            if time.monotonic() > looked + WRITES_INTERVAL:
+                markers.add(write_marker(driver, captured))
+                looked = time.monotonic()
+            notes = {"seen": len(seen), "is_written": len(markers) > 1 and all(markers)}
+            actor_notes.write(mark, notes)
             time.sleep(POLL_INTERVAL)  # the store does not announce new sessions
         driver.set_read_only(captured, on=False)
-        actor_notes.write(mark, {"seen": len(seen), "sessions": exposed_sessions(driver, captured)})
+        actor_notes.write(mark, {**notes, "sessions": exposed_sessions(driver, captured)})
 
     def effect(self, driver: Sessions, node: Node, captured: Captured, mark: str) -> Effect:
         """The sessions that a pooler keeps open are no sign against the application."""
@@ -80,9 +89,11 @@ class ReadOnly(Fault):
             captured["observed"] = {
                 "figures": {"open": len({*notes["sessions"]} & {*driver.sessions(captured)})}
             }
+        if notes.get("is_written"):
+            return Effect(True, _TURNED_OFF, enough=False, unread=True)
         if not (seen := notes.get("seen", 0)):
             whose = f" of the user {captured['user']}" if captured["user"] else ""
-            return Effect(True, f"met no session{whose} that stayed read-only", enough=False)
+            return Effect(True, f"met no new session{whose}", enough=False)
         return Effect(True, f"made {count(seen, 'session')} read-only")
 
     def heal(self, driver: Sessions, node: Node, captured: Captured, mark: str) -> None:

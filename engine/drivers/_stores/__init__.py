@@ -10,7 +10,7 @@ from engine.target import Node
 from engine.target.capabilities import Captured, Sessions
 from engine.target.connection import Connection
 
-__all__ = ["LacksRight", "exposed_sessions", "still_open"]
+__all__ = ["LacksRight", "exposed_sessions", "still_open", "write_marker"]
 
 RENEW_INTERVAL = 0.25  # seconds
 LEASE = 15  # seconds after which the server ends a session that holds a lock and has gone silent
@@ -28,6 +28,7 @@ def connection_to(node: Node, database: str) -> Connection:
 @runtime_checkable
 class _SharesSetting(Protocol):
     def exposed_sessions(self, captured: Captured) -> list[str]: ...
+    def write_marker(self, captured: Captured) -> str: ...
 
 
 def exposed_sessions(driver: Sessions, captured: Captured) -> list[str]:
@@ -35,6 +36,11 @@ def exposed_sessions(driver: Sessions, captured: Captured) -> list[str]:
     if isinstance(driver, _SharesSetting):
         return driver.exposed_sessions(captured)
     return driver.sessions(captured)
+
+
+def write_marker(driver: Sessions, captured: Captured) -> str:
+    """A value that changes when the database is written. It is empty while sessions outside the fault could write."""
+    return driver.write_marker(captured) if isinstance(driver, _SharesSetting) else ""
 
 
 def still_open(driver: Sessions, captured: Captured, sessions: Collection[str], patience: float = 0.0) -> int:

@@ -18,10 +18,8 @@ DENIED = 1044
 SETTINGS = "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('transaction_read_only', 'tx_read_only')"
 SESSIONS = """SELECT id, user, db FROM information_schema.processlist WHERE id != connection_id()
 AND user NOT IN ('system user', 'event_scheduler') AND command != 'Daemon' AND command NOT LIKE 'Binlog Dump%'"""
-# HikariCP with Connector/J turns the setting off in each new session. MariaDB has no such table by default.
-TURNED_OFF = """SELECT processlist_id FROM performance_schema.variables_by_thread
-JOIN performance_schema.threads USING (thread_id)
-WHERE variable_name = 'transaction_read_only' AND variable_value = 'OFF'"""
+LAST_WRITE = r"""SELECT max(update_time) FROM information_schema.tables
+WHERE table_schema = database() AND table_name NOT LIKE 'chaosboard\_%'"""
 LONGEST = 86400.0  # seconds; the lease ends a fault
 
 
@@ -114,10 +112,7 @@ class MysqlStore:
         """Sessions of chaosboard's own login count only while no other user has one."""
         selected = [session for session in _all_sessions(captured) if _is_selected(captured, session)]
         of_others = [session for session in selected if session.user != captured.get("own")]
-        writable: Rows = []
-        with suppress(Refused):  # the login may not read the performance schema
-            writable = _ask(captured, TURNED_OFF)
-        return [str(session.id) for session in of_others or selected if (session.id,) not in writable]
+        return [str(session.id) for session in of_others or selected]
 
     def exposed_sessions(self, captured: Captured) -> list[str]:
         """In an undo record of 0.3.0, any session may be newer than the fault."""
@@ -126,6 +121,17 @@ class MysqlStore:
             for session in _all_sessions(captured)
             if _is_selected(captured, session) or session.id > captured.get("newest", 0)
         ]
+
+    def write_marker(self, captured: Captured) -> str:
+        async def last_write(member: Member) -> Rows:
+            with suppress(ServerError):  # only MySQL 8 caches the statistics
+                await member.server.execute("SET information_schema_stats_expiry = 0")
+            return await member.server.ask(LAST_WRITE)
+
+        older = (each for each in _all_sessions(captured) if each.id < captured["newest"])
+        if any(session.database == captured["database"] for session in older):
+            return ""
+        return str(Servers.of(captured).ask(captured["me"], last_write, LEASE))
 
     def end_sessions(self, captured: Captured, sessions: Sequence[str]) -> None:
         _kill(captured, [int(id) for id in self.exposed_sessions(captured) if id in sessions])

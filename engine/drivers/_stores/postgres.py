@@ -26,6 +26,10 @@ CLIENTS = "FROM pg_stat_activity WHERE datname = current_database() AND usename 
 NOT_THIS = "AND pid != pg_backend_pid()"
 NOT_OURS = f"{NOT_THIS} AND application_name NOT LIKE 'chaosboard%%'"
 SESSION = "pid || ' ' || coalesce(extract(epoch FROM backend_start)::text, '')"  # a pid is used again
+ROWS_WRITTEN = rf"""SELECT coalesce(sum(n_tup_ins + n_tup_upd + n_tup_del), 0) FROM pg_stat_user_tables
+WHERE relname NOT LIKE 'chaosboard\_%%' HAVING NOT EXISTS (
+    SELECT FROM pg_stat_activity WHERE datname = current_database() AND usename != %s {NOT_OURS}
+)"""
 POOLED_TRIES = 3
 
 
@@ -126,6 +130,9 @@ class PostgresStore:
 
     def exposed_sessions(self, captured: Captured) -> list[str]:
         return _sessions(captured, "" if captured.get("is_pooled") else NOT_THIS)
+
+    def write_marker(self, captured: Captured) -> str:
+        return "".join(str(rows) for (rows,) in _ask(captured, ROWS_WRITTEN, captured["user"]))
 
     def end_sessions(self, captured: Captured, sessions: Sequence[str]) -> None:
         """Behind a pooler, the query may run in one of these sessions. It ends that one last, and is sent again."""

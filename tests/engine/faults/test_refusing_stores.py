@@ -484,3 +484,25 @@ def test_a_replica_that_the_login_may_not_detach_is_refused_before_the_run(cache
     fault.rehearse(store("redis", cache))
     with pytest.raises(Refused, match=r"\+replicaof"):
         fault.rehearse(store("redis", cache, user="ops", password="pw"))
+
+
+def writes_are_noticed(fault, write):
+    until(lambda: write() and "did not stop the writes" in fault.effect().text)
+    assert not fault.effect().enough
+    fault.roll_back()
+
+
+def test_sessions_of_postgres_that_turn_the_setting_off_are_not_tested(pg, state):
+    pg.execute(
+        "SET application_name = chaosboard"
+    )  # as another user's, this session could explain the writes
+    fault = injected(state, store("postgres", pg.info.port, **OWNER), "one", "read-only", lasts="60s")
+    with session(pg) as client:
+        writes_are_noticed(fault, lambda: client.execute(f"BEGIN READ WRITE; {INSERT}; COMMIT"))
+
+
+def test_sessions_of_mysql_that_turn_the_setting_off_are_not_tested(maria, state):
+    fault = injected(state, store("mariadb", maria, **mysql.ROOT), "one", "read-only", lasts="60s")
+    with maria_session(maria) as execute:
+        execute("SET SESSION TRANSACTION READ WRITE")
+        writes_are_noticed(fault, lambda: execute(INSERT))
