@@ -5,35 +5,35 @@ import subprocess
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 from pathlib import Path
 
-from bench.recall._build import _cached, _pip, run
+from bench.recall._build import _cached, run
+from bench.trust import programs
+from bench.trust.programs import CLIENTS
 from engine import ROOT
 from engine.host import ports
 from tests.support import https
 from tests.support.logins import started
 from tests.support.wardens import end_warden
 
-CLIENTS = Path(__file__).with_name("clients")
-LIBRARIES = ["requests==2.32.3", "httpx[http2]==0.28.1", "boto3==1.35.99", "openai==1.59.9", "stripe==11.4.1"]
-CALLS = {"requests": 3, "httpx": 1, "boto3": 3, "openai": 3, "fetch": 1, "go": 1, "java": 1, "stripe": None}
+CALLS = {
+    "requests": 3,
+    "httpx": 1,
+    "boto3": 3,
+    "openai": 3,
+    "fetch": 1,
+    "go": 1,
+    "java": 1,
+    "stripe": 3,
+    "pinned": None,
+}
 SIDE_BY_SIDE = 4
 
 
 def command_of(name: str, url: str, ca: str) -> list[str]:
-    if name == "fetch":
-        return ["node", str(CLIENTS / "fetch.mjs"), url]
-    if name == "java":
-        return ["java", str(CLIENTS / "Client.java"), url]
-    if name == "go":
-        source = CLIENTS / "client.go"
-        return [
-            str(_cached("go", [source.read_text()], lambda to: run(to, "go", "build", source)) / "client"),
-            url,
-        ]
-    python = _cached("pip", LIBRARIES, partial(_pip, LIBRARIES)) / "bin/python"
-    return [str(python), str(CLIENTS / "python.py"), name, url, ca]
+    if name in programs.OTHERS:
+        return programs.OTHERS[name]()
+    return [programs.python(), str(CLIENTS / "python.py"), name, url, ca]
 
 
 def is_right(name: str, port: int, ca: str, base: Path) -> bool:
@@ -65,7 +65,7 @@ def is_right(name: str, port: int, ca: str, base: Path) -> bool:
     )
     environ["JAVA_HOME"] = str(base / "java-home")  # where `exec` reads the roots that Java has
     engine, client = [sys.executable, "-m", "engine"], command_of(name, f"https://{address}", ca)
-    front = [sys.executable, str(CLIENTS / "front.py"), str(web), str(log), *client]
+    front = [sys.executable, str(CLIENTS / "front.py"), str(web), str(log), f"https://{address}", *client]
     with started([*engine, "exec", "--trust", address, "--", *front], web, environ=environ):
         assess = [
             *engine,
@@ -85,7 +85,9 @@ def is_right(name: str, port: int, ca: str, base: Path) -> bool:
     print(
         f"{name}: got {', '.join(failures) or 'only 200'}; {gaps[0] if gaps else f'{calls} calls for each pass'}"
     )
-    others = [outcome for outcome in outcomes if outcome[:3] not in ("200", "429")]  # at the reset
+    others = [
+        outcome for outcome in outcomes if outcome[:3] not in ("200", *programs.THROTTLED)
+    ]  # at the reset
     was_hit = not gaps and len(others) <= 1 and len(failures) > len(others) and calls == CALLS[name]
     right = outcomes[-1].startswith("200") and (
         was_hit if CALLS[name] else bool(gaps) and len(others) <= 1 and not report["findings"]

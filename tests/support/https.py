@@ -30,9 +30,9 @@ class Https(NamedTuple):
 
 
 @contextmanager
-def serving(folder: Path) -> Iterator[Https]:
+def serving(folder: Path, *names: str) -> Iterator[Https]:
     authority, (port,) = Authority(folder), ports.choose(1)
-    key, certificate = authority.files()
+    key, certificate = authority.files(*names)
     (folder / "large").write_bytes(b"x" * LARGE)
     text = CONFIGURATION.format(certificate=certificate, key=key, port=port, folder=folder)
     (folder / "nginx.conf").write_text(text)

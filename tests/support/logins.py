@@ -46,9 +46,9 @@ class Authority:
         path.chmod(0o600)
         return str(path)
 
-    def files(self) -> tuple[str, str]:
+    def files(self, *names: str) -> tuple[str, str]:
         """Key and certificate of a server on 127.0.0.1."""
-        issued = self._authority.issue_cert("127.0.0.1", "localhost")
+        issued = self._authority.issue_cert("127.0.0.1", "localhost", *names)
         key, certificate = self._folder / "key.pem", self._folder / "certificate.pem"
         issued.private_key_pem.write_to_path(key)
         issued.cert_chain_pems[0].write_to_path(certificate)

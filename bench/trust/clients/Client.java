@@ -7,8 +7,8 @@ import java.util.Scanner;
 public class Client {
     public static void main(String[] arguments) throws InterruptedException {
         var client = HttpClient.newHttpClient();
-        var request = HttpRequest.newBuilder(URI.create(arguments[0])).build();
-        for (var lines = new Scanner(System.in); lines.hasNextLine(); lines.nextLine()) {
+        for (var lines = new Scanner(System.in); lines.hasNextLine();) {
+            var request = HttpRequest.newBuilder(URI.create(lines.nextLine())).build();
             try {
                 var response = client.send(request, HttpResponse.BodyHandlers.ofString());
                 System.out.println(response.statusCode() + " " + response.version());

@@ -1,17 +1,17 @@
-"""`front.py PORT LOG COMMAND…`: each request of /call makes the command call once. LOG gets its outcomes."""
+"""`front.py PORT LOG URL COMMAND…`: each request of /call makes the command call the URL once. LOG gets its outcomes."""
 
 import subprocess
 import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-client = subprocess.Popen(sys.argv[3:], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+client = subprocess.Popen(sys.argv[4:], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 turn = threading.Lock()
 
 
 def call():
     with turn, open(sys.argv[2], "a") as log:
-        print(file=client.stdin, flush=True)
+        print(sys.argv[3], file=client.stdin, flush=True)
         log.write(outcome := client.stdout.readline())
     return outcome
 

@@ -48,6 +48,19 @@ elif library == "openai":
         except openai.RateLimitError as error:
             return f"{error.status_code} {error.code}"
 
+elif library == "pinned":
+    import hashlib
+    import ssl
+
+    import urllib3
+
+    address = urllib3.util.parse_url(url)
+    certificate = ssl.PEM_cert_to_DER_cert(ssl.get_server_certificate((address.host, address.port)))
+    pool = urllib3.PoolManager(assert_fingerprint=hashlib.sha256(certificate).hexdigest(), retries=False)
+
+    def call():
+        return pool.request("GET", url).status
+
 else:
     import stripe
 

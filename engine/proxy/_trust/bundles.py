@@ -1,6 +1,7 @@
 """The files and variables by which clients trust the CA, in addition to all that they trusted before."""
 
 import os
+import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -18,7 +19,10 @@ NODE, GRPC = "NODE_EXTRA_CA_CERTS", "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"
 CURL, REQUESTS, AWS = "CURL_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "AWS_CA_BUNDLE"
 VARIABLES = (FILE, FOLDERS, CURL, REQUESTS, AWS, NODE, GRPC)
 CA = "ca.pem"  # in the folder: chaosboard's CA alone
-UNREADABLE = "Can't read {}={}, so its clients won't trust chaosboard's CA. Correct or unset the variable."
+UNREADABLE = "Can't read {}={}, so its clients may not trust chaosboard's CA. Correct or unset the variable."
+HIDDEN = (
+    "The script's default for {} no longer applies. Set the variable before `exec`, which then extends it."
+)
 
 
 def write(hosts: Sequence[str], folder: Path, caller: Caller) -> Grant:
@@ -38,6 +42,9 @@ def write(hosts: Sequence[str], folder: Path, caller: Caller) -> Grant:
         elif name in defaults:
             caller.changed[name] = copies.of_certificates(f"{name.lower()}.pem", defaults[name])
     java.extend(caller, copies)
+    for name in re.findall(r"\$\{(\w+):?[-=][^}]", " ".join([*caller.command, caller.scripts()])):
+        if name in caller.changed and not caller.environ.get(name):
+            caller.warnings.append(HIDDEN.format(name))
     grant.roots = certificates.joined([*defaults[FILE], *copies.roots])
     return grant
 

@@ -69,6 +69,8 @@ def _default_roots(caller: Caller, scripts: str, passwords: Sequence[str]) -> li
             filter(None, (java_stores.read(home / store, passwords) for store in _DEFAULT_STORES)), []
         )
 
+    if caller.command and caller.command[0].endswith("/java") and (own := roots_of(caller.command[0])):
+        return own
     roots = []
     for home in dict.fromkeys(map("".join, _HOME.findall(scripts))):
         roots += (found := roots_of(f"{home}/bin/java"))

@@ -10,7 +10,10 @@ from engine.proxy._trust.caller import Caller
 from engine.proxy.exec import _folders, _preloading
 
 OPTION = "--trust"
-HELP = f"{OPTION} HOST lets faults decrypt the command's HTTPS calls to this host, or to this host:port."
+HELP = (
+    f"{OPTION} HOST lets faults decrypt the command's HTTPS calls to this host, or to this host:port.\n"
+    "A client that pins certificates, or has roots of its own, may fail a call to that host during such a fault."
+)
 PREFIX = "chaosboard-trust-"
 CA = b"CHAOSBOARD_CA"  # for Python's preload
 GIVEN = b"CHAOSBOARD_GIVEN_"  # in front of the name of a variable: the value that the user gave it

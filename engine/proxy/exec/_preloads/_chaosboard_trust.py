@@ -24,6 +24,15 @@ _missing: dict[str, str] = {}  # the certificates of each hidden file that BUNDL
 def install() -> None:
     if CA:
         import_module("_chaosboard_imports").after_import("ssl", _extend)
+        if IS_ADDED:
+            vars(os.environ)["setdefault"] = _set_default
+
+
+def _set_default(key: str, value: str) -> str:
+    """The application's own default wins over BUNDLE, since the variable would be unset without `exec`."""
+    if key not in os.environ or (key, os.environ[key]) == ("SSL_CERT_FILE", BUNDLE):
+        os.environ[key] = value
+    return os.environ[key]
 
 
 def _extend(ssl: Any) -> None:
