@@ -64,7 +64,7 @@ class FailCall(_Requests):
         self._tracer, self._reader = tracer_of(self.toxic), Reader()
         self._exchange: Exchange | None = None
         self._how, self._status = "", 0  # of the fault on the present exchange
-        self._head = Head("", "")  # of the present exchange, in HTTP
+        self._method = ""  # of the present exchange, in HTTP/1
         self._error = b""  # that is to be sent before the close
         self._cut: _cuts.Cut | _cuts.Response | None = None
         self._withheld = 0  # bytes of the dependency
@@ -85,7 +85,7 @@ class FailCall(_Requests):
         if named and not self.is_failing:
             if self._is_old and self._reader.misses_statement:
                 return self.flow.connection.abort()
-            self._head = Head(named.name.partition(" ")[0] if named.protocol == "http" else "", "")
+            self._method = named.name.partition(" ")[0] if named.protocol == "http" else ""
             self._begin(named, data)
             if self._how == REQUEST_LOST:
                 self._note_hit()
@@ -166,8 +166,8 @@ class FailCall(_Requests):
 
     def _fail_response(self) -> None:
         loop = self.flow.loop
-        if self._how == RESPONSE_CUT and self._head.method:
-            self._cut = _cuts.Response(loop, self._head.method, self._send, self._note_hit, self._end_cut)
+        if self._how == RESPONSE_CUT and self._method:
+            self._cut = _cuts.Response(loop, self._method, self._send, self._note_hit, self._end_cut)
             return
         if self._how == RESPONSE_CUT:
             self._cut = _cuts.Cut(loop, _cuts.Events(), self._send, self._end_cut)
@@ -221,7 +221,6 @@ class FailCall(_Requests):
     # HTTP/2, whose session asks about each request
 
     def hits(self, head: Head) -> bool:
-        self._head = head
         self._begin(
             of_request(head.method, head.path)._replace(refusal=Refusal()), head.path.encode("latin-1")
         )
@@ -240,7 +239,10 @@ class FailCall(_Requests):
             session.reset_lost(block.stream)
 
         if self._how == RESPONSE_CUT:
-            return self._cut_stream(session, block)
+            begin, report = partial(self._note_hit, exchange), partial(self._note_cut, exchange)
+            return _cuts.cut_stream(
+                self.flow.loop, session, block, self.toxic.name, begin=begin, report=report
+            )
         if self._how == RESPONSE_LOST:
             return session.lose(block, self.toxic.name, answered)
         self._note_hit()
@@ -248,28 +250,6 @@ class FailCall(_Requests):
             return session.reset(block)
         self._note_status(block.fields)
         return session.answer(block, *_http_errors.of_http2(self._status, block.fields))
-
-    def _cut_stream(self, session: Http2Session, block: Block) -> None:
-        exchange, has_body = self._exchange, False
-
-        def received(data: bytes) -> None:
-            nonlocal has_body
-            if not has_body:
-                has_body = True
-                self._note_hit(exchange)
-            cut.take(data)
-
-        def ended() -> None:
-            cut.end() if has_body else self._note_cut(exchange, _cuts.NO_BODY)
-
-        def close(what: str) -> None:
-            self._note_cut(exchange, what)
-            session.reset_lost(block.stream)
-
-        is_grpc = self._head.content_type.startswith("application/grpc")
-        events = _cuts.Messages() if is_grpc else _cuts.Lines()
-        cut = _cuts.Cut(self.flow.loop, events, partial(session.pass_data, block.stream), close)
-        session.cut(block, self.toxic.name, received, ended)
 
     def release(self) -> None:
         self.flow.loop.soon(self._leave)
