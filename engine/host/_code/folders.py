@@ -56,7 +56,7 @@ def of_processes(pids: Sequence[int]) -> Folders:
                 own += _of_path(process, path)
             own += _of_build(process, go_binary.source_files(pid))
             is_named |= bool(scripts)
-            is_unknown |= _hides_its_code(process)
+            is_unknown |= _hides_its_code(process, of_process)
     if is_unknown and not is_named:
         own.insert(0, ANYWHERE)
     return Folders(list(dict.fromkeys(own))[:MAX_FOLDERS], list(dict.fromkeys(installed)))
@@ -172,9 +172,12 @@ def _modules(process: Process, folder: str, name: str) -> list[str]:
     return [path for path in paths if name and process.path(path).exists() and not _is_shared(process, path)]
 
 
-def _hides_its_code(process: Process) -> bool:
+def _hides_its_code(process: Process, installed: Sequence[str]) -> bool:
     """As PHP-FPM does, which gets a path with each request, or an interpreter whose title has replaced its command."""
-    has_title = bool(process.runtime) and not any(process.words[1:]) and not own_code.packages(process.pid)
+    has_title = bool(process.runtime) and not any(process.words[1:])
     if not (has_title or _RUNS_ANY_SCRIPT.match(os.path.basename(process.program))):
+        return False
+    names, folders = own_code.packages(process.pid), (process.directory, *installed)
+    if any(_modules(process, folder, name) for folder in folders for name in names):
         return False
     return _is_shared(process, process.directory) or not any(map(process.has_project, SOURCE))

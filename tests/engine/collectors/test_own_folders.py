@@ -33,6 +33,7 @@ FILES = {
     f"{SITE}/store/prices.py": "",
     "web/package.json": "{}",
     "web/bin/www.js": "console.log(); process.stdin.resume()",
+    "web/bin/titled.js": "process.title = 'kiosk'; console.log(); process.stdin.resume()",
     "web/lib/prices.js": "",
     "bank/settings.js": "",
     "built/main.go": 'package main\nimport "fmt"\nfunc main() { fmt.Println(); fmt.Scanln() }',
@@ -127,6 +128,13 @@ def test_the_same_package_in_another_environment_is_not_shown(start: Start, log:
 
 def test_a_folder_may_have_the_name_of_a_password(start: Start, log: Path) -> None:
     assert logged(start("python app.py", "shop", DB_PASSWORD="shop"), log, "shop/prices.py") == (True, True)
+
+
+@pytest.mark.systems
+def test_a_process_that_hides_its_script_keeps_its_location_and_shows_no_code(
+    start: Start, log: Path
+) -> None:
+    assert logged(start("node @/web/bin/titled.js", "/"), log, "web/lib/prices.js") == (True, False)
 
 
 @pytest.mark.systems
