@@ -97,11 +97,12 @@ class Installs:
                 return False
             return hasattr(request, "token") or not two_factor.missing(request.user, request.session)
 
-        with _venv.serving(is_signed_in) as visitor:
-            response = self.get_response(request)
-        for label in () if request.path.startswith(API) else visitor.installed:
-            messages.info(request, f"Installed {label}.")
-        return response
+        def tell(text: str) -> None:
+            if not request.path.startswith(API):
+                messages.info(request, text)
+
+        with _venv.serving(is_signed_in, tell):
+            return self.get_response(request)
 
 
 class SiteAway(MiddlewareMixin):

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future, wait
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 PATIENCE = 20.0  # seconds that a request waits for all its installs; proxies give up after a minute
 MAX_WAITING = 4  # requests, so that most of the dashboard's threads stay free
@@ -17,8 +17,8 @@ IN_PROGRESS = "It is being installed. Try again in a minute."
 @dataclass
 class Visitor:
     is_signed_in: Callable[[], bool]
+    tell: Callable[[str], None]
     deadline: float
-    installed: list[str] = field(default_factory=list)  # labels
 
 
 _visitor = ContextVar[Visitor | None]("visitor", default=None)
@@ -28,11 +28,11 @@ _places = threading.Semaphore(MAX_WAITING)
 
 
 @contextmanager
-def serving(is_signed_in: Callable[[], bool]) -> Iterator[Visitor]:
-    """The block answers a request."""
-    token = _visitor.set(visitor := Visitor(is_signed_in, time.monotonic() + PATIENCE))
+def serving(is_signed_in: Callable[[], bool], tell: Callable[[str], None]) -> Iterator[None]:
+    """The block answers a request. `tell` gets a sentence for each install."""
+    token = _visitor.set(Visitor(is_signed_in, tell, time.monotonic() + PATIENCE))
     try:
-        yield visitor
+        yield
     finally:
         _visitor.reset(token)
 
@@ -61,7 +61,7 @@ def perform(package: str, label: str, install: Callable[[], str]) -> str:
         _places.release()
     why = future.result() if future.done() else IN_PROGRESS
     if not why:
-        visitor.installed.append(label)
+        visitor.tell(f"Installed {label}.")
     return why
 
 

@@ -36,6 +36,7 @@ def installs(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[str]:
     (tmp_path / "kubeconfig").touch()
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "kubeconfig"))
     monkeypatch.setenv("CHAOSBOARD_DISCOVERY_PORTS", "1")
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/no-docker")
     monkeypatch.delenv("CHAOSBOARD_FETCH", raising=False)
     monkeypatch.setattr(_venv, "is_own", lambda: True)
     monkeypatch.setattr(_venv.os, "access", lambda *_: True)
@@ -124,7 +125,7 @@ def hanging(installs: list[str], monkeypatch: pytest.MonkeyPatch) -> Iterator[th
 
 
 def request() -> str:
-    with _venv.serving(lambda: True), pytest.raises(extras.Missing) as refusal:
+    with _venv.serving(lambda: True, print), pytest.raises(extras.Missing) as refusal:
         extras.require("mariadb")
     return str(refusal.value)
 

@@ -67,7 +67,7 @@ class CheckedSession(Session):
         except (WireError, OSError) as error:
             reading = unanswered(error)
         except extras.Missing as error:
-            return untested(str(error))
+            return untested(str(error).rstrip("."))
         except EngineError as error:
             reading = Reading(False, str(error))
         except ODD_ANSWER:
