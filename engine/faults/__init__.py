@@ -46,6 +46,7 @@ class Fault(ABC):
     title: ClassVar[str] = ""  # on pages; by default its name with spaces and a capital letter
     needs: ClassVar[Needs]
     breaks: ClassVar[Part] = "Processes"
+    asks: ClassVar[str] = ""  # the question of an assessment whose rules also read an experiment with it
     ends_by_record: ClassVar[bool] = False  # only its undo record says when it ends
     continuous: ClassVar[bool] = False  # until its end, the system shows whether it is in effect
     measures: ClassVar[str] = ""  # what `effect` measures, for the fault library: `requests hit`

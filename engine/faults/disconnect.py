@@ -1,5 +1,6 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
 from engine.faults._links.open_connections import _OpenConnectionsFault
 from engine.parameters import param
@@ -13,6 +14,8 @@ class Disconnect(_OpenConnectionsFault):
     title = "Disconnect once"
 
     fail_lookups: bool = param(False, help="Also fail DNS lookups of the service in `to` (needs root).")
+
+    asks: ClassVar[str] = "idle-reset"
 
     def __post_init__(self) -> None:
         super().__post_init__()

@@ -36,6 +36,7 @@ class FailWrites(Fault):
     directories: list[str] = param([], unit="paths", help="Only files below these directories. Default: all.")
     may_miss: bool = param(False, help="Count the fault as tested even if it finds nothing to hit.")
 
+    asks: ClassVar[str] = "disk-full"
     breaks: ClassVar[Part] = "Disks and files"
     needs: ClassVar[Needs] = Either((Process, Contained))
     measures: ClassVar[str] = "writes failed"

@@ -1,5 +1,6 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
 from engine.faults._links.request_faults import _RequestFault
 from engine.parameters import param
@@ -23,6 +24,8 @@ class GrpcAbort(_RequestFault):
 
     code: str = param("UNAVAILABLE", help="gRPC status code.", choices=CODES)
     message: str = param("", help="gRPC status message.")
+
+    asks: ClassVar[str] = "errors"
 
     def line(self, nodes: Sequence[str]) -> str:
         return f"answer {self.told(nodes, 'calls')} with {self.code}"

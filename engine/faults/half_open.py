@@ -14,6 +14,7 @@ class HalfOpen(_OpenConnectionsFault):
     """
 
     title = "Half-open connections"
+    asks: ClassVar[str] = "half-open"
     silences: ClassVar[bool] = True
 
     def line(self, nodes: Sequence[str]) -> str:

@@ -22,6 +22,7 @@ class Hang(_LinkFault):
         choices=("read", "connect"),
     )
 
+    asks: ClassVar[str] = "hanging"
     silences: ClassVar[bool] = True
 
     def line(self, nodes: Sequence[str]) -> str:

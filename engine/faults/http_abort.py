@@ -1,6 +1,7 @@
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
 from engine.faults._links.request_faults import _RequestFault
 from engine.parameters import param
@@ -23,6 +24,8 @@ class HttpAbort(_RequestFault):
     retry_after: float = param(
         0.0, unit="duration", help="Send Retry-After, rounded up to whole seconds.", most=86400.0
     )
+
+    asks: ClassVar[str] = "errors"
 
     def line(self, nodes: Sequence[str]) -> str:
         which = self.told(nodes, f"{self.method} requests".strip())

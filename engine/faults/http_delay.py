@@ -1,5 +1,6 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
 from engine import units
 from engine.faults._links.request_faults import _RequestFault
@@ -18,6 +19,8 @@ class HttpDelay(_RequestFault):
 
     delay: float = param(0.1, unit="duration", help="Delay of each request.", most=600.0)
     method: str = param("", help="HTTP method of affected requests, for example POST.")
+
+    asks: ClassVar[str] = "slow"
 
     def line(self, nodes: Sequence[str]) -> str:
         which = self.told(nodes, f"{self.method} requests".strip())

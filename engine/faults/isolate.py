@@ -15,6 +15,7 @@ class Isolate(Fault):
     """Disconnect the node from all its networks."""
 
     title = "Network isolation"
+    asks: ClassVar[str] = "hanging"
     silences: ClassVar[bool] = True
     breaks: ClassVar[Part] = "Network"
     needs: ClassVar[type] = CanIsolate

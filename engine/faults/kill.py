@@ -23,6 +23,7 @@ class Kill(Fault):
     signal: str = param("KILL", help="Signal to send, for example KILL or TERM.")
     keep_down: bool = param(False, help="Prevent a restart by the supervisor until the fault ends.")
 
+    asks: ClassVar[str] = "restart"
     needs: ClassVar[type] = CanKill
     measures: ClassVar[str] = "whether the process has ended"
     ends_by_record: ClassVar[bool] = True

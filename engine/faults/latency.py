@@ -28,6 +28,7 @@ class Latency(_ShapingFault):
         choices=("both", "to-node", "from-node"),
     )
 
+    asks: ClassVar[str] = "slow"
     needs: ClassVar[Needs] = Either((Network, Shaping, Redirect, Queueing))
 
     def line(self, nodes: Sequence[str]) -> str:

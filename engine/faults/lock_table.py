@@ -28,6 +28,7 @@ class LockTable(Fault):
     table: str = param("", help="Table, as in orders or shop.orders. Empty for Redis.")
     database: str = param("", help="Database. Default: that of the service's connection.")
 
+    asks: ClassVar[str] = "locked"
     breaks: ClassVar[Part] = "Cluster"
     needs: ClassVar[Needs] = Lock
     measures: ClassVar[str] = "whether the server shows the lock"

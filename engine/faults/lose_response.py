@@ -1,5 +1,6 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
 from engine.faults._links.request_faults import _RequestFault
 from engine.parameters import param
@@ -17,6 +18,8 @@ class LoseResponse(_RequestFault):
 
     reset: bool = param(False, help="Reset the connection instead of leaving the caller waiting.")
     method: str = param("", help="HTTP method of affected requests, for example POST.")
+
+    asks: ClassVar[str] = "lost-response"
 
     def line(self, nodes: Sequence[str]) -> str:
         which = self.told(nodes, f"{self.method} requests".strip())

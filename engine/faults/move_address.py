@@ -20,6 +20,7 @@ class MoveAddress(_LinkFault):
     """
 
     title = "New address"
+    asks: ClassVar[str] = "moved"
     breaks: ClassVar[Part] = "DNS"
     needs: ClassVar[Needs] = ReachesCalls
     measures: ClassVar[str] = "connections refused, and the lookup"

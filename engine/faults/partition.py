@@ -66,6 +66,7 @@ class Partition(_PacketFault):
         choices=("auto", "cut", "keep"),
     )
 
+    asks: ClassVar[str] = "hanging"
     needs: ClassVar[Needs] = Either((Network, Packets))
     silences: ClassVar[bool] = True
 

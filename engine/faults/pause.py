@@ -14,6 +14,7 @@ from engine.text import join
 class Pause(Fault):
     """Freeze the process (SIGSTOP). Connections stay open but get no response."""
 
+    asks: ClassVar[str] = "hanging"
     needs: ClassVar[type] = CanPause
     silences: ClassVar[bool] = True
     measures: ClassVar[str] = "whether the process is stopped"

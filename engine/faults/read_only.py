@@ -44,6 +44,7 @@ class ReadOnly(Fault):
     database: str = param("", help="Database. Default: that of the service's connection.")
     lasts: float = param(3.0, unit="duration", least=0.1, help="Time in which new sessions are read-only.")
 
+    asks: ClassVar[str] = "read-only"
     breaks: ClassVar[Part] = "Cluster"
     needs: ClassVar[Needs] = Sessions
     measures: ClassVar[str] = "read-only sessions"

@@ -21,6 +21,7 @@ class RefuseWrites(_LinkFault):
     """
 
     title = "Read-only connections"
+    asks: ClassVar[str] = "read-only"
     breaks: ClassVar[Part] = "Requests"
     measures: ClassVar[str] = "writes refused"
 

@@ -1,5 +1,6 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
 from engine import units
 from engine.faults._links.link_faults import _LinkFault
@@ -14,6 +15,8 @@ class Reset(_LinkFault):
     title = "Connection resets"
 
     after: float = param(0.0, unit="duration", help="Lifetime of a connection before the reset.", most=3600.0)
+
+    asks: ClassVar[str] = "down"
 
     def line(self, nodes: Sequence[str]) -> str:
         after = f" after {units.show(self.after, 'duration')}" if self.after else ""

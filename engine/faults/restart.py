@@ -17,6 +17,7 @@ class Restart(Fault):
 
     grace: float = param(5.0, unit="duration", help="Grace period before SIGKILL.")
 
+    asks: ClassVar[str] = "restart"
     setup: ClassVar[float] = 30.0  # a supervisor is waited for
     needs: ClassVar[type] = CanRestart
     measures: ClassVar[str] = "whether the process was replaced"

@@ -25,6 +25,7 @@ class RollingRestart(Fault):
     pause: float = param(1.0, unit="duration", help="Pause between two nodes.")
     back_within: float = param(30.0, unit="duration", help="Timeout for each restart.")
 
+    asks: ClassVar[str] = "restart"
     needs: ClassVar[type] = CanRestart
     measures: ClassVar[str] = "whether each process was replaced"
     sequential: ClassVar[bool] = True

@@ -16,6 +16,7 @@ class Stop(Fault):
 
     grace: float = param(5.0, unit="duration", help="Grace period before SIGKILL.")
 
+    asks: ClassVar[str] = "restart"
     needs: ClassVar[type] = CanRestart
     measures: ClassVar[str] = "whether the process has ended"
     ends_by_record: ClassVar[bool] = True

@@ -2,7 +2,6 @@
 
 from engine.assessment.plan_parts import (
     DOWN,
-    ERRORS,
     HANGING,
     LEADER_KILLED,
     LOST_RESPONSE,
@@ -10,29 +9,11 @@ from engine.assessment.plan_parts import (
     RESTART,
     SLOW,
 )
+from engine.assessment.questions.idle_reset import IDLE
 from engine.experiment import Step
 from engine.judge.result import Fault, Result
 from engine.target import Target
 
-BY_KIND = {
-    "fail-writes": "disk-full",
-    "grpc-abort": ERRORS,
-    "half-open": "half-open",
-    "hang": HANGING,
-    "http-abort": ERRORS,
-    "http-delay": SLOW,
-    "isolate": HANGING,
-    "kill": RESTART,
-    "latency": SLOW,
-    "lose-response": LOST_RESPONSE,
-    "move-address": "moved",
-    "partition": HANGING,
-    "pause": HANGING,
-    "reset": DOWN,
-    "restart": RESTART,
-    "rolling-restart": RESTART,
-    "stop": RESTART,
-}
 NARROWING = ("topology", "links", "ports", "path", "method", "after")  # parameters that spare some calls
 
 
@@ -49,11 +30,19 @@ def question_of(planned: Step, fault: Fault, service: Target, result: Result, *,
 
 
 def _by_parameters(planned: Step) -> str:
-    given, question = vars(planned.fault), BY_KIND.get(planned.kind, "")
+    given, question = vars(planned.fault), planned.fault.asks
     is_partial = any(map(given.get, NARROWING)) or given.get("share", 1) < 1
     if given.get("between") == "peers" or (is_partial and question not in (SLOW, LOST_RESPONSE)):
         return ""
     if given.get("status", 500) < 429:  # the caller may take such a status for an answer
+        return ""
+    if (
+        given.get("lasts", 0) > planned.duration / 2
+    ):  # the caller had too little time to replace its connections
+        return ""
+    if (
+        question == "idle-reset" and given.get("idle", 0) < IDLE
+    ):  # a pool trusts a connection that it has just used
         return ""
     if given.get("answer", "silence") != "silence":
         return DOWN

@@ -49,10 +49,11 @@ class StalePrimary(Rule):
 
 def _after_refusal(observation: Observation) -> Iterator[Outcome]:
     """The rollback resets the read-only connections. A caller that fails even then has another weakness."""
-    caller, store = observation.step.service, paths.service(observation.plan, observation.dependency)
+    store = paths.service(observation.plan, observation.dependency)
     kept, still_open = observation.figure("kept"), observation.figure("open")
     failing = worst_first([journey for journey in observation.journeys if observation.is_lasting(journey)])
-    if not observation.has_recovered:
+    caller = observation.caller(failing[0]) if failing else observation.step.service
+    if not observation.has_recovered or (failing and caller == store.name):
         return
     if not observation.cut_after or not failing:
         if kept:

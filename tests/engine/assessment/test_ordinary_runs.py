@@ -103,6 +103,12 @@ def test_no_rule_judges_overlapping_faults():
         ({"kill": {"nodes": "all"}}, ["shop#restart"]),
         ({"partition": {"topology": "halves"}}, []),
         ({"cpu": {}}, []),
+        ({"refuse-writes": {"to": "redis"}}, ["shop -> redis#read-only"]),
+        ({"refuse-writes": {"to": "redis", "lasts": "10s"}}, []),
+        ({"read-only": {"nodes": "all"}}, ["all -> shop#read-only"]),
+        ({"lock-table": {"nodes": "all"}}, ["shop#locked"]),
+        ({"disconnect": {"to": "redis", "idle": "3s"}}, ["shop -> redis#idle-reset"]),
+        ({"disconnect": {"to": "redis"}}, []),
     ],
 )
 def test_a_fault_amounts_to_the_step_of_an_assessment(fault, steps):
