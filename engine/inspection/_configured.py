@@ -19,17 +19,19 @@ def dependencies(environment: Mapping[str, str], words: Sequence[str]) -> dict[N
         if len(value) <= MAX_LENGTH and not name.lower().endswith("_proxy")
     }
     hosts = named(variables, [word for word in words[:MAX_WORDS] if len(word) <= MAX_LENGTH])
-    urls = [value for value in variables.values() if "://" in value]
-    return {host: _login(host, urls) for host in sorted(hosts)}
+    logins: dict[Named, Json] = {}
+    for url in (value for value in variables.values() if "://" in value):
+        for host in named({}, [url]):
+            logins[host] = logins.get(host) or _login(host, url)
+    return {host: logins.get(host, {}) for host in sorted(hosts)}
 
 
-def _login(host: Named, urls: Sequence[str]) -> Json:
+def _login(host: Named, text: str) -> Json:
     """Other kinds may have a token in the place of the user."""
     facts = kinds.of(host.kind)
-    for text in urls if facts.has_users and facts.has_databases else ():
-        with suppress(ValueError):
-            url = urlsplit(text)
-            if url.username and url.hostname == host.host and host in named({}, [text]):
-                login = {"user": url.username, "database": url.path.strip("/")}
-                return {name: unquote(value) for name, value in login.items() if value}
+    with suppress(ValueError):
+        url = urlsplit(text)
+        if facts.has_users and facts.has_databases and url.username and url.hostname == host.host:
+            login = {"user": url.username, "database": url.path.strip("/")}
+            return {name: unquote(value) for name, value in login.items() if value}
     return {}

@@ -19,11 +19,19 @@ _NAMES_CALLER = re.compile(
 )
 # As its last word, these don't make a setting a login.
 _ALSO_SERVICE = re.compile(r"(?:auth|authorization|(?:proxy|cgi)_pass|otp|sessions?|signatures?|tokens)$")
+# As its last word, these say what a server is, not where: BROKER_TYPE=redis, DB_IMAGE=postgres:17.
+_DESCRIBES = re.compile(
+    r"(?:^|_)(?:type|kind|driver|engine|transport|provider|protocol|scheme|dialect|vendor|vhost|image|tag|version)$"
+)
 _HOST_WORD = re.compile(r"(HOST(NAME)?|SERVER|ADDR(ESS)?|ENDPOINT)(?!.*(HOST|ADDR))", re.IGNORECASE)
-_URL = re.compile(r"([a-z][a-z0-9]{0,20})(?:\+[a-z0-9]{1,20})?://((?:(?!,[a-z+]{1,20}://)[^\s\"'])*)")
-_ADDRESS = re.compile(r"([a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?|\[[0-9a-f:]+\])\.?(?::(\d{1,5}))?")
+_URL = re.compile(
+    r"([a-z][a-z0-9]{0,20})(?:\+[a-z0-9]{1,20})?://((?:(?!,[a-z+_]{1,20}://)[^\s\"'])*)", re.IGNORECASE
+)
+_ADDRESS = re.compile(r"([a-z0-9](?:[a-z0-9._-]{0,251}[a-z0-9])?|\[[0-9a-f:]+\])\.?(?::(\d{1,5}))?")
 _IN_DSN = re.compile(
-    r"(?:^|[\s;])(?:host|server|data source)=(?:tcp:)?([^\s;]+)|@tcp\(([^)]+)\)", re.IGNORECASE
+    r"(?:^|[\s;])(?:host|server|data source)=(?:tcp:)?([^\s;]+)|@tcp\(([^)]+)\)"
+    r"|^jdbc:oracle:\S*@/*([\w.-]+(?::\d+)?)",
+    re.IGNORECASE,
 )
 _PORT_IN_DSN = re.compile(r"(?:^|[\s;])port=(\d+)", re.IGNORECASE)
 
@@ -68,8 +76,8 @@ def _in_setting(name: str, value: str, settings: Mapping[str, str]) -> Iterator[
         yield from _in_urls(value)
     elif dsn := _IN_DSN.search(value):
         port = _PORT_IN_DSN.search(value)
-        yield from _in_list(re.sub(r",(?=\d+$)", ":", dsn[1] or dsn[2]), port[1] if port else "")
-    elif _is_login(name):
+        yield from _in_list(re.sub(r",(?=\d+$)", ":", dsn[1] or dsn[2] or dsn[3]), port[1] if port else "")
+    elif _is_login(name) or _DESCRIBES.search(_secrets.snake_case(name)):
         return
     elif _NAMES_HOST.search(name):
         beside = _HOST_WORD.sub(lambda word: "PORT" if word[0].isupper() else "port", name)
@@ -85,14 +93,14 @@ def _in_urls(text: str) -> Iterator[Named]:
         authority = re.split(r"[/?#;]", rest.lstrip("/"))[0]  # gRPC writes dns:///host:port
         if "@" in rest and re.search("[:@]", authority):  # the password may have any character
             authority = re.split(r"[/?#;]", rest.rpartition("@")[2])[0]
-        if scheme not in ("file", "unix", "sqlite", "s3", "gs"):
-            kind, usual, _ = SCHEMES.get(scheme, ("", 0, False))
+        if scheme.lower() not in ("file", "unix", "sqlite", "s3", "gs"):
+            kind, usual, _ = SCHEMES.get(scheme.lower(), ("", 0, False))
             yield from (host._replace(kind=kind) for host in _in_list(authority, str(usual)))
 
 
 def _in_list(text: str, port: str = "") -> Iterator[Named]:
     """`a:1,b:2`, with `port` for those that have none."""
-    for part in re.split(r"[,;\s]+", text.lower()):
+    for part in re.split(r"""[,;\s"']+""", text.lower()):
         if (match := _ADDRESS.fullmatch(part)) and not match[1].isdecimal():
             given = match[2] or port
             number = int(given) if re.fullmatch(r"[0-9]{1,5}", given) else 0

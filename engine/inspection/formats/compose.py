@@ -4,12 +4,14 @@ import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from itertools import islice
 from pathlib import Path
 
 from engine.inspection import traffic, workers
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.formats import compose_model
+from engine.inspection.formats._compose_links import Links, kind_of_image, settings_of
 from engine.inspection.formats.compose_model import Scope, Service
 from engine.inspection.formats.compose_ports import Ports
 from engine.inspection.formats.compose_variables import Filled, Variables
@@ -90,7 +92,10 @@ class Project:
 
     def endpoints(self) -> Iterator[Endpoint]:
         for name in self.services:
-            yield from self._endpoints(name)
+            if name in self._jobs:
+                self.reading.note(name, "Skipped: a job that runs once and exits.")
+            else:
+                yield from self._endpoints(name)
 
     def ports(self, name: str) -> list[Ports]:
         ports = []
@@ -114,13 +119,30 @@ class Project:
             text.removeprefix("service:") for text in shared if text.startswith("service:")
         }
 
+    @cached_property
+    def _jobs(self) -> set[str]:
+        return compose_model.jobs(self.services) & self.services.keys()
+
+    @cached_property
+    def _links(self) -> Links:
+        lasting = {name: service for name, service in self.services.items() if name not in self._jobs}
+        return Links(lasting, {name: self.ports(name) for name in lasting}, self.reading)
+
+    def _lasting_needs(self, name: str) -> set[str]:
+        """In place of a job, what the job needs: who waits for a migration needs its database."""
+        needs, passed = self.needs(name), set[str]()
+        while jobs := (needs & self._jobs) - passed:
+            passed |= jobs
+            needs = needs.union(*map(self.needs, jobs))
+        return needs - passed
+
     def _endpoints(self, name: str) -> Iterator[Endpoint]:
         service = self.services[name]
         if unset := sorted(set(_unset(service | {"environment": None}))):
             self.reading.note(name, f"No value for {listed(unset)}.")
         if not (replicas := self._replicas(name)):
             return
-        needs = self.needs(name)
+        needs, configured = self._lasting_needs(name), self._links.of(name)
         if absent := sorted(needs - self.services.keys()):
             self.reading.note(name, f"Dependency on {listed(absent)} skipped: no such active service.")
         ports = self.ports(name)
@@ -131,13 +153,13 @@ class Project:
         inside = next((entry.target[0] for entry in ports if entry.protocol == "tcp"), 0)
         image = printable(cut(image_name(service.get("image", Filled()).text)))
         words = service.get("command", Filled()).text.split()
-        settings = service.get("environment", {})
+        settings = settings_of(service)
         environment = {key: printable(value.text) for key, value in settings.items() if not value.unset}
         names, known = traffic.port_names(words, environment), logins(environment)
         kind, calls = kind_of([image, *words]), frozenset(needs)
         unknown = "127.0.0.1" if _on_host(service) else name
         is_worker = not ports and workers.is_named_worker(
-            [name, *words] if self._needs_server(name) else words
+            [name, *words] if self._has_server({*needs, *configured}) else words
         )
         for index in range(1, replicas + 1):
             container = self._container(name, index)
@@ -158,12 +180,12 @@ class Project:
                     port_name=names.get(port, ""),
                     software=image,
                     logins=known,
+                    configured=configured,
                 )
 
-    def _needs_server(self, name: str) -> bool:
-        """Whether it depends on a known server, such as a broker."""
-        needed = (self.services[other] for other in self.needs(name) & self.services.keys())
-        return any(kind_of([image_name(service.get("image", Filled()).text)]) for service in needed)
+    def _has_server(self, names: set[str]) -> bool:
+        """Whether one of them is a known server, such as a broker."""
+        return any(kind_of_image(self.services[name]) for name in names & self.services.keys())
 
     def _replicas(self, name: str) -> int:
         service = self.services[name]

@@ -6,7 +6,7 @@ as keys, so one rule merges everything.
 
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -20,6 +20,7 @@ from engine.inspection.formats.yaml_stream import Document, Replacing
 Service = dict[str, Any]
 SERVICE_NAME = re.compile(r"[A-Za-z0-9._-]{1,200}")
 TEXTS = ("image", "container_name", "network_mode", "ipc", "pid", "scale")
+_COMPLETED = "service_completed_successfully"
 LISTS = ("ports", "profiles", "links", "volumes_from", "depends_on")
 MAX_CHAIN = 30  # of services that extend, or files that include, one another
 MAX_COMMAND = 2_000  # characters that are kept
@@ -34,6 +35,7 @@ class Scope:
     folder: Path | None = None
     chain: tuple[object, ...] = ()  # the files and services that led here
     opened: dict[Path, list[Document]] = field(default_factory=dict)
+    _env_files: dict[Path, dict[str, str]] = field(default_factory=dict)
 
     def fill(self, text: Field) -> Filled:
         return self.variables.fill(text.text, text.path)
@@ -45,12 +47,14 @@ class Scope:
             raise at.refusal(f"More than {MAX_CHAIN} levels of `extends` and `include`. Remove some.")
         return replace(self, chain=(*self.chain, place))
 
-    def file(self, name: Field, subject: str) -> Path | None:
+    def file(self, name: Field, subject: str, *, is_optional: bool = False) -> Path | None:
         """The file with this name; None, with a note, where it can't be read."""
         filled = self.fill(name)
         file = self.folder and self.folder / os.path.expanduser(filled.text.replace("\0", ""))
         if file and os.path.isfile(file):
             return Path(os.path.abspath(file))
+        if file and is_optional:
+            return None
         why = "no such file on this host." if file else PASTED
         self.variables.reading.note(subject, f"`{cut(filled.written)}` skipped: {why}")
         return None
@@ -76,6 +80,12 @@ def services(documents: Sequence[Document], scope: Scope) -> dict[str, Service]:
             raise _in_file(error, document.file) from None
         model = _overridden(model, own, scope)
     return model
+
+
+def jobs(model: Mapping[str, Service]) -> set[str]:
+    """The services that run once: others wait until they have completed."""
+    waits = (wait for service in model.values() for wait in service.get("depends_on", {}).items())
+    return {name.text for name, condition in waits if condition == _COMPLETED}
 
 
 def _overridden(model: dict[str, Service], over: Any, scope: Scope) -> dict[str, Service]:
@@ -122,7 +132,10 @@ def _included(entry: Field, scope: Scope) -> dict[str, Service]:
     named = [scope.file(name, "include") for name in _one_or_more(entry["env_file"])]
     settings = [file for file in named or [folder / ".env"] if file and os.path.isfile(file)]
     inner = replace(
-        scope.entering(files[0], entry), variables=scope.variables.with_files(settings), folder=folder
+        scope.entering(files[0], entry),
+        variables=scope.variables.with_files(settings),
+        folder=folder,
+        _env_files={},
     )
     return services([document for file in files for document in scope.documents(file)], inner)
 
@@ -130,7 +143,7 @@ def _included(entry: Field, scope: Scope) -> dict[str, Service]:
 def _extended(name: str, written: Field, scope: Scope, subject: str) -> Service:
     """The service on top of the one that it extends."""
     service = _untagged(written[name])
-    own, extends = _service(service, scope), _untagged(service["extends"])
+    own, extends = _service(service, scope, subject), _untagged(service["extends"])
     if extends.value is None:
         return own
     if not isinstance(extends.value, dict):
@@ -151,13 +164,13 @@ def _extended(name: str, written: Field, scope: Scope, subject: str) -> Service:
     return merged
 
 
-def _service(written: Field, scope: Scope) -> Service:
+def _service(written: Field, scope: Scope, subject: str) -> Service:
     service: Service = {}
-    for key in (*TEXTS, *LISTS, "command", "environment", "deploy"):
+    for key in (*TEXTS, *LISTS, "hostname", "command", "environment", "env_file", "networks", "deploy"):
         value = _untagged(written[key])
         if value.value is None:
             service[key] = _like(written[key], None)
-        elif key in TEXTS:
+        elif key in (*TEXTS, "hostname"):
             service[key] = _like(written[key], scope.fill(value))
         elif key in LISTS:
             service[key] = _like(written[key], _entries(key, value, scope))
@@ -169,6 +182,10 @@ def _service(written: Field, scope: Scope) -> Service:
             )
         elif key == "environment":
             service[key] = _like(written[key], _environment(value, scope))
+        elif key == "env_file":
+            service[key] = _like(written[key], _env_files(value, scope, subject))
+        elif key == "networks":
+            service[key] = _like(written[key], _networks(value, scope))
         else:
             replicas = _untagged(value["replicas"])
             filled = scope.fill(replicas) if replicas.text else None
@@ -180,13 +197,51 @@ def _entries(key: str, written: Field, scope: Scope) -> dict[Filled, Any]:
     values = scope.variables.reading.values
     if key == "depends_on" and isinstance(written.value, dict):
         values.spend(len(written.value))
-        reset = Replacing(None)
-        return {
-            Filled(name, (), name): reset if how == reset else True for name, how in written.value.items()
-        }
+        return {Filled(name, (), name): _condition(written[name], scope) for name in written.value}
     entries = [entry for entry in map(_untagged, written.entries()) if entry.value is not None]
     values.spend(len(entries))
     return {scope.fill(_short(entry) if key == "ports" else entry): True for entry in entries}
+
+
+def _condition(wait: Field, scope: Scope) -> Any:
+    if wait.value == Replacing(None):
+        return wait.value
+    how = _untagged(wait)
+    is_job = isinstance(how.value, dict) and scope.fill(_untagged(how["condition"])).text == _COMPLETED
+    return _COMPLETED if is_job else True
+
+
+def _env_files(written: Field, scope: Scope, subject: str) -> dict[str, Filled]:
+    """The variables of all files. A file that can't be read costs only its dependencies, so it is noted."""
+    reading, found = scope.variables.reading, {}
+    for entry in map(_untagged, _one_or_more(written)):
+        entry = entry if isinstance(entry.value, dict) else Field({"path": entry.text}, entry.path)
+        is_optional = scope.fill(entry["required"]).text.lower() == "false"
+        if not (file := scope.file(entry["path"], subject, is_optional=is_optional)):
+            continue
+        try:
+            if file not in scope._env_files:
+                scope._env_files[file] = scope.variables.in_files([file])
+            found |= scope._env_files[file]
+        except BadInput as error:
+            scope._env_files[file] = {}
+            reading.note(subject, f"`{cut(entry['path'].text)}` skipped: {error.problems[0].message}")
+        reading.values.spend(1 + len(scope._env_files[file]))
+    return {name: Filled(value) for name, value in found.items()}
+
+
+def _networks(written: Field, scope: Scope) -> dict[str, Any]:
+    """Each network, with the service's aliases and addresses in it."""
+    if not isinstance(written.value, dict):
+        return {name.text: {} for name in _entries("networks", written, scope)}
+    networks = {}
+    for name in written.names():
+        network = _untagged(written[name])
+        hosts = _entries("aliases", _untagged(network["aliases"]), scope)
+        hosts[scope.fill(_untagged(network["ipv4_address"]))] = True
+        scope.variables.reading.values.spend()
+        networks[name] = _like(written[name], None if written[name].value == Replacing(None) else hosts)
+    return networks
 
 
 def _environment(written: Field, scope: Scope) -> dict[str, Any]:

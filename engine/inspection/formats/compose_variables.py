@@ -81,6 +81,10 @@ class Variables:
 
     def with_files(self, files: list[Path]) -> "Variables":
         """Adds the variables of `.env` files. Those that are set already win, then those of the last file."""
+        return Variables(ChainMap(self.values, self.in_files(files)), self.reading)  # type: ignore[arg-type]  # only read
+
+    def in_files(self, files: list[Path]) -> dict[str, str]:
+        """The variables that the files set, of which the last file wins. Raises BadInput."""
         own: dict[str, str] = {}
         variables = Variables(ChainMap(self.values, own), self.reading)  # type: ignore[arg-type]  # only read
         for file in files:
@@ -93,7 +97,7 @@ class Variables:
                 if (value := variables._setting(found, f"{file}, {found['name']}")) is not None:
                     own[found["name"]] = value
                 position = found.end()
-        return variables
+        return own
 
     def _setting(self, found: re.Match[str], where: str) -> str | None:
         if found["single"] is not None:
