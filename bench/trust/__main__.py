@@ -24,7 +24,7 @@ CALLS = {
     "fetch": 1,
     "go": 1,
     "java": 1,
-    "stripe": 3,
+    "stripe": 1,
     "pinned": None,
 }
 SIDE_BY_SIDE = 4

@@ -74,7 +74,7 @@ def _is_right(setup: Setup, base: Path, urls: list[str], named: str) -> bool:
     pairs = zip([*HOSTS, PUBLIC, *HOSTS], without + without[:-1], under.before + under.during, strict=True)
     changes = {(host, now) for host, before, now in pairs if before != now}
     others = ", ".join(f"{host}: {now}" for host, now in sorted(changes)) or "the same"
-    fault = "not tested" if under.named == ERROR else under.named
+    fault = "not tested" if under.named in (ERROR, "200") else under.named  # a retry passes unread
     cells = [
         setup.client,
         setup.roots,
@@ -85,7 +85,7 @@ def _is_right(setup: Setup, base: Path, urls: list[str], named: str) -> bool:
     ]
     # SSL_CERT_FILE has the usual roots of all clients that read it. One that had fewer gains the others.
     is_right = changes <= {(PUBLIC, "200")} and reached == setup.reaches
-    is_right &= under.named in (programs.THROTTLED if setup.is_tested else [ERROR])
+    is_right &= fault in (programs.THROTTLED if setup.is_tested else ["not tested"])
     is_right &= bool(under.warnings) == setup.warns
     print(f"| {' | '.join(cells)} |{'' if is_right else ' WRONG'}", flush=True)
     return is_right

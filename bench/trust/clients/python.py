@@ -67,7 +67,10 @@ else:
     stripe.api_key, stripe.api_base, stripe.ca_bundle_path = "none", url, ca
 
     def call():
-        return stripe.Charge.list().last_response.code
+        try:
+            return stripe.Charge.list().last_response.code
+        except stripe.RateLimitError as error:
+            return f"{error.http_status} {error.code}"
 
 
 for _ in sys.stdin:
