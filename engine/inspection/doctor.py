@@ -4,7 +4,7 @@ import os
 from dataclasses import dataclass
 from typing import Any
 
-from engine import drivers, extras, faults
+from engine import drivers, faults
 from engine.drivers import Driver
 from engine.drivers._local import calls_in_kernel, systemctl
 from engine.errors import EngineError
@@ -94,8 +94,6 @@ class _Host:
             return self._ask(name, Kill) or (
                 "" if os.geteuid() == 0 else "Faults inside a container need root."
             )
-        if self.drivers[name].kinds and extras.comes_on_first_use(name):  # asking would install its client
-            return ""
         if (name, capability) not in self._answers:
             why = self._absent.get(name) or self.drivers[name].why_not_offered(capability)
             self._answers[name, capability] = why

@@ -10,11 +10,10 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 
-from engine import ROOT, extras
+from engine import ROOT
 from engine import state as files
 from engine.errors import EngineError
 from engine.experiment import Experiment
-from engine.experiment.plan import plug_ins
 from engine.parameters import dump
 from engine.probes import REGISTRY as PROBES
 from engine.run.observer_specs import LeaderSpec, LoadSpec, ObserverSpec, ProberSpec, ProbeSpec
@@ -143,7 +142,6 @@ class Observers:
     def __init__(
         self, experiment: Experiment, target: Target, watched: Sequence[Target], directory: Path
     ) -> None:
-        extras.install(plug_ins(experiment, target, *watched))  # the processes of a run install nothing
         self.experiment = experiment
         self.target = target
         self.watched = watched

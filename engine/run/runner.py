@@ -8,14 +8,14 @@ from pathlib import Path
 from typing import IO, Any
 from urllib.parse import quote
 
-from engine import drivers
+from engine import drivers, extras
 from engine import state as files
 from engine.clock import now_ns
 from engine.ending import ending_of
 from engine.errors import EngineError, Refused
 from engine.events import Emit, Log
 from engine.experiment import Experiment, destinations, journeys
-from engine.experiment.plan import plan
+from engine.experiment.plan import plan, plug_ins
 from engine.host import reserves
 from engine.inspection.checks import TIMEOUT, NodeSeen, unreachable
 from engine.judge.result import Result
@@ -175,6 +175,8 @@ class _Run:
         if (directory / "events.jsonl").exists():
             raise Refused(f"{directory} already contains a run.", "Use a new directory for each run.")
         directory.mkdir(parents=True, exist_ok=True)
+        # The child processes of a run install nothing.
+        extras.install(plug_ins(experiment, target, *watched, *services))
         target = drivers.find(
             anchored(replace(target, connection=target.connection.over(experiment.connection)))
         )

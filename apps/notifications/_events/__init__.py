@@ -20,7 +20,7 @@ class Event(models.TextChoices):
     ASSESSMENT = "assessment", "An assessment ends or needs help"
     SEARCH = "search", "A fault search ends"
     APPROVAL = "approval", "A run needs approval"
-    INTEGRATION = "integration", "A calendar or an export fails"
+    INTEGRATION = "integration", "A calendar, an export or a monitored login fails"
 
 
 class When(models.TextChoices):
