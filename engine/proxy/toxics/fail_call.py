@@ -28,7 +28,7 @@ from engine.target.disturbances import CALL_FAULTS, REQUEST_LOST, RESPONSE_CUT, 
 QUIET = 0.02  # seconds without data, after which a request or a response counts as complete
 QUIET_IN_TLS = 0.1  # what looks like the response may be a session ticket
 MAX_PAUSE = 0.5  # seconds between two pieces of one encrypted answer
-MAX_AWAITED = 2**16  # bytes of a failing response, after which its end is not awaited
+MAX_HELD = 2**16  # bytes of a failing response, after which its end is not awaited
 LINGER = 5.0  # seconds for which the dependency does not notice that a TLS connection was reset
 OBSTACLES = {
     ENCRYPTED: f"{UNREAD} the calls: they use TLS. For HTTPS, start the caller with `exec --trust`",
@@ -150,7 +150,7 @@ class FailCall(_Requests):
         if not self.is_failing:
             return True
         self._withheld += len(data)
-        if self._quiet is not None and self._withheld < MAX_AWAITED:  # only silence tells its end
+        if self._quiet is not None and self._withheld < MAX_HELD:  # only silence tells its end
             self._wait()
         if self._cut:
             self._cut.take(data)
