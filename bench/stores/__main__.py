@@ -38,7 +38,7 @@ REAL_ERRORS = {  # as the clients print them
     "detach-replica": {"stale"},
 }
 INCONCLUSIVE = 2  # the exit status of a run
-SIDE_BY_SIDE = 2
+SIDE_BY_SIDE = 4  # the runs mostly wait
 
 
 class Cell(NamedTuple):
