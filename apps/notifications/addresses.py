@@ -54,6 +54,7 @@ _sending: ContextVar[_Sending | None] = ContextVar("sending", default=None)
 def services(url: str) -> list[Any]:
     """A `Webhook`, a `Mail`, or services of Apprise. Raises BadInput."""
     import apprise  # takes a while, and few processes need it
+    from apprise.utils.parse import parse_urls
 
     _filter_logs()
     if url.startswith(credentials.REFERENCES):
@@ -81,7 +82,7 @@ def services(url: str) -> list[Any]:
         service_timeout=0,  # after a timeout, Apprise would report a failure and still send
     )
     found = apprise.Apprise(asset=asset)
-    split: Callable[[str], list[str]] = apprise.utils.parse.parse_urls
+    split: Callable[[str], list[str]] = parse_urls
     for one in split(url) or [url]:
         service = _mail.service_of(one, asset) if one.lower().startswith(_mail.SCHEMES) else one
         if not service or not found.add(service):

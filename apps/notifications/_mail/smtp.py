@@ -8,11 +8,11 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 from email.errors import MessageError
 from email.utils import formataddr
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from django.core.mail import EmailMessage, get_connection
 from django.core.mail.backends.smtp import EmailBackend
-from django.core.mail.message import sanitize_address
+from django.core.mail.message import SafeMIMEText, sanitize_address
 
 from apps.notifications._attempts import PATIENCE, Attempt
 from apps.notifications._mail.mailboxes import Mailbox
@@ -55,8 +55,9 @@ def send_by_own_server(to: Sequence[Mailbox], subject: str, body: str, attempt: 
         backend.password,
         backend.timeout or PATIENCE,
     )
-    sender, content = sanitize_address(letter.from_email, "utf-8"), letter.message().as_bytes(linesep="\r\n")
-    return _send(server, [_Envelope(sender, [one.address for one in to], content)], attempt)
+    sender, content = sanitize_address(letter.from_email, "utf-8"), cast(SafeMIMEText, letter.message())
+    envelope = _Envelope(sender, [one.address for one in to], content.as_bytes(linesep="\r\n"))
+    return _send(server, [envelope], attempt)
 
 
 def send_by_url(service: Any, subject: str, body: str, attempt: Attempt) -> tuple[bool, str]:

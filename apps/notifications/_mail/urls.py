@@ -22,7 +22,8 @@ def service_of(url: str, asset: Any) -> Any:
     others = {key: value for key, value in options.items() if key not in copies}
     if senders:
         others["from_addr"] = STAND_IN
-    if not (service := apprise.Apprise.instantiate(others, asset)):
+    service: Any = apprise.Apprise.instantiate(others, asset)
+    if not service:
         return None
     if senders:
         service.from_addr = Mailbox(query.get("name") or senders[0].name, senders[0].address)

@@ -213,7 +213,8 @@ def _condition(wait: Field, scope: Scope) -> Any:
 
 def _env_files(written: Field, scope: Scope, subject: str) -> dict[str, Filled]:
     """The variables of all files. A file that can't be read costs only its dependencies, so it is noted."""
-    reading, found = scope.variables.reading, {}
+    reading = scope.variables.reading
+    found: dict[str, str] = {}
     for entry in map(_untagged, _one_or_more(written)):
         entry = entry if isinstance(entry.value, dict) else Field({"path": entry.text}, entry.path)
         is_optional = scope.fill(entry["required"]).text.lower() == "false"
