@@ -23,7 +23,10 @@ WRITES_INTERVAL = (
     0.6  # seconds between two looks for writes. The ended sessions have reported theirs by the first
 )
 END_TIMEOUT = 5.0  # seconds for ended sessions to be gone
-_TURNED_OFF = "did not stop the writes: a client may turn the setting off, as HikariCP does with Connector/J. Use refuse-writes"
+_TURNED_OFF = (
+    "did not stop the writes: a client may turn the setting off, as HikariCP does with Connector/J. "
+    "Use refuse-writes, on calls without TLS"
+)
 
 
 @dataclass(frozen=True)
