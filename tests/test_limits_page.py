@@ -132,6 +132,10 @@ def limits() -> dict[str, list[float]]:
             *(value(f"apps.schedules.ical.{name}") for name in ("MAX_PERIODS", "MAX_SECONDS")),
             value("apps.schedules.ical.MAX_EVENT_SECONDS") * 1000,
         ],
+        "notification": [
+            value("apps.notifications._attempts.attempt.PATIENCE"),
+            value("apps.notifications._attempts.attempt.MAX_WAIT").total_seconds() / 3600,
+        ],
         "timeout of a service": [most("engine.target.connection.Connection", "timeout")],
         "response to an HTTP check": [
             value("engine.wire.http_reader.MAX_HEAD") / 2**10,

@@ -42,7 +42,7 @@ class Reader:
             return None
         named = Named(unread=ENCRYPTED) if self.is_encrypted else self._read(data)
         # pgJDBC may send a BEGIN by itself, and the statement after it without waiting.
-        is_preface = named is not None and named.protocol == "postgres" and not named.refusal
+        is_preface = named is not None and isinstance(self._protocol, Postgres) and not named.refusal
         self._spoke = now if named and not is_preface else 0
         return named
 

@@ -251,4 +251,4 @@ def test_a_kill_is_refused_where_only_the_launcher_could_start_the_server_again(
         process.stdout.readline()
         with pytest.raises(Refused, match=r"launcher.*restart_command"):
             respawn.capture(process.pid)
-        assert respawn.capture(process.pid, ["bin/elasticsearch"])["argv"] == ["bin/elasticsearch"]
+        assert respawn.capture(process.pid, ["sleep", "1"])["argv"] == ["sleep", "1"]
