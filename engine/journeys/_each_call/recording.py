@@ -39,6 +39,7 @@ class Call(TypedDict):
     took: float | None
     pass_took: float
     faults: list[str]  # that are to be tried
+    unread: NotRequired[str]  # `encrypted` or `compressed`
 
 
 class Reply(TypedDict):
@@ -77,6 +78,8 @@ class Try(TypedDict):
     outage: float  # seconds for which the following passes failed
     broken: Literal["", "requests", "effects", "background"]  # what never came back
     is_cut_short: NotRequired[bool]  # the time ran out before the application worked again
+    sent_status: NotRequired[int]  # that the caller got, where its provider never sends `status`
+    unverified: NotRequired[str]  # of a cut: `part-used`, `encrypted` or `no-body`
 
 
 class CallLog:

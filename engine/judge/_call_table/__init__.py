@@ -1,17 +1,6 @@
 """The table of single calls by faults, from the tries that a run recorded."""
 
-from engine.judge._call_table.blind_spots import Try
 from engine.judge._call_table.rows import judged, periods, rows_of
 from engine.judge._call_table.words import COLUMNS, circumstance
 
-__all__ = [
-    "COLUMNS",
-    "Try",
-    "blind_spots",
-    "circumstance",
-    "judged",
-    "periods",
-    "rows",
-    "rows_of",
-    "traced_calls",
-]
+__all__ = ["COLUMNS", "blind_spots", "circumstance", "judged", "periods", "rows", "rows_of", "traced_calls"]

@@ -1,7 +1,6 @@
 """Joins the tries of each call and fault into one result. A problem counts if all of three tries have it."""
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import cast
 
 from engine import text
 from engine.journeys._each_call import FILE_NAME, ArrowState, Call, CallLog, Try, checks
@@ -102,7 +101,7 @@ def rows_of(log: CallLog, at: At, exits: Sequence[Json] = (), *, is_over: bool =
             if not all(own and all(_unverified(one) == blind_spots.NO_BODY for one in own) for own in tries):
                 each = [cell.result(fault, own) for own in tries]
                 results.append(max(each, key=lambda result: LEVELS.index(result.level)))
-        if (unread := cast("blind_spots.Call", call).get("unread")) and not arrow.get("is_narrowed"):
+        if (unread := call.get("unread")) and not arrow.get("is_narrowed"):
             results.append(CallResult(SERVER_ERROR, unread, UNTESTED, words.LABELS[unread]))
         rows.append(
             TracedCall(
@@ -125,7 +124,7 @@ def rows_of(log: CallLog, at: At, exits: Sequence[Json] = (), *, is_over: bool =
 
 
 def _unverified(tried: Try) -> str:
-    return cast("blind_spots.Try", tried).get("unverified", "")
+    return tried.get("unverified", "")
 
 
 def _dated(exited: Json, log: CallLog, at: At) -> Json:
@@ -173,7 +172,7 @@ class _Cell:
             level,
             found[0][1] if found else words.LABELS[result],
             len(tries),
-            cast("blind_spots.Try", shown).get("sent_status", shown["status"]),
+            shown.get("sent_status", shown["status"]),
             tuple(problem for problem, _ in found),
             tuple(tried["mark"] for tried in tries if found and tried["mark"]),
             f"{self._arrow['id']}.{shown['id']}" if _has_period(shown) else "",

@@ -6,8 +6,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from engine.clock import NS, now_ns
-from engine.journeys._each_call import OPEN_CONNECTIONS, checks, entry_of, recording
-from engine.judge._call_table import Try
+from engine.journeys._each_call import OPEN_CONNECTIONS, Try, checks, entry_of, recording
 from engine.run._each_call import tracing
 from engine.run._each_call.arrows import Arrow, ArrowSpec, Recorder
 from engine.run._each_call.tracing import Key, Traced

@@ -10,7 +10,7 @@ from statistics import median
 
 from engine.clock import NS, now_ns
 from engine.journeys import templates
-from engine.judge._call_table import blind_spots
+from engine.journeys._each_call import Call
 from engine.proxy._exchanges import Exchange, smtp
 from engine.run._each_call.arrows import Arrow, exchanges
 from engine.run._each_call.visitor import POLL_INTERVAL, Visit, Visitor
@@ -33,7 +33,7 @@ _ids = count()
 class Traced:
     """A call, with what is needed to aim at it."""
 
-    call: blind_spots.Call
+    call: Call
     arrow: Arrow
     visitor: Visitor | None  # None for a background call
     name: str
@@ -164,7 +164,7 @@ def _common(
         )
 
 
-def _call(arrow: Arrow, journey: str, name: str, exchange: Exchange, faults: list[str]) -> blind_spots.Call:
+def _call(arrow: Arrow, journey: str, name: str, exchange: Exchange, faults: list[str]) -> Call:
     return {
         "id": next(_ids),
         "arrow": arrow.state["id"],

@@ -5,9 +5,9 @@ from collections.abc import Collection, Sequence
 from itertools import count
 
 from engine.clock import NS, now_ns
-from engine.journeys._each_call import checks
+from engine.journeys._each_call import Try, checks
 from engine.journeys.player import is_past_redirect
-from engine.judge._call_table import Try, blind_spots, traced_calls
+from engine.judge._call_table import blind_spots, traced_calls
 from engine.proxy import _cuts
 from engine.proxy._exchanges import ENCRYPTED, Aim
 from engine.run._each_call.arrows import Arrow, Recorder, exchanges
