@@ -44,7 +44,7 @@ import sys, time
 def stall(event, arguments):
     if event == "open" and str(arguments[0]).endswith("playwright-1.0.dist-info/METADATA") and arguments[1] == "w":
         open("stalled", "w").close()
-        time.sleep(600)
+        time.sleep(600)  # the install hangs here until it is ended
 sys.addaudithook(stall)
 """
 EXPERIMENT = """

@@ -28,7 +28,8 @@ def health():
 def complete():
     def events():
         for word in WORDS:
-            time.sleep(0.03 * (word == WORDS[0]))
+            if word == WORDS[0]:
+                time.sleep(0.03)  # as from a language model, the first event comes after the head
             yield f"data: {json.dumps({'delta': word})}\n\n"
         yield "data: [DONE]\n\n"
 

@@ -13,7 +13,7 @@ def service_of(url: str, asset: Any) -> Any:
     """Apprise's service with the addresses as typed; None for a URL that Apprise refuses. Raises BadInput."""
     import apprise
 
-    options = apprise.plugins.url_to_dict(url)  # type: ignore[no-untyped-call]
+    options = apprise.plugins.url_to_dict(url)  # type: ignore[no-untyped-call]  # Apprise gives it no types
     if not options:
         return None
     query = options["qsd"]

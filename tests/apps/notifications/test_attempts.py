@@ -96,7 +96,7 @@ def test_an_answer_may_take_longer_than_a_connection(
     monkeypatch.setattr(web, "TIMEOUT", 0.5)
     monkeypatch.setattr(URLBase, "socket_read_timeout", 0.5)
     with sink() as server:
-        server.before_answer = lambda: time.sleep(0.7)
+        server.before_answer = lambda: time.sleep(0.7)  # longer than the timeouts above
         receiver.status = lambda _: server.before_answer() or 200
         mail = f"mailto://127.0.0.1:{server.port}?from=a@example.com&cto=0.5"
         route_to({"webhook": WEBHOOK, "apprise": SLACK, "mail": mail}[kind])

@@ -41,7 +41,7 @@ import os, socket, time
 assert not os.path.exists("broken")
 os.chdir(os.environ.get("GO_TO", "."))
 server = socket.create_server(("127.0.0.1", int(os.environ["PORT"])), backlog=1000)
-time.sleep(600)""",
+time.sleep(600)  # it listens until the test ends it""",
 }
 ENDING = ("kill", "stop", "restart", "rolling-restart", "crash-loop", "cold-start", "deploy", "dns-failure")
 Start = Callable[[str], int]

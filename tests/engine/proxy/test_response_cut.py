@@ -117,7 +117,7 @@ def streaming(pieces):
         client.recv(1000)
         for piece in pieces:
             client.sendall(piece)
-            time.sleep(LATE)
+            time.sleep(LATE)  # a response in late pieces is the subject
 
     return talk
 
