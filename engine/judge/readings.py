@@ -80,6 +80,15 @@ def deciding(samples: Samples, probe: int, mode: str) -> Samples:
     return own[own["node"] == AT_ENTRY] if mode == "entry" else own
 
 
+def timed_out(samples: Samples, probe: int = 0, mode: str = "any") -> Integers:
+    """The scheduled times of the bad readings that ended because chaosboard stopped waiting for an answer."""
+    joined, own = readings(samples, probe, mode), deciding(samples, probe, mode)
+    late = own[np.isin(own["status"], (Status.TIMEOUT, Status.OVERLOAD))]
+    row = np.searchsorted(joined.scheduled, late["scheduled"])
+    settles = ~joined.good[row] & (joined.completed[row] == late["scheduled"] + late["latency"])
+    return np.unique(joined.scheduled[row[settles]])
+
+
 def of_node(samples: Samples, node: int, probe: int = 0) -> Readings:
     """The readings of one node alone; a standby that leaves the request to another node is good."""
     samples = np.sort(samples[(samples["probe"] == probe) & (samples["node"] == node)], order="scheduled")

@@ -71,6 +71,10 @@ class Fault(JsonObject):
     ended_by_restart: Annotated[bool, "whether the restart of a node ended it, which is no recovery"] = False
     summary: Annotated[str, "in a few words, as in `cache cut off`"] = ""
     untested_cause: Annotated[str, "`no hits`, `never active`, `cut short`, `unread`, `other`, or empty"] = ""
+    ended_at: Annotated[float | None, "when it really ended, as when a killed node ran again"] = None
+    started_by_rollback: Annotated[
+        bool | None, "true if chaosboard started the node again, false if a supervisor did; null if unknown"
+    ] = None
 
     def __post_init__(self) -> None:
         if self.untested and not self.untested_cause:
@@ -153,9 +157,11 @@ class Users(JsonObject):
         Recovery, "of the one that took longest: the recovery time and availability of the run"
     ]
     requests: Annotated[int, "passes or checks"] = 0
-    failed: int = 0
-    error_time: Annotated[float, "how long users got errors, without `own_wait`"] = 0.0
-    p99: Annotated[float | None, "the highest of any fault and probe; a timeout counts as slow"] = None
+    failed: Annotated[int, "those with an error, and those in `timed_out`"] = 0
+    error_time: Annotated[float, "how long requests failed in either way, without `own_wait`"] = 0.0
+    p99: Annotated[
+        float | None, "of successful requests, the highest of any fault and probe; null with fewer than 20"
+    ] = None
     usual_p99: Annotated[float | None, "of the same probe before the first fault"] = None
     slowdown: Annotated[float | None, "slow requests took this many times as long; null unless slower"] = None
     usual_p50: Annotated[float | None, "the median before the first fault, which `slowdown` multiplies"] = (
@@ -168,6 +174,18 @@ class Users(JsonObject):
         bool, "true for an older run without its files: the figures come from its events"
     ] = False
     slow_time: Annotated[float, "how long requests were slower"] = 0.0
+    timed_out: Annotated[int, "requests for which chaosboard stopped waiting; they got no error"] = 0
+    timeout: Annotated[float | None, "how long it waited for each of them"] = None
+    errors_lasted: Annotated[float, "how long the application returned errors or reset connections"] = 0.0
+    waits_lasted: Annotated[float, "how long requests got no answer within `timeout`"] = 0.0
+    p99_wait: Annotated[
+        float | None, "as `p99`, of any number of requests and with slow failures. `users_p99` limits it"
+    ] = None
+
+    @property
+    def errors(self) -> int:
+        """The requests that got an error or a reset from the application."""
+        return self.failed - self.timed_out
 
     @property
     def failed_share(self) -> float | None:
@@ -395,6 +413,19 @@ class Result(JsonObject):
     ] = ()
     traced_arrows: Annotated[tuple[CallArrow, ...], "one for each such fault"] = ()
     failed_starts: tuple[FailedStart, ...] = ()
+    impact_basis: Annotated[
+        str,
+        "where `errors` or `down` does not mean that users got errors: `timeouts`, `mostly timeouts` or `health checks`",
+    ] = ""
+    outage_ended_by: Annotated[
+        str,
+        "chaosboard's `start` of the node, its `rollback`, or the `service`; empty if unknown or no outage",
+    ] = ""
+    service_recovery_time: Annotated[
+        float | None,
+        "the part of the recovery time that the service controls: all after that start or rollback",
+    ] = None
+    outage_end_text: Annotated[str, "who ended the outage and when, in words; may be empty"] = ""
 
     @property
     def user_recovery(self) -> Recovery:
