@@ -32,6 +32,7 @@ REQUEST = UNMEASURED - 1
 SHAPE = np.dtype(
     [("began", "<i8"), ("ended", "<i8"), ("step", "<i2"), ("shape", "<i8")]
 )  # see `_answers.shapes`
+ARRIVAL = np.dtype([("number", "<i8"), ("absent_at", "<i8"), ("listed_at", "<i8")])  # monotonic ns
 Numbers = NDArray[np.int64]  # of passes, see `Marks`
 
 
@@ -44,6 +45,7 @@ class EffectState(TypedDict, total=False):
     error: str  # of the latest attempt
     prompt: bool  # the very first reading listed the first passes
     early_at: int  # monotonic ns at which the reading in `early_file` began
+    idle: bool  # before that reading, marks were awaited for the whole `within`, and none arrived
     arriving: bool  # marks still arrived when the time was over
     capped: bool  # a new entry pushes an old one out of the list
     page: int  # entries in the answer, if it was the only page
@@ -136,6 +138,16 @@ def effect_file(directory: Path, journey: int, effect: int) -> Path:
 def early_file(directory: Path, journey: int, effect: int) -> Path:
     """As `effect_file`, for the reading just before the first fault."""
     return directory / f"effect-{journey}-{effect}-early.bin"
+
+
+def arrivals_file(directory: Path, journey: int, effect: int) -> Path:
+    """Has an `ARRIVAL` for each pass that the effect listed, if it was read throughout the run."""
+    return directory / f"effect-{journey}-{effect}-arrivals.bin"
+
+
+def arrivals(directory: Path, journey: int, effect: int) -> NDArray[np.void]:
+    file = arrivals_file(directory, journey, effect)
+    return np.fromfile(file, ARRIVAL) if file.exists() else np.zeros(0, ARRIVAL)
 
 
 def measured(passes: Samples) -> Samples:

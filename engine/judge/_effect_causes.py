@@ -1,5 +1,7 @@
 """What explains a lost or duplicated mark, if not the fault that was active: see `journey_effects.blamed`."""
 
+from typing import NamedTuple
+
 import numpy as np
 from numpy.typing import NDArray
 
@@ -9,12 +11,14 @@ from engine.faults._links import request_faults
 from engine.journeys import recorded
 from engine.journeys.marks import Marks
 from engine.journeys.recorded import EffectState, Numbers
+from engine.judge import _chance_losses
 from engine.judge.journey_result import OWN_RESET
 from engine.judge.recording import Recording
 from engine.target import WORKER
 
 UNDER_WAY = NS  # before an injection, in which the fault can still harm a pass
 SETTLED = NS // 4  # after its pass, in which a prompt effect has arrived
+MIN_STALLED = 2  # of the last passes of a run
 DELAYING = frozenset({"latency", "http-delay", "dns-delay", "bandwidth"})
 ENDING = frozenset(
     {
@@ -30,6 +34,12 @@ ENDING = frozenset(
     }
 )
 PAGE_SIZES = frozenset({10, 15, 20, 25, 30, 40, 50, 100, 200, 250, 500, 1000})
+
+
+class Losses(NamedTuple):
+    faults: list[str]  # for each missing mark, the id of the fault that it is counted for
+    before_faults: int = 0
+    by_fault: bool = True  # whether the faults have added to those
 
 
 def _has_reset(run: Recording) -> bool:
@@ -79,14 +89,31 @@ class Causes:
         blames[np.isin(twice, self._early_twice)] = self._no_fault
         return list(blames)
 
-    def of_losses(self, lost: Numbers, found: Numbers, faults: list[str]) -> list[str]:
-        """Corrects `faults` for marks that later ones had overtaken before the first fault, unless their jobs may have waited."""
-        gone = self._overdue(lost) & (lost < self._early.max(initial=0))
-        if self._run.target.kind == WORKER or self._effect.within or self._overdue(found).any():
-            gone &= self._over_before(lost, self._read_at - int(self._effect.patience * NS))
-        return [
-            self._no_fault if is_gone else fault for is_gone, fault in zip(gone.tolist(), faults, strict=True)
-        ]
+    def losses(self, missing: Numbers, acknowledged: Numbers, found: Numbers, faults: list[str]) -> Losses:
+        """Corrects `faults` for the marks that were lost before the first fault, and for those that this explains."""
+        is_idle = bool(self._state.get("idle"))
+        may_wait = is_idle or self._run.target.kind == WORKER or self._effect.within
+        waited = int(self._effect.patience * NS) if may_wait or self._overdue(found).any() else SETTLED
+        were_due = self._over_before(acknowledged, self._read_at - waited)
+        were_due &= is_idle | (acknowledged < self._early.max(initial=0))  # later ones have overtaken them
+        is_gone = np.isin(missing, acknowledged[were_due]) & ~np.isin(missing, self._early)
+        gone, others = missing[is_gone], missing[~is_gone]
+        if not len(gone):
+            return Losses(faults)
+        if self._no_fault == OWN_RESET and (self._marks.due(gone) < self._run.ns(0) + UNDER_WAY).all():
+            by_fault = bool(len(others))  # the reset does not come again
+        else:
+            is_lost = np.isin(np.setdiff1d(acknowledged, gone), others)
+            by_fault = _chance_losses.exceed(is_lost, len(gone), int(were_due.sum()))
+        blames = np.array(faults, object)
+        blames[is_gone | (not by_fault)] = self._no_fault
+        return Losses(list(blames), len(gone), by_fault)
+
+    def stalled(self, later: Numbers) -> int:
+        """How many of the `later` passes, which follow the last one that arrived, may wait for a consumer that is idle."""
+        waiting = np.setdiff1d(later, self._early)
+        goes_on = len(waiting) >= MIN_STALLED and self._marks.due(int(waiting[-1])) >= self._run.last_rollback
+        return len(waiting) if goes_on else 0
 
     def why_cut_off(self, found: Numbers, later: Numbers) -> str:
         """Why the absence of the `later` passes, which follow the last of `found`, proves nothing; or "".

@@ -1,6 +1,5 @@
 """Which passes of a journey lost an effect, which had one twice, and which had one without another."""
 
-import re
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime, timedelta
@@ -9,20 +8,22 @@ from typing import NamedTuple
 
 import numpy as np
 
-from engine import text
 from engine.journeys import Effect, recorded
 from engine.journeys._passes import trails
 from engine.journeys.marks import Marks, as_integer
 from engine.journeys.recorded import EffectState, Numbers
+from engine.judge import _effect_delays
 from engine.judge._effect_causes import UNDER_WAY, Causes
 from engine.judge._partial_effects import partial_passes
 from engine.judge.journey_result import DUPLICATED, LOST, MAX_MARKS, PARTIAL, EffectResult, WrongMark
+from engine.judge.journey_words import Words as Words
+from engine.judge.journey_words import as_done as as_done
+from engine.judge.journey_words import described
+from engine.judge.journey_words import is_participle as is_participle
 from engine.judge.recording import Recording
 from engine.verdict import Judgement, Verdict
 
 NAME = "effect "  # before the effect's own name, in that of its judgement
-_NOUN = re.compile(r"[a-z]*[^\Wsxyzh\d_]|[a-z]*[aeou]y")  # whose plural is made by an s
-_PARTICIPLE = re.compile(r"[a-z]{2,}[^\We]ed|sent|paid|shown|written|kept|built|sold|taken|made|put|set")
 _NONE: Numbers = np.zeros(0, np.int64)
 
 
@@ -39,6 +40,15 @@ class Counted(NamedTuple):
 
 def counted(run: Recording, journey: int) -> list[Counted]:
     """One for each effect of the journey with that number."""
+
+    def with_headline(result: EffectResult) -> EffectResult:
+        writes = described(run.experiment.journeys[journey].name, result, names_journey=True)
+        return replace(result, headline="; ".join(writes.clauses))
+
+    return [count._replace(result=with_headline(count.result)) for count in _counts(run, journey)]
+
+
+def _counts(run: Recording, journey: int) -> list[Counted]:
     effects, states = run.experiment.journeys[journey].effects, recorded.states(run.directory)
     if not states:
         return [_unread(effect, "the journey never began", 0) for effect in effects]
@@ -61,19 +71,17 @@ def _with_partial(
 ) -> Counted:
     result = replace(count.result, partial=None if alone is None else len(alone))
     if alone is None and result.verdict is Verdict.HELD:
-        why = f"Effect {result.name} not tested: the comparison with {result.requires[0]} is incomplete"
-        result = replace(result, verdict=Verdict.UNKNOWN, headline=why)
+        why = f"the comparison with {result.requires[0]} is incomplete"
+        result = replace(result, verdict=Verdict.UNKNOWN, why_not_counted=why)
     if alone is None or not len(alone):
         return count._replace(result=result)
     passes = run.all_passes[run.all_passes["probe"] == journey]
     early = passes["scheduled"][passes["scheduled"] + passes["latency"] < run.first_injection - UNDER_WAY]
     faults = np.where(np.isin(alone, marks.number(early)), "", blamed(run, marks.due(alone)))
     wrong = [*zip(repeat(PARTIAL), alone.tolist(), faults.tolist())]
-    line = Words(run.experiment.journeys[journey].name, result.name).partial(len(alone), result.requires[0])
     result = replace(
         result,
         verdict=Verdict.VIOLATED,
-        headline=f"{result.headline}; {line}" if result.verdict is Verdict.VIOLATED else line,
         marks=(
             *result.marks,
             *_marks(run, journey, marks, [(*each, 1) for each in wrong[:MAX_MARKS]], _NONE),
@@ -85,7 +93,7 @@ def _with_partial(
 def _count(
     run: Recording, journey: int, i: int, marks: Marks, acknowledged: Numbers, state: EffectState
 ) -> Counted:
-    name, effect = run.experiment.journeys[journey].name, run.experiment.journeys[journey].effects[i]
+    effect = run.experiment.journeys[journey].effects[i]
     file, why = recorded.effect_file(run.directory, journey, i), state.get("error") or "the run ended early"
     if not state.get("read") or not file.exists():
         return _unread(effect, why, len(acknowledged))
@@ -98,22 +106,18 @@ def _count(
     )  # they may still arrive
     if state.get("in_time") and not arriving and (cut_off := causes.why_cut_off(found, later)):
         undecided, why = True, cut_off
-    lost, twice = _NONE if undecided else missing, _NONE if effect.may_repeat else found[times > 1]
-    words = Words(name, effect.name)
-    failures = [words.lost(len(lost), len(acknowledged))] if len(lost) > allowed_losses(run) else []
-    if failures and arriving:
-        failures = [words.late(len(lost), len(acknowledged), effect.patience)]
-    if len(twice):
-        failures.append(words.duplicated(len(twice), len(np.union1d(acknowledged, found)), int(times.max())))
-    if failures:
-        verdict, headline = Verdict.VIOLATED, "; ".join(failures)
-    elif undecided:
-        verdict, headline = Verdict.UNKNOWN, _not_tested(effect, why)
-    elif len(lost):
-        verdict, headline = Verdict.HELD, words.lost(len(lost), len(acknowledged))
+    lost, twice = (
+        _NONE if undecided or arriving else missing,
+        _NONE if effect.may_repeat else found[times > 1],
+    )
+    blames = causes.losses(lost, acknowledged, found, blamed(run, marks.due(lost)))
+    too_many = not undecided and len(missing) > allowed_losses(run)
+    is_unexplained = too_many and not blames.by_fault
+    if len(twice) or (too_many and blames.by_fault):
+        verdict = Verdict.VIOLATED
     else:
-        verdict, headline = Verdict.HELD, words.as_expected(len(acknowledged), effect.times)
-    losses = [*zip(repeat(LOST), lost.tolist(), causes.of_losses(lost, found, blamed(run, marks.due(lost))))]
+        verdict = Verdict.UNKNOWN if undecided or is_unexplained else Verdict.HELD
+    losses = [*zip(repeat(LOST), lost.tolist(), blames.faults)]
     repeats = [
         *zip(repeat(DUPLICATED), twice.tolist(), causes.of_duplicates(twice, blamed(run, marks.due(twice))))
     ]
@@ -121,20 +125,29 @@ def _count(
     wrong += [
         (kind, n, fault, int(times[np.searchsorted(found, n)])) for kind, n, fault in repeats[:MAX_MARKS]
     ]
+    is_counted = not (effect.may_be_lost or undecided or arriving or is_unexplained)
+    delays = _effect_delays.measured(run, journey, i, marks)
     result = EffectResult(
         effect.name,
         effect.times,
         verdict,
-        headline,
+        "",
         acknowledged=len(acknowledged),
         found=len(found),
-        lost=None if effect.may_be_lost or undecided else len(lost),
+        lost=len(lost) if is_counted else None,
         duplicated=None if effect.may_repeat else len(twice),
         marks=tuple(_marks(run, journey, marks, wrong, acknowledged)),
         last_found_at=run.at(marks.due(int(found[-1]))) if len(found) else None,
         missing_since=len(later),
         vanished=causes.vanished(lost),
         still_arriving=arriving,
+        missing=len(missing),
+        lost_without_fault=blames.before_faults,
+        stalled=causes.stalled(later) if is_counted else 0,
+        delay=delays.longest,
+        usual_delay=delays.usual,
+        within=effect.within,
+        why_not_counted=why if undecided else "",
     )
     return Counted(result, marks.due(lost), marks.due(twice), (*losses, *repeats))
 
@@ -146,12 +159,8 @@ def allowed_losses(run: Recording) -> int:
 
 def _unread(effect: Effect, why: str, acknowledged: int) -> Counted:
     return Counted(
-        EffectResult(effect.name, effect.times, Verdict.UNKNOWN, _not_tested(effect, why), acknowledged)
+        EffectResult(effect.name, effect.times, Verdict.UNKNOWN, "", acknowledged, why_not_counted=why)
     )
-
-
-def _not_tested(effect: Effect, why: str) -> str:
-    return f"Effect {effect.name} not tested: {why}"
 
 
 def _marks(
@@ -192,62 +201,12 @@ def blamed(run: Recording, dues: Numbers) -> list[str]:
     return [faults[i].id for i in np.searchsorted(borders, dues, side="right").tolist()]
 
 
-def is_participle(effect: str) -> bool:
-    """Whether the name fits into `the order was …`."""
-    return bool(_PARTICIPLE.fullmatch(effect))
-
-
-def as_done(effect: str) -> str:
-    """The name as it follows `the order was`: `charged`, `stored in db`, `in ledger`."""
-    return effect if is_participle(effect.partition(" in ")[0]) else f"in {effect}"
-
-
-class Words:
-    """`2 of 58 orders were charged twice` where the names allow it; else `buy now: 2 of 58 passes duplicated in ledger`."""
-
-    def __init__(self, journey: str, effect: str) -> None:
-        self._journey, self._effect = journey, effect
-        self._fluent = bool(_NOUN.fullmatch(journey) and _PARTICIPLE.fullmatch(effect))
-        self._done = as_done(effect)
-
-    def _some(self, some: int, total: int) -> str:
-        if self._fluent:
-            return f"{some:,} of {text.count(total, self._journey)} {'was' if some == 1 else 'were'}"
-        return f"{self._journey}: {some:,} of {total:,} {'pass' if total == 1 else 'passes'}"
-
-    def lost(self, lost: int, total: int) -> str:
-        where = f"never {self._effect}" if self._fluent else f"not {self._done}"
-        return f"{self._some(lost, total)} lost: {where}"
-
-    def missing(self, lost: int, total: int) -> str:
-        """As `lost`, for a sentence that goes on."""
-        where = f"never {self._effect}" if self._fluent else f"not {self._done}"
-        return f"{self._some(lost, total)} {where}"
-
-    def late(self, late: int, total: int, within: float) -> str:
-        return f"{self._some(late, total)} not {self._done} within {text.limit(within, 'duration')}"
-
-    def duplicated(self, twice: int, total: int, most: int) -> str:
-        if self._done == self._effect:
-            return f"{self._some(twice, total)} {self._effect} twice{' or more' if most > 2 else ''}"
-        return f"{self._some(twice, total)} duplicated in {self._effect}"
-
-    def partial(self, failed: int, required: str) -> str:
-        if self._fluent and _PARTICIPLE.fullmatch(required):
-            some = f"{failed:,} failed {self._journey}{' was' if failed == 1 else 's were'}"
-            return f"{some} {self._effect}, but not {required}"
-        some = f"{failed:,} failed {'pass' if failed == 1 else 'passes'}"
-        return f"{self._journey}: {some} {self._done}, but not {as_done(required)}"
-
-    def as_expected(self, total: int, times: str) -> str:
-        return f"{self._some(total, total)} {self._done} {times.replace('-', ' ')}"
-
-
 def judgement(run: Recording, journey: str, result: EffectResult) -> Judgement:
     counts = {LOST: result.lost, DUPLICATED: result.duplicated, PARTIAL: result.partial or None}
+    counts |= {"still queued": result.missing} if result.still_arriving else {}
     measured = ", ".join(f"{count:,} {kind}" for kind, count in counts.items() if count is not None)
     allowed = f", at most {allowed_losses(run):,} lost" if allowed_losses(run) else ""
-    expected = f"each mark {result.times.replace('-', ' ')}{allowed}"
+    expected = f"each write {result.times.replace('-', ' ')}{allowed}"
     expected += f", and only with {' or '.join(result.requires)}" if result.partial else ""
     measured = "not tested" if result.verdict is Verdict.UNKNOWN else measured
     return Judgement(f"{journey}: {NAME}{result.name}", result.verdict, result.headline, expected, measured)

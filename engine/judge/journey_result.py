@@ -68,7 +68,10 @@ class EffectResult(JsonObject):
     headline: Annotated[str, "the result in one sentence"]
     acknowledged: Annotated[int, "passes"] = 0
     found: Annotated[int | None, "passes that it listed; null where it was not read"] = None
-    lost: Annotated[int | None, "acknowledged, and not listed; null where that was not tested"] = None
+    lost: Annotated[
+        int | None,
+        "acknowledged, and not listed; null where that was not tested, or says nothing of the faults",
+    ] = None
     duplicated: Annotated[int | None, "passes listed more than once; null where that was not tested"] = None
     marks: Annotated[tuple[WrongMark, ...], "the first 200 of each kind"] = ()
     last_found_at: Annotated[float | None, "when the latest pass that it listed began; null without one"] = (
@@ -83,11 +86,21 @@ class EffectResult(JsonObject):
     partial: Annotated[
         int | None, "failed passes that it lists without these; null where that was not tested"
     ] = None
+    missing: Annotated[int, "acknowledged, and not listed, for whatever reason; 0 in older runs"] = 0
+    lost_without_fault: Annotated[int, "those of them that were lost before the first fault"] = 0
+    stalled: Annotated[int, "the last of `lost`, after which none arrived: they may still be in a queue"] = 0
+    delay: Annotated[
+        float | None, "the longest time from an acknowledgment until it listed the pass; null if not measured"
+    ] = None
+    usual_delay: Annotated[float | None, "the most that this took before the first fault"] = None
+    within: Annotated[float | None, "its own limit, if it has one"] = None
+    why_not_counted: Annotated[str, "empty where it was read to the end"] = ""
 
     @property
     def wrong(self) -> int:
         """The number of lost, duplicated and partial marks."""
-        return (self.lost or 0) + (self.duplicated or 0) + (self.partial or 0)
+        lost = self.missing if self.lost_without_fault else self.lost
+        return (lost or 0) + (self.duplicated or 0) + (self.partial or 0)
 
 
 @dataclass(frozen=True)

@@ -99,7 +99,7 @@ def test_one_paste_finds_the_orders_that_were_charged_twice(
     click(start)
     expect(page.locator("#verdict")).to_be_visible(timeout=RUN)
     twice = {ref for ref, times in Counter(charge["ref"] for charge in ask(charges)).items() if times > 1}
-    headline = re.compile(rf"\b{len(twice)} of \d+ orders (was|were) charged twice")
+    headline = re.compile(rf"\b{len(twice)} orders? (was|were) charged twice")
     assert headline.search(text(page.locator("#verdict"))), text(page.locator("#verdict"))
     click(page.get_by_role("tab", name="Charts"))
     expect(page.locator("#chart-marks .point")).to_have_count(len(twice))

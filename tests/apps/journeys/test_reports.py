@@ -45,7 +45,7 @@ def test_a_stored_journey_is_judged_shown_and_hidden_from_other_teams(
 
     refs = [order["ref"] for order in application.orders]
     twice = {ref for ref in refs if refs.count(ref) == 2}
-    assert re.match(rf"{len(twice)} of \d+ baskets? \w+ billed twice", run.headline), run.headline
+    assert re.match(rf"{len(twice)} baskets? \w+ billed twice", run.headline), run.headline
     paths = [
         f"/runs/{run.pk}/report/",
         *(f"/api/v1/runs/{run.pk}/report/{form}" for form in FORMATS if form != "pdf"),

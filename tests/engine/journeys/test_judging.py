@@ -152,13 +152,13 @@ WITHOUT, TWICE = [at for at in EVERY if at not in (6.0, 19.5)], [*EVERY, 6.0, 21
 @pytest.mark.parametrize(
     ("passes", "listed", "times", "verdict", "headline"),
     [
-        (GOOD, WITHOUT, "once", "violated", "2 of 400 orders were lost: never charged"),
+        (GOOD, WITHOUT, "once", "violated", "2 of 400 orders were never charged"),
         (GOOD, WITHOUT, "at-most-once", "held", "400 of 400 orders were charged at most once"),
-        (GOOD, TWICE, "once", "violated", "2 of 400 orders were charged twice"),
+        (GOOD, TWICE, "once", "violated", "2 orders were charged twice"),
         (GOOD, TWICE, "at-least-once", "held", "400 of 400 orders were charged at least once"),
         (TIMEOUT, [at for at in EVERY if at != 6.0], "once", "held", "399 of 399 orders were charged once"),
         (TIMEOUT, EVERY, "once", "held", "399 of 399 orders were charged once"),
-        (TIMEOUT, [*EVERY, 6.0], "once", "violated", "1 of 400 orders was charged twice"),
+        (TIMEOUT, [*EVERY, 6.0], "once", "violated", "1 order was charged twice"),
     ],
 )
 def test_a_pass_that_timed_out_may_have_its_effect_or_not_but_not_twice(
@@ -171,21 +171,24 @@ def test_a_pass_that_timed_out_may_have_its_effect_or_not_but_not_twice(
 @pytest.mark.parametrize(
     ("effect", "missing", "duplicated"),
     [
-        ("stored in db", "not stored in db", "stored in db twice"),
-        ("shown", "not shown", "shown twice"),
-        ("ledger", "not in ledger", "duplicated in ledger"),
+        ("stored in db", "never stored in db", "stored in db twice"),
+        ("shown", "never shown", "shown twice"),
+        ("ledger", "not in ledger", "in ledger twice"),
     ],
 )
 def test_the_name_of_an_effect_fits_into_its_sentence(effect: str, missing: str, duplicated: str) -> None:
     words = Words("buy now", effect)
-    assert words.missing(1, 9) == f"buy now: 1 of 9 passes {missing}"
-    assert words.duplicated(1, 9, 2) == f"buy now: 1 of 9 passes {duplicated}"
+    assert words.missing(1, 9) == f"buy now: 1 of 9 writes was {missing}"
+    assert words.duplicated(1, 9, 2) == f"buy now: 1 of 9 writes was {duplicated}"
 
 
 def test_marks_have_their_times_and_their_faults(tmp_path: Path) -> None:
     result = judged(tmp_path, listed=[*WITHOUT, 21.0], journey={"name": "buy now"})
 
-    assert result.headline.startswith("buy now: 2 of 400 passes lost: not charged")
+    (effect,) = result.journeys[0].effects
+    assert (
+        effect.headline == "buy now: 2 of 400 writes were never charged; buy now: 1 write was charged twice"
+    )
     assert [(fault.lost, fault.duplicated) for fault in result.journeys[0].faults] == [(1, 0), (1, 1)]
     assert wrong_marks(result.journeys) == [
         "cb00c0ffee00005b8d80  2030-01-01T00:00:06.000+00:00 (6.00 s)  buy now, charged: lost",
@@ -207,7 +210,10 @@ def test_lost_writes_allows_lost_marks_without_a_workload(tmp_path: Path) -> Non
 @pytest.mark.parametrize("state", [{"read": False}, {"in_time": False}])
 def test_an_effect_that_was_not_read_in_the_end_is_inconclusive(tmp_path: Path, state: Json) -> None:
     result = judged(tmp_path, listed=WITHOUT, state={**state, "error": "connection refused"})
-    assert (result.verdict, result.headline) == ("unknown", "Effect charged not tested: connection refused")
+    assert (result.verdict, result.headline) == (
+        "unknown",
+        "Orders could not be counted as charged: connection refused",
+    )
 
 
 def test_a_fault_between_two_passes_is_inconclusive(tmp_path: Path) -> None:

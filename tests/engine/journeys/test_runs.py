@@ -109,11 +109,8 @@ def test_lost_and_duplicated_marks_are_those_of_the_applications_ledger(
     (effect,) = result.journeys[0].effects
     total = app.lines.count("POST /orders")
     assert result.verdict == "violated"
-    assert (
-        effect.headline
-        == f"1 of {total} orders was lost: never charged; 2 of {total} orders were charged twice"
-    )
-    assert result.headline.startswith(effect.headline)
+    assert effect.headline == f"1 of {total} orders was never charged; 2 orders were charged twice"
+    assert result.headline.startswith(f"1 of {total} orders was never charged")
     assert {kind: [m.mark for m in effect.marks if m.kind == kind] for kind in ledger} == {
         kind: sorted(marks) for kind, marks in ledger.items()
     }
@@ -222,4 +219,4 @@ def test_an_abort_ends_the_wait_for_effects_and_calls_no_mark_lost(folder: Path,
 
     (effect,) = result.journeys[0].effects
     assert (result.verdict, effect.lost, effect.marks) == ("unknown", None, ())
-    assert effect.headline == "Effect stored not tested: the run ended early"
+    assert effect.headline == "Orders could not be counted: the run ended early"
