@@ -16,7 +16,7 @@ from apps.reports.recommendations import RUN_AGAIN, TRY_MORE, Advice, advice
 from apps.reports.spread import spread
 from apps.runs import _changes
 from apps.runs._access import call_names
-from apps.runs._results import complete
+from apps.runs._results import complete, record_of
 from apps.runs.models import Run
 from apps.targets import _colors
 from apps.targets.models import Target
@@ -25,6 +25,7 @@ from engine.errors import EngineError
 from engine.events import Interval, StoredEvent
 from engine.inspection import faults_for
 from engine.json_object import Json
+from engine.judge._users import Tile, live_tiles, tiles
 from engine.judge.headline import details
 from engine.judge.leadership import leader_changes
 from engine.judge.recording import faults_of
@@ -252,6 +253,13 @@ def planned(run: Run) -> Json:
     return event.data if event else {}
 
 
+def tiles_so_far(run: Run) -> dict[str, Tile]:
+    """The key figures of an active run."""
+    faults = faults_of(run.events.filter(kind="fault").order_by("n"))
+    intervals = run.events.filter(kind="interval").values_list("data", flat=True) if faults else ()
+    return live_tiles(planned(run), faults, intervals)
+
+
 def context(run: Run) -> dict[str, object]:
     """All that the page and every file of it show."""
     prefetch_related_objects([run], "report_notes")
@@ -269,7 +277,7 @@ def context(run: Run) -> dict[str, object]:
     labeled = [replace(fault, line=fault.summary or fault.line) for fault in result.faults]
     shapes = (intervals, labeled, end, back, probe_labels(result), result.unmeasured, marks)
     draw = partial(charts, *shapes, tones=_line_tones(result, tones), users=users)
-    explanation = _page.explanation(result, summary, collected)
+    explanation = _page.explanation(result, summary, _evidence.excerpt(result, record_of(run)))
     comparable = next((row for row in before if row["availability"] is not None), None)
     tips, nodes = (
         next_steps(run, result, entry),
@@ -277,7 +285,7 @@ def context(run: Run) -> dict[str, object]:
     )
     replaced = [*remedies.for_run(result, run.target.kind, nodes), TRY_MORE, RUN_AGAIN]  # by a finding's fix
     return {
-        "tiles": _page.tiles(result, comparable["recovery"] if comparable else ""),
+        "tiles": tiles(result, comparable["recovery"] if comparable else ""),
         "explanation": explanation,
         "timeline": timeline,
         "charts": draw(),

@@ -1,4 +1,4 @@
-"""Every figure of a report, once: all formats show these, so that none says anything else. Pure."""
+"""Every value of a result as a row, for exports and *All metrics*. The engine words the key figures. Pure."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import asdict, dataclass
@@ -6,7 +6,17 @@ from itertools import product
 
 from apps.reports.spread import spread
 from apps.reports.templatetags.evidence import evidence_rows
-from apps.reports.templatetags.figures import NOTHING, count, judged, label, moment, percent, seconds
+from apps.reports.templatetags.figures import (
+    NOTHING,
+    count,
+    judged,
+    label,
+    moment,
+    only_service_differs,
+    percent,
+    seconds,
+)
+from engine.judge._users import impact_label, tiles
 from engine.judge.call_result import CallsUnderFault
 from engine.judge.journey_result import JourneyResult
 from engine.judge.result import Fault, Load, Operations, PhaseFigures, Recovery, Result
@@ -65,21 +75,24 @@ def _verdict(result: Result) -> Iterator[Figure]:
         yield Figure(key, label(key), value, value)
     yield Figure("duration", "Duration", result.duration, seconds(result.duration))
     clean = {True: "yes", False: "no"}.get(result.clean, "unknown")
+    clean = "yes, but the service is not as before" if only_service_differs(result) else clean
     yield Figure("clean", "Rollback verified", result.clean, clean)
 
 
 def _users(result: Result) -> Iterator[Figure]:
     if not result.impact or not (users := result.users):
         return
-    yield Figure("impact", "Impact on users", result.impact, shown(result.impact))
+    words = impact_label(result.impact, result.impact_basis) if result.impact_basis else shown(result.impact)
+    yield Figure("impact", "Impact on users", result.impact, words)
     yield from _recovery(users.recovery, "users.recovery", "Users: ")
     for key, name, show in (
         ("requests", "Requests during faults", count),
-        ("failed", "Failed requests during faults", count),
-        ("p99", "Latency during faults, p99", seconds),
+        ("failed", "Requests with an error or no answer", count),
+        ("timed_out", "Requests without an answer in time", count),
         ("usual_p99", "Usual latency, p99", seconds),
     ):
         yield Figure(f"users.{key}", name, getattr(users, key), show(getattr(users, key)))
+    yield Figure("users.p99", "Latency during faults, p99", users.p99, tiles(result)["latency"].value)
 
 
 def _judged(result: Result) -> Iterator[Figure]:

@@ -67,7 +67,12 @@ def _impacts(faults: Sequence[JourneyUnderFault], lines: dict[str, str]) -> Iter
         steps.setdefault(fault.fault.partition(".")[0], []).append(fault)
     for times in steps.values():
         worst = min(times, key=lambda fault: list(IMPACTS).index(fault.impact))
-        yield Impact(lines.get(worst.fault, ""), *IMPACTS[worst.impact], _details(worst))
+        word, pill = IMPACTS[worst.impact]
+        failed = round(worst.passes * (1 - (worst.availability or 0.0)))
+        has_only_waited = worst.impact == FAILED and 0 < failed <= worst.timed_out
+        yield Impact(
+            lines.get(worst.fault, ""), "No answer" if has_only_waited else word, pill, _details(worst)
+        )
 
 
 def _details(fault: JourneyUnderFault) -> str:

@@ -6,6 +6,7 @@ from engine import kinds, text
 from engine.assessment._runs import Advice as Advice
 from engine.assessment._runs import remedies
 from engine.experiment.compatibility import why_not_compatible
+from engine.judge._users import PROCESS_CHECKS
 from engine.judge.result import Load, Result
 from engine.verdict import Verdict
 
@@ -20,6 +21,9 @@ TRIES = {
 }
 USUAL = remedies.USUAL
 RUN_AGAIN = Advice("Fix the cause above and run the experiment again.")
+OVERLOADED = Advice(
+    "This host was overloaded. Free up processors or use another host, then run the experiment again."
+)
 TRY_MORE = Advice("All expectations passed. Try a longer fault, more nodes or more load.")
 
 
@@ -60,13 +64,18 @@ def _ending(result: Result) -> Iterator[Advice]:
     faults_left = not result.evidence or any(fault.state != "clean" for fault in result.faults)
     if result.clean is False and faults_left:
         yield Advice("Rollback not verified. Check the active faults first.")
+    elif result.stopped:
+        names = text.join(list(dict.fromkeys(each.service or result.target for each in result.stopped)))
+        yield Advice(f"Restart {names} before the next run.")
     elif result.clean is False:
         yield Advice("The service is not as before the run. Repair it before the next one.")
     if any(fault.untested for fault in result.faults):
         yield Advice(
             "A fault did not take effect. Check its nodes and parameters, and that traffic reaches it."
         )
-    if not result.started:
+    if result.doubt and result.verdict is Verdict.UNKNOWN:
+        yield OVERLOADED
+    elif not result.started:
         yield RUN_AGAIN
     elif result.ending == "failed":
         yield Advice("The run had an error. Fix the cause and run it again.")
@@ -94,6 +103,8 @@ def _load(load: Load | None) -> Iterator[Advice]:
 
 
 def _workload(result: Result, kind: str) -> Iterator[Advice]:
+    if result.impact_basis == PROCESS_CHECKS:
+        yield Advice(f"Add a journey whose jobs {result.target} does, to measure delays and lost data.")
     keeps_data = not why_not_compatible(kinds.of(kind).workload, kind)
     if (
         keeps_data

@@ -14,6 +14,7 @@ urlpatterns = [
     path("runs/<int:pk>/", views.run_page, name="detail"),
     path("runs/<int:pk>/report/", views.report, name="report"),
     path("runs/<int:pk>/violation/", views.violation, name="violation"),
+    path("runs/<int:pk>/figures/", views.key_figures, name="key_figures"),
     path("runs/compare/", review.compare, name="compare"),
     path("runs/export/", bulk_export.export, name="export_many"),
     path("experiments/<int:pk>/trend/", review.experiment_trend, name="experiment_trend"),

@@ -6,6 +6,7 @@ from django.contrib.auth.decorators import login_not_required
 from django.core.cache import cache
 from django.http import Http404, HttpRequest, HttpResponse, JsonResponse, StreamingHttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
+from django.template.loader import render_to_string
 from django.views.decorators.http import require_GET, require_POST
 
 from apps import uploads
@@ -39,6 +40,13 @@ def run_page(request: HttpRequest, pk: int) -> HttpResponse:
 def report(request: HttpRequest, pk: int) -> HttpResponse:
     run = get_object_or_404(ALL, pk=pk)
     return _report(request, run) if run.done else redirect(run)
+
+
+@require_GET
+def key_figures(request: HttpRequest, pk: int) -> HttpResponse:
+    """The tiles of the live page, which asks for them as events arrive."""
+    tiles = contents.tiles_so_far(get_object_or_404(ALL.defer("result"), pk=pk))
+    return HttpResponse(render_to_string("reports/_tiles.html", {"tiles": tiles}))
 
 
 def _report(request: HttpRequest, run: Run) -> HttpResponse:

@@ -67,6 +67,7 @@ class Run(models.Model):
     phase = models.CharField(max_length=20, blank=True)
     verdict = models.CharField(max_length=10, blank=True)
     impact = models.CharField(max_length=10, null=True, help_text="on users; null until computed")
+    impact_basis = models.CharField(max_length=20, blank=True, default="", db_default="")
     ending = models.CharField(max_length=10, blank=True)
     headline = models.TextField(blank=True)
     stop_reason = models.TextField(blank=True)

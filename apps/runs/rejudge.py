@@ -60,7 +60,11 @@ def _replace(run: Run, result: Result, by: str) -> Judgement | None:
             run=run, by=by, verdict=run.verdict, headline=run.headline, result=run.result
         )
         Run.objects.filter(pk=run.pk).update(
-            verdict=result.verdict.value, impact=result.impact, headline=result.headline, result=data
+            verdict=result.verdict.value,
+            impact=result.impact,
+            impact_basis=result.impact_basis,
+            headline=result.headline,
+            result=data,
         )
         metrics.store(run, result)
         outcomes.announce(run.pk)

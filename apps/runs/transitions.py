@@ -154,6 +154,7 @@ def finish(run: Run, result: Json, events: Iterable[Reported] = ()) -> None:
             phase="done",
             verdict=result.get("verdict", "unknown"),
             impact=result.get("impact"),
+            impact_basis=result.get("impact_basis", ""),
             ending=ending if ending in ENDINGS else "finished",
             headline=result.get("headline", ""),
             result=result,

@@ -1,9 +1,9 @@
-"""The result of a run in one line: what explains its verdict, the worst first."""
+"""The result of a run in one sentence: the worst that happened to users or their data."""
 
 from collections.abc import Sequence
 
 from engine import text
-from engine.judge import _users
+from engine.judge import _users, journey_words
 from engine.judge.anomalies import short_name
 from engine.judge.expectations import NOT_RECOVERED, lost_writes
 from engine.judge.journey_effects import is_of_effect
@@ -21,17 +21,18 @@ from engine.judge.result import (
 from engine.judge.workload_recovery import write_pause
 from engine.verdict import Judgement, Verdict
 
-MAX_REASONS = 2
+MAX_REASONS = 2  # unused: a headline has one reason
 OTHER = "other"
 RANKS = (  # of what is wrong, from the worst; OTHER stands for all that are not named
     "clean",
     "host not blocked",
     "leaders",
     "one leader",
-    "lost writes",
     "effects",
+    "lost writes",
     "consistency",
     "staleness",
+    "other nodes",
     "not recovered",
     "nodes recovered",
     "crashes",
@@ -49,7 +50,6 @@ RANKS = (  # of what is wrong, from the worst; OTHER stands for all that are not
     "p99 during faults",
     "p99",
     "detects",
-    "other nodes",
     "test data",
 )
 CHECKED = {  # what each checker tests
@@ -93,7 +93,7 @@ def headline(
     if ending != "finished":
         return _early(run, ending, ending_reason)
     if verdict is Verdict.UNKNOWN:
-        return _joined(_untested(expected, counted))
+        return _fitting(_untested(expected, counted)[:1])
     return _passed(run, met, recovery, operations)
 
 
@@ -108,6 +108,23 @@ def missed(result: Result) -> list[Judgement]:
     ]
     ranked.sort(key=lambda pair: RANKS.index(pair[0]))
     return [judgement for _, judgement in ranked if judgement.verdict is Verdict.VIOLATED]
+
+
+def reasons(result: Result) -> list[str]:
+    """Returns the limits that a failed run missed, or the evidence that an inconclusive one lacks."""
+    if result.verdict is Verdict.VIOLATED:
+        return list(dict.fromkeys(map(_with_limit, missed(result))))
+    if result.verdict is Verdict.UNKNOWN and result.ending == "finished":
+        unknown = (j for j in (*result.expectations, *result.checks) if j.verdict is Verdict.UNKNOWN)
+        return list(dict.fromkeys(j.headline for j in unknown if j.counted))
+    return []
+
+
+def _with_limit(judgement: Judgement) -> str:
+    """The other limits are in the headlines of their judgements already."""
+    line = judgement.headline or text.expectation(judgement.name)
+    has_limit = judgement.name in ("impact", "lost writes")
+    return f"{line} (limit: {text.bound(judgement.expected)})" if has_limit else line
 
 
 def details(result: Result) -> str:
@@ -134,40 +151,32 @@ def only_lost(check: Judgement) -> bool:
     return bool(check.findings) and all(finding["kind"] == "lost" for finding in check.findings)
 
 
-def _joined(reasons: Sequence[str], end: str = "") -> str:
-    """The first reasons, as many as fit, and the number of the others."""
-    reasons = list(dict.fromkeys(reasons))
-    for shown in range(min(MAX_REASONS, len(reasons)), 0, -1):
-        more = [f"+{len(reasons) - shown} more"] if len(reasons) > shown else []
-        first, *others = reasons[:shown]
-        line = "; ".join([first, *map(text.uncapitalize, others), *more]) + end
-        if len(line) <= HEADLINE_LENGTH:
-            return line
-    tail = "".join(f"; {part}" for part in more) + end
-    return text.shorten(reasons[0], HEADLINE_LENGTH - len(tail)) + tail
+def _fitting(sentences: Sequence[str], end: str = "") -> str:
+    """The first that fits, or else the last one cut short."""
+    room = HEADLINE_LENGTH - len(end)
+    return next((line for line in sentences if len(line) <= room), text.shorten(sentences[-1], room)) + end
 
 
 # Failed
 
 
 def _failed(run: Recording, met: Result, reasons: Sequence[Reason], end: str) -> str:
-    """Says what users met, after anything that is worse. A limit that this does not explain follows."""
-    lines, ranks = [line for _, line in reasons], [rank for rank, _ in reasons]
-    sentences = _users.sentences(run, met) if met.users and met.users.faults else []
-    worse = [line for rank, line in reasons if RANKS.index(rank) < RANKS.index(_users.IMPACT)]
-    if sentences and {_users.IMPACT, _users.RECOVER} & set(ranks):
-        others = [line for rank, line in reasons[len(worse) :] if rank not in _users.LIMITS]
-        return _joined([*worse, _fitting(sentences, f"{worse[0]}; " if worse else ""), *others], end)
+    """Says what users met, unless something worse happened. The missed limit stands below the headline."""
+    rank, line = reasons[0]
+    if rank == "effects" and (writes := journey_words.worst(met.journeys)):
+        effects = [effect for journey in met.journeys for effect in journey.effects]
+        blamed = {mark.fault for effect in effects for mark in effect.marks}
+        is_of_faults = len(writes.clauses) == 1 and blamed and blamed <= {fault.id for fault in run.faults}
+        is_plain = not any(effect.stalled or effect.lost_without_fault for effect in effects)
+        with_fault = [f"{writes.sentence} {_users.when(run, blamed)}"] if is_of_faults and is_plain else []
+        return _fitting([*with_fault, writes.sentence], end)
+    if rank == "lost writes" and run.faults and not end:
+        return _fitting([f"{line} {_users.when(run)}", line])
+    if not (met.users and met.users.faults) or RANKS.index(rank) < RANKS.index(_users.IMPACT):
+        return _fitting([line], end)
     # Where the target stands for users, its own missed limit says what they met.
-    is_news = met.users and (met.users.source != "target" or run.experiment.expect.has_user_limits)
-    for sentence in sentences if is_news and not worse else ():
-        if text.uncapitalize(lines[0]) in (line := _joined([sentence, *lines], end)):
-            return line
-    return _joined(lines, end)
-
-
-def _fitting(sentences: Sequence[str], beside: str) -> str:
-    return next((line for line in sentences if len(line + beside) <= HEADLINE_LENGTH), sentences[-1])
+    is_news = met.users.source != "target" or run.experiment.expect.has_user_limits
+    return _fitting(_users.sentences(run, met) if is_news else [line], end)
 
 
 def _violations(
@@ -181,8 +190,6 @@ def _violations(
         for judgement in expected
         if judgement.verdict is Verdict.VIOLATED and judgement.name not in limits
     ]
-    if any(rank == "not recovered" for rank, _ in reasons):  # then these only follow from it
-        reasons = [reason for reason in reasons if reason[0] not in ("other nodes", "test data")]
     judges_lost = any(judgement.name == "lost writes" for judgement in expected)
     if not judges_lost and operations and operations.lost:
         reasons.append(("lost writes", lost_writes(operations)))
@@ -277,11 +284,20 @@ def _passed(run: Recording, met: Result, recovery: Recovery, operations: Operati
     writes = _writes(met, operations)
     if not run.experiment.faults:
         return f"Stayed in steady state for {_length(run)}{writes}"
+    late = journey_words.worst(met.journeys)
+    if late and late.fate is journey_words.Fate.LATE and not (met.users and met.users.faults):
+        return _fitting([late.sentence])
     if met.users and (sentences := _users.sentences(run, met)):
         if met.users.source != "target":  # else a watched service may have users that the map does not show
             recovery = met.users.recovery
+        if not met.impact:
+            return _fitting(sentences)
         if met.users.faults or not (recovery.broken or write_pause(run)):
-            return _fitting(sentences, writes) + writes
+            return _fitting(sentences, writes)
+    if recovery.in_doubt:
+        return _fitting([f"Can't tell how long the outage lasted: {met.doubt}"])
+    if met.impact_basis == _users.PROCESS_CHECKS:
+        writes += ", impact on users not measured"
     return text.shorten(f"{_outage(run, recovery)}{writes}", HEADLINE_LENGTH)
 
 

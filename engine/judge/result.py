@@ -17,7 +17,7 @@ REASON_LENGTH = 600  # characters at most, below the headline
 USUAL_DELAY = 1.0  # seconds that an injection may take
 _SENTENCE_END = re.compile(r"\.(?:\s|$)")
 _NO_NAME = re.compile(
-    r"(Aborted|Halted|Not|No|The|An|Another|Process|All|Writes|Reads|Setup|Journey|Effect)\b"
+    r"(Aborted|Halted|Not|No|The|This|An|Another|Process|All|Writes|Reads|Setup|Journey|Effect)\b"
 )  # how reasons begin
 
 
@@ -96,6 +96,16 @@ class FailedStart(JsonObject):
 
 
 @dataclass(frozen=True)
+class Stopped(JsonObject):
+    """Nodes without a fault that worked before the faults, and did not at the end of the run."""
+
+    service: str
+    nodes: tuple[str, ...]
+    crashed: Annotated[bool, "whether their exit was seen"]
+    text: Annotated[str, "as in `result crashed, and has not come back`"]
+
+
+@dataclass(frozen=True)
 class Outage(JsonObject):
     """A period without steady state."""
 
@@ -129,10 +139,15 @@ class Recovery(JsonObject):
     entry: Annotated[str, "the entry address at which it was measured; empty: at the nodes"] = ""
     node: Annotated[str, "empty unless these are the figures of one node"] = ""
     recovered_at: Annotated[float | None, "when the recovery time ended"] = None
+    in_doubt: Annotated[bool, "whether a gap or an overloaded host may explain the outage or its length"] = (
+        False
+    )
 
     @property
     def in_words(self) -> str:
         """The recovery time as people read it: `11.0 s`, `No outage`, `Not recovered` or `Not measured`."""
+        if self.in_doubt:
+            return "Can't tell"
         took, measured = self.time_to_recover_from_injected, self.availability is not None
         return text.recovery_time(took, broken=self.broken, measured=measured)
 
@@ -177,7 +192,7 @@ class Users(JsonObject):
     timed_out: Annotated[int, "requests for which chaosboard stopped waiting; they got no error"] = 0
     timeout: Annotated[float | None, "how long it waited for each of them"] = None
     errors_lasted: Annotated[float, "how long the application returned errors or reset connections"] = 0.0
-    waits_lasted: Annotated[float, "how long requests got no answer within `timeout`"] = 0.0
+    failures_lasted: Annotated[float, "how long requests got errors or timed out, with `own_wait`"] = 0.0
     p99_wait: Annotated[
         float | None, "as `p99`, of any number of requests and with slow failures. `users_p99` limits it"
     ] = None
@@ -413,9 +428,12 @@ class Result(JsonObject):
     ] = ()
     traced_arrows: Annotated[tuple[CallArrow, ...], "one for each such fault"] = ()
     failed_starts: tuple[FailedStart, ...] = ()
+    stopped: Annotated[tuple[Stopped, ...], "without the services that only stand in front of these"] = ()
+    doubt: Annotated[str, "the gap or the overload that leaves something open; empty if none does"] = ""
     impact_basis: Annotated[
         str,
-        "where `errors` or `down` does not mean that users got errors: `timeouts`, `mostly timeouts` or `health checks`",
+        "`timeouts`, `mostly timeouts` or `health checks` where not errors of users make `errors` or `down`. "
+        "`process checks` where only a worker's process was checked",
     ] = ""
     outage_ended_by: Annotated[
         str,

@@ -15,7 +15,7 @@ export class Ledger {
     this.effects = [] // what the effects of journeys listed after the recovery
     this.totals = { ok: 0, fail: 0, info: 0 }
     this.statuses = null
-    this.duringFaults = { good: 0, total: 0, slowest: 0 } // requests of users
+    this.hasMetFault = false // whether a request of users has
     this.violation = null
     this.gaps = [] // times without checks
     this.turns = [] // when nodes ended and started
@@ -92,10 +92,7 @@ export class Ledger {
     const begun = [...this.faults.values()].filter(({ from }) => from !== null && from < data.t + data.width)
     this.statuses?.add(data, begun.length > 0)
     if (begun.some(({ to }) => to === null || to > data.t)) {
-      for (const name of this.statuses?.users ?? []) {
-        const [sum, { good = 0, total = 0, p99, failed_after: waited = 0 }] = [this.duringFaults, data.probes[name] ?? {}]
-        this.duringFaults = { good: sum.good + good, total: sum.total + total, slowest: Math.max(sum.slowest, p99 ?? 0, waited) }
-      }
+      this.hasMetFault ||= this.statuses?.users.some((name) => data.probes[name]?.total)
     }
     for (const kind of ['ok', 'fail', 'info']) this.totals[kind] += data.ops?.[kind] ?? 0
   }

@@ -1,5 +1,6 @@
 // The page of an active run, drawn from its numbered events. When the run ends, the same address has its report.
-import { count, make, percent, seconds, spaced } from './format.js'
+import { count, make, seconds, spaced } from './format.js'
+import { reloadWhenIdle } from './forms-in-use.js'
 import { Orders } from './interventions.js'
 import { Lanes } from './operation-lanes.js'
 import { Ledger } from './run-state.js'
@@ -9,8 +10,10 @@ import { Timeline } from './timeline.js'
 import { pill, shown } from './words.js'
 
 const RETRY = 2000 // ms
+const FIGURES_EVERY = 1000 // ms
 const RECENT = 5 // intervals
-const USERS = { up: 'Requests succeed', slow: 'Requests are slower than usual', partly: 'Some requests fail', down: 'Users are getting errors' }
+const USERS = { up: 'Requests succeed', slow: 'Requests are slower than usual', partly: 'Some requests fail', down: 'Users are getting errors', waiting: 'Users are waiting for answers' }
+const CHECKS = { up: 'Health checks pass', slow: 'Health checks are slower than usual', partly: 'Some health checks fail', down: 'Health checks fail', waiting: 'Health checks get no answer' }
 const PHASES = { preflight: 'Checking the nodes', baseline: 'Measuring normal behavior', judging: 'Writing the report', done: 'Writing the report' }
 
 const byId = (id) => document.getElementById(id)
@@ -33,7 +36,6 @@ function show() {
   orders.show()
   if (!ledger.run) return
   showHead()
-  showFigures()
   showData()
   showViolation()
 }
@@ -43,25 +45,31 @@ function say(element, text) {
   if (element.textContent !== text) element.textContent = text
 }
 
+const hasJourneys = () => ledger.run.probes.some(({ kind }) => kind === 'journey')
+
+/** A request that chaosboard gave up on got no error. Late answers keep a strip red too. */
 function usersNow() {
   const { statuses: { rows, users }, intervals } = ledger
   const status = rows[0].spans.at(-1)?.[0]
-  const hasFailures = ({ probes }) => users.some((name) => probes[name]?.failed_after !== undefined)
-  return status === 'partly' && !intervals.slice(-RECENT).some(hasFailures) ? 'slow' : status
+  if (status !== 'partly' && status !== 'down') return status
+  const recent = intervals.slice(-RECENT).flatMap(({ probes }) => users.map((name) => probes[name]))
+  const failures = recent.filter((checks) => checks?.failed_after !== undefined)
+  if (failures.some(({ good, total, timed_out: timedOut = 0 }) => total - good > timedOut)) return status
+  return failures.length || status === 'down' ? 'waiting' : 'slow'
 }
 
 function showHead() {
   const active = ledger.bands.filter(({ open }) => open)
   const state = active.length ? pill('fault', 'hurt') : pill({ recovery: 'Recovering', judging: 'judging' }[ledger.phase] ?? 'running', 'go')
   if (byId('phase').textContent !== state.textContent) byId('phase').replaceChildren(state)
-  say(document.querySelector('h1'), PHASES[ledger.phase] ?? (isBehind() ? 'Waiting for responses' : USERS[usersNow()]) ?? page.run.name)
+  say(document.querySelector('h1'), PHASES[ledger.phase] ?? (isBehind() ? 'Waiting for responses' : (hasJourneys() ? USERS : CHECKS)[usersNow()]) ?? page.run.name)
   say(byId('watching'), socket?.watching > 1 ? ` · ${socket.watching} watching` : '')
   say(byId('waiting'), spaced(nextStep(active)))
   for (const step of document.querySelectorAll('[data-phase]')) step.ariaCurrent = step.dataset.phase === ledger.phase ? 'step' : null
 }
 
 /** An interval arrives only when its requests have ended, so the newest one may be from before a fault that makes them hang. */
-const isBehind = () => ledger.bands.length > 0 && !ledger.duringFaults.total
+const isBehind = () => ledger.bands.length > 0 && ledger.statuses.users.length > 0 && !ledger.hasMetFault
 
 function rollback({ id }) {
   const { line, from, planned, state } = ledger.faults.get(id)
@@ -76,20 +84,19 @@ function nextStep(active) {
   return next ? `Next: ${next.line}, for ${seconds(next.planned.end - next.planned.start)}.` : 'The report opens here when the run ends.'
 }
 
-function tile(name, value, note, tone = '') {
-  const [figure, small] = document.querySelectorAll(`[data-figure=${name}] dd`)
-  figure.className = `value ${value === '–' ? 'unknown' : tone}`
-  say(figure, value)
-  say(small, note)
-}
-
-/** Counts so far. The report replaces them with the figures of the analysis. */
-function showFigures() {
-  const { good, total, slowest } = ledger.duringFaults
-  if (total) tile('failed', percent((total - good) / total), `${count(total - good)} of ${count(total)} so far`, good < total ? 'bad' : 'ok')
-  if (!ledger.run.workload) tile('lost', 'Not measured', 'no test data written', 'unknown')
-  if (slowest) tile('latency', seconds(slowest), 'the highest so far')
-  if (total) tile('recovery', '–', usersNow() === 'down' ? 'not recovered yet' : 'known when the run ends')
+/** The server words the figures so far. */
+async function keepFigures(shownAt) {
+  const [place, last] = [document.querySelector('.key-figures'), ledger.last]
+  try {
+    if (last !== shownAt) {
+      const answer = await fetch(place.dataset.from)
+      const fresh = new DOMParser().parseFromString(await answer.text(), 'text/html').querySelector('.key-figures')
+      if (fresh.innerHTML !== place.innerHTML) place.replaceChildren(...fresh.childNodes)
+    }
+    setTimeout(keepFigures, FIGURES_EVERY, last)
+  } catch {
+    setTimeout(keepFigures, RETRY)
+  }
 }
 
 function showData() {
@@ -121,10 +128,11 @@ function tell(word, text) {
   document.body.dataset.connection = word
   if (word !== 'over') return
   history.scrollRestoration = 'manual' // the report opens at its headline
-  location.reload()
+  reloadWhenIdle()
 }
 
 page.events.splice(0).forEach(take)
 show()
+keepFigures()
 if (ledger.over) setTimeout(() => tell('over', 'Finished'), RETRY) // the run ended while this page was rendered
 else socket = new EventSocket(page, { last: () => ledger.last, take, received: show, done: () => ledger.over, tell })

@@ -5,21 +5,18 @@ from typing import NamedTuple
 
 from apps.assessments import pages_charts, queries
 from apps.assessments.models import Finding
-from apps.reports._page import tiles
 from apps.runs._results import result_of
 from apps.runs.models import Run
 from engine import text
-from engine.assessment import formats
+from engine.assessment import formats, kinds, rules
 from engine.assessment.result import Finding as Found
 from engine.assessment.result import Report
 from engine.judge._call_table import circumstance
+from engine.judge._users import tiles
+from engine.judge.journey_words import Words
 
-FIGURES = {
-    "recovery": "Recovery time",
-    "failed": "Failed requests",
-    "latency": "Latency, p99",
-    "lost": "Lost writes",
-}
+PASSED = "The same fault no longer shows this"
+OF_LOSSES = (kinds.LOST_WRITES, kinds.LOST_EFFECT, kinds.NO_RECONNECT, kinds.BACKGROUND_STOPPED)
 
 
 class Side(NamedTuple):
@@ -42,7 +39,7 @@ def before_and_after(row: Finding) -> list[Side]:
 
 def _afterwards(row: Finding, run: Run | None) -> Found:
     """The finding with the run, the fault and the measurement that closed it."""
-    sentence = run.headline if run and not run.assessment_id else "The test passed"
+    sentence = _what_changed(row.shown, run) if run else PASSED
     found = replace(row.shown, run=str(row.closed_by_id or ""), text=f"{sentence}.")
     report = queries.report_of(row.closed_in) if row.closed_in else Report("")
     for call in (call for call in report.calls if call.dependency == found.dependency):
@@ -50,14 +47,39 @@ def _afterwards(row: Finding, run: Run | None) -> Found:
             return replace(found, text=f"{result.label} {circumstance(call, result)}.")
     for cell in report.matrix:
         for answer in cell.answers:
-            if (answer.run, answer.question, cell.journey) == (found.run, found.question, found.journey):
+            if not found.effect and (answer.run, answer.question, cell.journey) == (
+                found.run,
+                found.question,
+                found.journey,
+            ):
                 measured = ", ".join(formats.figures(cell)) or f"journey {cell.journey} {answer.impact}"
                 return replace(found, fault=answer.fault, text=f"{text.capitalize(measured)}.")
     return found
 
 
+def _what_changed(finding: Found, run: Run) -> str:
+    """The headline of a run that failed is about something else, since the run has closed this finding."""
+    result = result_of(run)
+    journeys = (journey for journey in result.journeys if journey.name == finding.journey)
+    for effect in (e for journey in journeys for e in journey.effects if e.name == finding.effect):
+        words = Words(finding.journey, effect.name, names_journey=False)
+        if finding.kind == kinds.DUPLICATE_EFFECT and effect.duplicated is not None:
+            return words.duplicated(effect.duplicated, effect.acknowledged, 2)
+        if finding.kind in OF_LOSSES and effect.lost is not None:
+            return words.lost(effect.lost, effect.acknowledged)
+    operations = result.operations
+    if finding.kind == kinds.LOST_WRITES and operations and operations.lost is not None:
+        return f"{operations.lost:,} of {text.count(operations.acknowledged or 0, 'acknowledged write')} lost"
+    if finding.kind == kinds.CRASH:
+        return f"{finding.service} did not crash in this way again"
+    is_about_users = (
+        rules.named(finding.kind).category != rules.DATA and finding.kind != kinds.INCONSISTENT_DATA
+    )
+    return str(run.headline) if is_about_users and run.verdict == "held" and not run.assessment_id else PASSED
+
+
 def _side(name: str, found: Found, run: Run | None) -> Side:
     """The figures of an assessment's run would include its other faults."""
     shown = tiles(result_of(run), "") if run and not run.assessment_id else {}
-    figures = [(FIGURES[key], tile.value, tile.tone) for key, tile in shown.items() if tile.tone != "unknown"]
+    figures = [(tile.name, tile.value, tile.tone) for tile in shown.values() if tile.tone != "unknown"]
     return Side(name, found.text, run, figures, pages_charts.drawings([found]).get(found.key))

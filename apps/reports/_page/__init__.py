@@ -1,7 +1,6 @@
-"""The first screen of a report: its four figures, the cause, and the timeline. Pure."""
+"""The first screen of a report: the cause and the timeline. Pure."""
 
 from apps.reports._page.explanation import explanation
-from apps.reports._page.tiles import tiles
 from apps.reports._page.timeline import timeline
 
-__all__ = ["explanation", "outgoing_calls", "tiles", "timeline"]
+__all__ = ["explanation", "outgoing_calls", "timeline"]

@@ -2,13 +2,13 @@
 
 from dataclasses import dataclass
 
-from apps.reports._evidence import Entry, Evidence
+from apps.reports._evidence import Entry
 from apps.reports._page.callers import paths_to_callers
-from apps.reports._page.tiles import has_no_stale_read
 from apps.reports.templatetags.evidence import why
 from apps.runs._access import log_patterns
 from engine import text
 from engine.json_object import Json
+from engine.judge import _users, journey_words
 from engine.judge.headline import details
 from engine.judge.result import Cause, Fault, Recovery, Result
 from engine.verdict import Verdict
@@ -28,7 +28,7 @@ class Explanation:
     excerpt: Entry | None = None
 
 
-def explanation(result: Result, summary: Json, evidence: Evidence) -> Explanation:
+def explanation(result: Result, summary: Json, excerpt: Entry | None) -> Explanation:
     found = why(result)
     reasons = found.reasons if found else ()
     if not result.started:
@@ -46,12 +46,14 @@ def explanation(result: Result, summary: Json, evidence: Evidence) -> Explanatio
     reason, chain = reason.removesuffix("."), _chain(result, summary)
     if _wrong_data(result):  # the errors of requests don't explain that
         return Explanation(heading, reason, more, chain)
-    excerpt = _excerpt(evidence) if result.impact != "unaffected" else None
+    excerpt = excerpt if result.impact != "unaffected" else None
     return Explanation(heading, reason, more, chain, _error(result), excerpt)
 
 
 def _passed(result: Result) -> str:
-    data = "No read was stale. " if has_no_stale_read(result) else ""
+    data = "No read was stale. " if _users.has_no_stale_read(result) else ""
+    if result.impact_basis == _users.HEALTH_CHECKS:
+        return f"{data}Health checks failed, but the limits of this experiment allow that"
     if result.impact not in ("", "unaffected"):
         return f"{data}Users were affected, but the limits of this experiment allow that"
     return f"{data}All limits were met"
@@ -72,13 +74,32 @@ def _chain(result: Result, summary: Json) -> list[str]:
         restart = [f"{text.join(sorted(restarted))} restarted"] if restarted else []
         return [*chain, *(failover or restart), wrong]
     if result.impact not in ("", "unaffected"):
-        how = "users waited longer" if result.impact == "slower" else "users got errors"
-        return [*chain, *_callers(result, summary, (blamed or result.faults)[0]), how]
+        return [*chain, *_callers(result, summary, (blamed or result.faults)[0]), _how(result)]
     hit = {fault.service for fault in result.faults}
     chain += failover
-    if failed := [own for own in result.services if own.broken and own.service not in hit]:
+    if result.stopped:
+        return [*chain, result.stopped[0].text]
+    if failed := [
+        own for own in result.services if own.broken and not own.in_doubt and own.service not in hit
+    ]:
         chain.append(_failed_checks(result, failed))
+    if (writes := journey_words.worst(result.journeys)) and writes.fate is journey_words.Fate.LATE:
+        return [*chain, "the requests of users still succeeded", text.uncapitalize(writes.sentence)]
+    if result.impact_basis == _users.PROCESS_CHECKS:
+        return [*chain, "the impact on users was not measured"]
     return [*chain, "the requests of users still succeeded"] if result.impact else chain
+
+
+def _how(result: Result) -> str:
+    """The last link of the chain, for users who were affected."""
+    users = result.users
+    if result.impact == "slower":
+        return "users waited longer"
+    if result.impact_basis == _users.HEALTH_CHECKS:
+        return "health checks failed"
+    if not users or not users.timed_out:
+        return "users got errors"
+    return f"users got errors or {_users.waited(users)}" if users.errors else f"users {_users.waited(users)}"
 
 
 def _failed_checks(result: Result, failed: list[Recovery]) -> str:
@@ -97,12 +118,16 @@ def _wrong_data(result: Result) -> str:
     """What happened to the data, if that failed the run."""
     if result.verdict is not Verdict.VIOLATED:
         return ""
+    effects = (effect for journey in result.journeys for effect in journey.effects)
+    if any(e.verdict is Verdict.VIOLATED for e in effects) and (
+        writes := journey_words.worst(result.journeys)
+    ):
+        return text.uncapitalize(writes.sentence)
     if result.operations and result.operations.lost:
         return f"{result.target} no longer had writes that it had acknowledged"
     if any(check.counted and check.verdict is Verdict.VIOLATED for check in result.checks):
         return "clients read inconsistent data"
-    effects = (effect for journey in result.journeys for effect in journey.effects)
-    return next((effect.headline for effect in effects if effect.verdict is Verdict.VIOLATED), "")
+    return ""
 
 
 def _callers(result: Result, summary: Json, fault: Fault) -> list[str]:
@@ -116,15 +141,10 @@ def _error(result: Result) -> Cause | None:
     """The one that users got, or else the earliest. Errors that explain neither impact nor verdict are left out."""
     if result.verdict is Verdict.HELD and result.impact in ("unaffected", "slower"):
         return None
+    if result.users and result.users.timed_out and not result.users.errors:
+        return None  # chaosboard's own timeout is no error of the application
     users = result.user_recovery
     own = (users.service, users.probe if users.journey else "")
     return min(
         result.causes, key=lambda cause: ((cause.service, cause.journey) != own, cause.at), default=None
     )
-
-
-def _excerpt(evidence: Evidence) -> Entry | None:
-    """Where threads waited, or else the first error that a service logged."""
-    entries = {group.id: [*group.open, *group.folded] for group in evidence.groups}
-    errors = [entry for entry in entries.get("logs", ()) if entry.level == "error"]
-    return min([*entries.get("stacks", ()), *errors], key=lambda entry: not entry.location, default=None)

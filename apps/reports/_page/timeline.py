@@ -13,6 +13,7 @@ from apps.reports.traces import Point, step_path, thinned
 from engine import text
 from engine.events import Interval
 from engine.json_object import Json
+from engine.judge._users import PROCESS_CHECKS, impact_label, recovery_note, severity
 from engine.judge.result import Fault, Recovery, Result
 
 WIDTH = 1000  # of a strip's viewBox
@@ -79,9 +80,10 @@ def timeline(result: Result, summary: Json, intervals: Sequence[Interval]) -> Ti
         return Strip(row.kind, row.name, _note(row, result), paths)
 
     users = result.users.probes if result.users else tuple(intervals[0]["probes"])
+    users = () if result.impact_basis == PROCESS_CHECKS else users
     points = _latency(intervals, users)
     top = axis.nice(max([0.001, *(value or 0.0 for _, value in points)]) / HEADROOM)
-    recovered_at = result.user_recovery.recovered_at
+    recovered_at = None if result.user_recovery.in_doubt else result.user_recovery.recovered_at
     return Timeline(
         end=end,
         strips=[strip(row) for row in _rows(result, summary, intervals, users) if row.spans],
@@ -100,8 +102,8 @@ def timeline(result: Result, summary: Json, intervals: Sequence[Interval]) -> Ti
 
 
 def _ended(fault: Fault) -> float | None:
-    """When its rollback began. None where that rollback failed."""
-    return fault.healed_at and (fault.healing_at or fault.healed_at)
+    """When it really ended, or else when its rollback began. None where that rollback failed."""
+    return fault.healed_at and (fault.ended_at or fault.healing_at or fault.healed_at)
 
 
 def _services(result: Result, summary: Json) -> list[str]:
@@ -139,25 +141,22 @@ def _rows(
             yield Row("node", name, [*spans, *down], nodes.get(name))
 
 
-def severity(recovery: Recovery) -> tuple[bool, float]:
-    return recovery.broken, recovery.time_to_recover_from_injected or inf
-
-
-def recovery_note(recovery: Recovery) -> str:
-    """For a recovery after an outage."""
-    took = recovery.time_to_recover_from_injected
-    return "not recovered" if took is None else f"recovered in {recovery.in_words}"
-
-
 def _note(row: Row, result: Result) -> str:
     if row.recovery and row.recovery.broken:
         down = row.recovery.out_of_tolerance
-        is_brief = row.kind != "users" and 0 < down < MOSTLY * (
-            row.recovery.time_to_recover_from_injected or 0
+        is_brief = (
+            row.kind != "users"
+            and not row.recovery.in_doubt
+            and 0 < down < MOSTLY * (row.recovery.time_to_recover_from_injected or 0)
         )
         return f"down for {text.seconds(down)}" if is_brief else recovery_note(row.recovery)
     if row.kind == "users" and result.impact:
-        return result.slower_for or text.shown(result.impact).lower()
+        label = (
+            impact_label(result.impact, result.impact_basis)
+            if result.impact_basis
+            else text.shown(result.impact)
+        )
+        return result.slower_for or label.lower()
     if any(_share_not_up(row.spans, fault) >= MOSTLY for fault in result.faults):
         return "failed checks" if any(span.status == DOWN for span in row.spans) else "slower"
     return "checks stayed up" if result.impact in ("errors", "down") else "no outage"

@@ -9,9 +9,10 @@ from apps.reports.templatetags.figures import Judged, by_service, judged
 from engine import text
 from engine.judge._users import LIMITS as USER_LIMITS
 from engine.judge.call_result import CallsOfJourney, CallsUnderFault
-from engine.judge.headline import CHECKED, missed, only_lost
+from engine.judge.headline import CHECKED, only_lost
+from engine.judge.headline import reasons as reasons_of
 from engine.judge.result import Cause, Result
-from engine.verdict import Judgement, Verdict
+from engine.verdict import Verdict
 
 register = template.Library()
 MAX_REASONS = MAX_CAUSES = 3  # so that the timeline begins on the first screen
@@ -31,14 +32,8 @@ class Why(NamedTuple):
 @register.filter
 def why(result: Result) -> Why | None:
     """The reasons for the verdict, the worst first, and the first errors."""
-    if result.verdict is Verdict.VIOLATED:
-        heading, reasons = "Why it failed", [_with_limit(judgement) for judgement in missed(result)]
-    elif result.verdict is Verdict.UNKNOWN and result.ending == "finished":
-        unknown = (j for j in (*result.expectations, *result.checks) if j.verdict is Verdict.UNKNOWN)
-        heading, reasons = "Missing evidence", [j.headline for j in unknown if j.counted]
-    else:
-        heading, reasons = "First errors", []
-    reasons = list(dict.fromkeys(reasons))
+    reasons = reasons_of(result)
+    heading = "Why it failed" if result.verdict is Verdict.VIOLATED else "Missing evidence"
     # The service of the headline first: its errors explain the verdict.
     causes = sorted(result.causes, key=lambda cause: cause.service != result.user_recovery.service)[
         :MAX_CAUSES
@@ -48,14 +43,6 @@ def why(result: Result) -> Why | None:
     heading = heading if reasons or result.verdict is Verdict.VIOLATED else "First errors"
     more = max(len(reasons) - MAX_REASONS, 0)
     return Why(heading, reasons[:MAX_REASONS], more, sorted(causes, key=lambda cause: cause.at))
-
-
-def _with_limit(judgement: Judgement) -> str:
-    """The other limits are in the headlines of their judgements already."""
-    limit = (
-        f" (limit: {text.bound(judgement.expected)})" if judgement.name in ("impact", "lost writes") else ""
-    )
-    return (judgement.headline or text.expectation(judgement.name)) + limit
 
 
 @register.filter

@@ -49,6 +49,7 @@ def complete(runs: Iterable[Run], seconds: float = math.inf) -> None:
             run = pending[row.pk]
             run.result = _completed(row)  # whole: `per_reader` converts it on each read
             run.impact = (run.result or {}).get("impact", "")
+            run.impact_basis = (run.result or {}).get("impact_basis", "")
             is_final = row.site in sites.here()  # else the site with its files replaces the estimate
             if run.result != row.result or (run.impact and is_final):
                 _store(run, run.impact if is_final else None)
@@ -79,7 +80,11 @@ def _completed(run: Run) -> Json | None:
         return stored
     pairs = zip(stored.get("faults", ()), found["faults"], strict=True)
     faults = [{**old, "summary": new["summary"]} for old, new in pairs]
-    return {**stored, "faults": faults, **{key: found[key] for key in ("impact", "users", "nodes")}}
+    return {
+        **stored,
+        "faults": faults,
+        **{key: found[key] for key in ("impact", "impact_basis", "users", "nodes")},
+    }
 
 
 def _measured(run: Run, result: Result) -> Result:
@@ -95,7 +100,8 @@ def _measured(run: Run, result: Result) -> Result:
 def _store(run: Run, impact: str | None) -> None:
     """A new analysis in the meantime wins. After a database error, the next reader computes the figures again."""
     with suppress(DatabaseError), transaction.atomic():
-        if Run.objects.filter(pk=run.pk, impact=None).update(impact=impact, result=run.result):
+        pending = Run.objects.filter(pk=run.pk, impact=None)
+        if pending.update(impact=impact, impact_basis=run.impact_basis, result=run.result):
             Figures.objects.filter(run=run.pk).update(**metrics.of_users(Result.from_dict(run.result or {})))
             _changes.forget([run.pk])
             run._state.fields_cache.pop("figures", None)  # a list has read the row along with the run

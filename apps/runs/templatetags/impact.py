@@ -3,18 +3,18 @@
 from django import template
 from django.utils.html import format_html
 
-from engine.text import shown
+from engine.judge._users import impact_label
 
 register = template.Library()
 
 
 @register.simple_tag
-def impact_pill(verdict: str, impact: str | None) -> str:
+def impact_pill(verdict: str, impact: str | None, basis: str = "") -> str:
     """Affected users are amber. Errors are red only in a failed run: in another one they were allowed."""
     if not impact:
         return ""
     tone = {"unaffected": "ok", "slower": "warn"}.get(impact, "bad" if verdict == "violated" else "warn")
-    words = "Users unaffected" if impact == "unaffected" else f"{shown(impact)} for users"
+    words = impact_label(impact, basis)
     if impact == "unaffected" and verdict == "violated":  # users may still have lost data
         tone, words = "unknown", "No failed requests"
     return format_html('<span class="pill {}" data-impact="{}">{}</span>', tone, impact, words)

@@ -134,6 +134,7 @@ def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
     called = next((calls.to for calls in result.calls if calls.fault == fault.id), fault.service)
     service = called or result.target
     is_behind = bool(called or users.recovery.service)
+    wait = users.p99_wait or users.p99 or 0.0  # earlier releases stored it as `p99`
     if users.recovery.broken and users.recovery.time_to_recover_from_injected is None:
         return
     if result.impact == "slower" and is_behind and fault.name in WITHOUT_ANSWER:
@@ -141,12 +142,17 @@ def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
             yield Advice(f"Set a shorter timeout on the calls to {service}, or add a circuit breaker.")
     elif result.impact == "slower" and is_behind:
         yield Advice(
-            f"To wait less for {service}, give its callers a timeout and a fallback. "
-            "That can be another node or an earlier answer."
+            f"To wait less for {service}, give its callers a timeout. A read can then use another node or a cache. "
+            "A write must fail clearly, or be repeated with an idempotency key."
         )
     elif result.impact == "slower":
         yield Advice(f"Put a balancer that avoids slow nodes in front of {service}.")
-    elif is_behind and users.p99 and users.p99 >= max(LONG_WAIT, slow_above(users.usual_p99 or 0.0)):
+    elif is_behind and users.timed_out > users.errors:
+        yield Advice(
+            f"Limit how long requests wait for {service}, so that users get an answer or a clear error. "
+            "If they may wait longer, raise the timeout of the journey or check."
+        )
+    elif is_behind and wait >= max(LONG_WAIT, slow_above(users.usual_p99 or 0.0)):
         yield Advice(
             f"Set a shorter timeout on the calls to {service}. Then use another node, or answer without it."
         )

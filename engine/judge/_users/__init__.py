@@ -1,23 +1,46 @@
-"""What users met during a run: who stands for them, the impact on them, and the limits on that impact."""
+"""What users met during a run: who stands for them, the impact on them, its limits, and the words for it."""
 
 from engine.judge._users.audience import user_probes
+from engine.judge._users.basis import (
+    HEALTH_CHECKS,
+    MOSTLY_TIMEOUTS,
+    PROCESS_CHECKS,
+    TIMEOUTS,
+    impact_label,
+)
 from engine.judge._users.fault_words import fault_words
 from engine.judge._users.impact import slow_above
-from engine.judge._users.key_figures import key_figures
 from engine.judge._users.limits import IMPACT, LIMITS, RECOVER, judged
+from engine.judge._users.live import live_tiles
+from engine.judge._users.outage_end import with_outage_end
 from engine.judge._users.sources import from_events, from_recording
-from engine.judge._users.words import sentences
+from engine.judge._users.tiles import Tile, has_no_stale_read, key_figures, recovery_note, severity, tiles
+from engine.judge._users.words import sentences, waited, when
 
 __all__ = [
+    "HEALTH_CHECKS",
     "IMPACT",
     "LIMITS",
+    "MOSTLY_TIMEOUTS",
+    "PROCESS_CHECKS",
     "RECOVER",
+    "TIMEOUTS",
+    "Tile",
     "fault_words",
     "from_events",
     "from_recording",
+    "has_no_stale_read",
+    "impact_label",
     "judged",
     "key_figures",
+    "live_tiles",
+    "recovery_note",
     "sentences",
+    "severity",
     "slow_above",
+    "tiles",
     "user_probes",
+    "waited",
+    "when",
+    "with_outage_end",
 ]

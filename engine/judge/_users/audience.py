@@ -17,7 +17,7 @@ class Audience(NamedTuple):
 def user_probes(summary: Mapping[str, Any]) -> Audience:
     """Returns the journeys, else the probes of the entry services in front of the target, else the target's.
 
-    `summary` is the data of the event `run`. A worker answers no requests, so it is never an entry service.
+    `summary` is the data of the event `run`. A worker answers no requests, so it never stands for users.
     """
     probes = summary.get("probes", ())
     if journeys := tuple(probe["name"] for probe in probes if probe["kind"] == JOURNEY):
@@ -34,8 +34,7 @@ def user_probes(summary: Mapping[str, Any]) -> Audience:
     entries = entries & {probe.get("service") for probe in direct if probe["kind"] == "http"} or entries
     if entries:
         return Audience("entry", tuple(p["name"] for p in direct if p.get("service") in entries))
-    own = direct if "" in answering else probes
-    return Audience("target", tuple(probe["name"] for probe in own if not probe.get("service")))
+    return Audience("target", tuple(probe["name"] for probe in direct if not probe.get("service")))
 
 
 def _callers(service: str, needs: Dependencies) -> set[str]:

@@ -58,6 +58,8 @@ SUDDEN = ("killed", "evicted")  # these happen at one moment, and the others las
 class FaultWords(NamedTuple):
     summary: str  # `cache cut off`
     clause: str  # `while cache was cut off`
+    subject: str  # `cache`
+    is_singular: bool
 
 
 def fault_words(kind: str, service: str, nodes: Sequence[str], size: int, to: str = "") -> FaultWords:
@@ -71,6 +73,6 @@ def fault_words(kind: str, service: str, nodes: Sequence[str], size: int, to: st
         verb = "was" if len(nodes) == 1 else "were"
     if state := (OF_CALLS if to else OF_NODES).get(kind):
         when = "when" if state in SUDDEN else "while"
-        return FaultWords(f"{subject} {state}", f"{when} {subject} {verb} {state}")
+        return FaultWords(f"{subject} {state}", f"{when} {subject} {verb} {state}", subject, verb == "was")
     summary = f"{kind.replace('-', ' ')} on {subject}"
-    return FaultWords(summary, f"during {summary}")
+    return FaultWords(summary, f"during {summary}", subject, verb == "was")

@@ -3,16 +3,20 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+import numpy as np
+
 from engine.clock import NS
+from engine.experiment import SteadyState
 from engine.experiment.parts import IMPACTS
 from engine.judge._users.impact import DOWN, ERRORS, UNAFFECTED, error_periods, experience, merged
 from engine.judge.during_faults import Period, during, period_of, restarts_node, steps
 from engine.judge.probe_recovery import slowest
-from engine.judge.readings import Readings
-from engine.judge.recording import Recording
+from engine.judge.readings import Integers, Readings
+from engine.judge.recording import Instrument, Recording
 from engine.judge.result import Fault, Recovery, Users
 
 SAME = 0.1  # share by which the two times may differ, since the first good answers after an outage are slow
+MAX_APART = 0.5  # seconds, likewise
 
 
 def measured(
@@ -21,15 +25,21 @@ def measured(
     readings: Mapping[str, Readings],
     recoveries: Sequence[Recovery],
     nodes: Sequence[Recovery],
+    timeouts: Mapping[str, Integers],
 ) -> tuple[str, Users]:
-    """Returns the impact and the figures. `readings` and `recoveries` are those of the users' probes."""
+    """Returns the impact and the figures. `readings` and `recoveries` are those of the users' probes.
+
+    `timeouts` has the scheduled times of the readings for which chaosboard stopped waiting.
+    """
     stable = int(run.experiment.recovery.stable * NS)
     recovery = slowest(recoveries)
     after_rollback = [_after_rollback(run, own) for own in recoveries]
     longest = None if None in after_rollback else max(time or 0.0 for time in after_rollback)
     found, requests, failed = [], 0, 0
+    with_failures: list[Period] = []
     with_errors: list[Period] = []
-    for raw in readings.values():
+    unanswered: dict[str, int] = {}
+    for name, raw in readings.items():
         errors, own = error_periods(raw, stable), run.without_own_waits(raw)
         before = own.where(own.completed < run.first_injection)
         periods = {
@@ -40,27 +50,39 @@ def measured(
             of_step = [periods[fault.id] for fault in step]
             if met := experience(before, own, of_step):
                 found.append((met, step[0].id))
-                with_errors += _errors_in(raw, of_step, stable) if met.impact in (ERRORS, DOWN) else []
-        good = during(own, list(periods.values())).good
-        requests, failed = requests + len(good), failed + int((~good).sum())
+                spans = _errors_in(raw, of_step, stable) if met.impact in (ERRORS, DOWN) else []
+                with_failures += spans
+                with_errors += _without_waits(raw, timeouts[name], spans, stable)
+        counted = during(own, list(periods.values()))
+        requests, failed = requests + len(counted.good), failed + int((~counted.good).sum())
+        unanswered[name] = int(np.isin(counted.scheduled, timeouts[name]).sum())
+    failures = merged(with_failures)
+    own_wait = sum(run.own_wait_in(start, end) for start, end in failures)
     users = Users(
         source,
         tuple(readings),
         replace(recovery, time_to_recover_from_healed=longest),
         requests,
         failed,
-        _error_time(run, merged(with_errors), recovery),
+        _length(failures, recovery, own_wait),
         samples=len(run.without_own_waits(readings[recovery.probe]).good),
+        timed_out=sum(unanswered.values()),
+        timeout=min(
+            (_timeout(state) for state in run.instruments if unanswered.get(state.name)), default=None
+        ),
+        errors_lasted=_length(merged(with_errors), recovery),
+        failures_lasted=_length(failures, recovery),
     )
     if not found:
         return "", users
     found.sort(key=lambda pair: (IMPACTS.index(pair[0].impact), pair[0].slowdown or 0.0), reverse=True)
-    worst, latency = found[0][0], max((met for met, _ in found), key=lambda met: met.p99 or 0.0)
-    alike = (ERRORS, DOWN) if with_errors else {worst.impact} - {UNAFFECTED}
+    worst, latency = found[0][0], max((met for met, _ in found), key=lambda met: met.p99_wait or 0.0)
+    alike = (ERRORS, DOWN) if with_failures else {worst.impact} - {UNAFFECTED}
     slow = merged([period for met, _ in found for period in met.slow])
     return worst.impact, replace(
         users,
         p99=latency.p99,
+        p99_wait=latency.p99_wait,
         usual_p99=latency.usual_p99,
         slowdown=worst.slowdown,
         usual_p50=worst.usual_p50,
@@ -70,13 +92,31 @@ def measured(
     )
 
 
-def _error_time(run: Recording, errors: Sequence[Period], recovery: Recovery) -> float:
+def _timeout(state: Instrument) -> float:
+    return state.timeout if isinstance(state, SteadyState) else state.journey.timeout
+
+
+def _length(periods: Sequence[Period], recovery: Recovery, without: int = 0) -> float:
     """Errors from the injection until the recovery last as long as the recovery time: one fact gets one figure."""
-    total = sum(end - start - run.own_wait_in(start, end) for start, end in errors) / NS
-    took = recovery.time_to_recover_from_injected
-    if took and len(errors) == 1 and abs(took - total) <= max(2 * (recovery.uncertainty or 0), SAME * took):
-        return took
+    total = (sum(end - start for start, end in periods) - without) / NS
+    if (took := recovery.time_to_recover_from_injected) and len(periods) == 1:
+        tolerance = min(max(2 * (recovery.uncertainty or 0), SAME * took), MAX_APART)
+        if abs(took - total) <= tolerance:
+            return took
     return round(total, 6)
+
+
+def _without_waits(
+    readings: Readings, timeouts: Integers, spans: Sequence[Period], stable: int
+) -> list[Period]:
+    """Returns the parts of `spans` with errors. Each error lasts until it arrives, or until the next request."""
+    is_error = ~readings.good & ~np.isin(readings.scheduled, timeouts)
+    ends = np.maximum(readings.completed, np.append(readings.scheduled[1:], 0))
+    errors = merged(
+        list(zip(readings.scheduled[is_error].tolist(), ends[is_error].tolist(), strict=True)), stable
+    )
+    overlaps = ((max(start, since), min(end, until)) for start, end in errors for since, until in spans)
+    return [(start, end) for start, end in overlaps if start < end]
 
 
 def _after_rollback(run: Recording, recovery: Recovery) -> float | None:

@@ -18,6 +18,7 @@ from engine.judge.recovery import outages
 
 UNAFFECTED, SLOWER, ERRORS, DOWN = IMPACTS
 MIN_REQUESTS = 3  # that must be slow for `slower`, or fail for `down`; fewer are outliers
+MIN_FOR_PERCENTILE = 20  # successful requests
 DOWN_SHARE = 0.9  # of the requests, that must fail
 DOWN_FOR = 5 * NS  # without one good answer, however long the fault lasts
 DEVIATIONS = 3  # standard deviations by which failures must exceed those of the baseline
@@ -27,10 +28,11 @@ SLOW_LEVELS = ((0.5, MIN_SLOWER), (0.2, 0.1), (0.0, 1.0))
 
 @dataclass(frozen=True)
 class Experience:
-    """Latencies are in seconds."""
+    """Latencies are in seconds. `p99_wait` also counts slow failures, and needs no number of requests."""
 
     impact: str
     p99: float | None
+    p99_wait: float | None
     usual_p99: float | None
     usual_p50: float | None
     slowdown: float | None
@@ -55,12 +57,12 @@ def experience(before: Readings, readings: Readings, periods: Sequence[Period]) 
     else:
         impact = UNAFFECTED if slowdown is None else SLOWER
     waited = (met.completed - met.scheduled)[~met.good]
-    timeouts = waited[waited > slow_above(_p99(usual) or 0.0) * NS]  # a quick failure is no answer
+    slow_failures = waited[waited > slow_above(_p99(usual) or 0.0) * NS]  # a quick failure is no answer
     median = round(float(np.median(usual)) / NS, 6) if len(usual) else None
     slow = list(_slow_periods(readings, periods, limit))
-    return Experience(
-        impact, _p99(np.concatenate((answered, timeouts))), _p99(usual), median, slowdown, share, slow
-    )
+    p99, usual_p99 = (_p99(own) if len(own) >= MIN_FOR_PERCENTILE else None for own in (answered, usual))
+    p99_wait = _p99(np.concatenate((answered, slow_failures)))
+    return Experience(impact, p99, p99_wait, usual_p99, median, slowdown, share, slow)
 
 
 def error_periods(readings: Readings, stable: int) -> list[Period]:

@@ -6,6 +6,7 @@ from dataclasses import replace
 from engine import text
 from engine.experiment.parts import IMPACTS
 from engine.experiment.tolerance import Comparison
+from engine.judge._users.basis import PROCESS_CHECKS
 from engine.judge._users.words import what_users_met
 from engine.judge.expectations import NOT_RECOVERED, out_of_bound, timed
 from engine.judge.recording import Recording
@@ -33,6 +34,10 @@ def judged(run: Recording, result: Result, unchecked: bool) -> list[Judgement]:
     if result.impact and result.users:
         found = {judgement.name: judgement for judgement in _measured(run, result, result.users, unchecked)}
         why = "it could not be measured"
+    elif result.impact_basis == PROCESS_CHECKS:
+        line = f"Impact on users not measured: only the process of {run.target.name} was checked"
+        found = {name: Judgement(name, Verdict.UNKNOWN, line, measured="not tested") for name in stated}
+        why = ""
     else:
         found, why = {}, "no request during a fault"
     return [
@@ -48,9 +53,9 @@ def _measured(run: Recording, result: Result, users: Users, unchecked: bool) -> 
         verdict = (
             Verdict.HELD if IMPACTS.index(result.impact) <= IMPACTS.index(expect.impact) else Verdict.VIOLATED
         )
-        yield Judgement(IMPACT, verdict, what_users_met(result.impact, users), measured=result.impact)
+        yield Judgement(IMPACT, verdict, what_users_met(result, users), measured=result.impact)
     if expect.users_p99:
-        yield _latency(expect.users_p99, users.p99)
+        yield _latency(expect.users_p99, users)
     if unchecked or any(fault.ended_by_restart for fault in result.faults):
         return
     for name, limit, took, words in (
@@ -74,12 +79,22 @@ def _measured(run: Recording, result: Result, users: Users, unchecked: bool) -> 
             yield Judgement(name, Verdict.VIOLATED, line, measured=NOT_RECOVERED)
 
 
-def _latency(bound: Comparison, p99: float | None) -> Judgement:
-    if p99 is None:
+def _latency(bound: Comparison, users: Users) -> Judgement:
+    """Timeouts and a few requests give no percentile, and can still show that the limit was exceeded."""
+    if (wait := users.p99_wait) is None:
         return Judgement(P99, Verdict.VIOLATED, "No request succeeded during the fault", measured="no answer")
-    if bound.holds(p99):
-        return Judgement(P99, Verdict.HELD, f"p99 latency {text.seconds(p99)}", measured=text.seconds(p99))
-    return Judgement(P99, Verdict.VIOLATED, out_of_bound(bound, p99), measured=text.seconds(p99))
+    verdict, took = Verdict.HELD if bound.holds(wait) else Verdict.VIOLATED, text.seconds(wait)
+    limit = text.limit(bound.bound, "duration")
+    if users.timeout and wait >= users.timeout:
+        timeout = text.limit(users.timeout, "duration")
+        if bound.bound > users.timeout and verdict is Verdict.HELD:
+            return _not_tested(P99, f"requests timed out after {timeout}, below the limit")
+        line = f"Requests took more than {timeout} (p99 limit {limit})"
+        return Judgement(P99, verdict, line, measured=f"> {timeout}")
+    if wait != users.p99:
+        return Judgement(P99, verdict, f"The slowest requests took {took} (p99 limit {limit})", measured=took)
+    line = f"p99 latency {took}" if verdict is Verdict.HELD else out_of_bound(bound, wait)
+    return Judgement(P99, verdict, line, measured=took)
 
 
 def _at_most(limit: float | None) -> str:

@@ -9,9 +9,10 @@ from engine.clock import NS
 from engine.json_object import Json
 from engine.judge import probe_recovery
 from engine.judge._users.audience import user_probes
+from engine.judge._users.basis import PROCESS_CHECKS, basis_of, checks_a_process
 from engine.judge._users.figures import measured
 from engine.judge._users.words import words_of
-from engine.judge.readings import Readings
+from engine.judge.readings import Integers, Readings, timed_out
 from engine.judge.recording import Instrument, Recording
 from engine.judge.result import Recovery, Result
 
@@ -20,18 +21,41 @@ def from_recording(run: Recording, result: Result) -> Result:
     """Returns the result with `impact`, `users`, `nodes`, and the summary of each fault."""
     source, names = user_probes(_summary(run))
     result = replace(result, nodes=tuple(probe_recovery.of_nodes(run, result.faults)))
-    return _with_users(run, result, source, {name: run.readings[name] for name in names})
+    readings = {name: run.readings[name] for name in _of_requests(run, names)}
+    result = _with_users(run, result, source, readings, {name: _timeouts(run, name) for name in readings})
+    if result.users:
+        return replace(result, impact_basis=basis_of(run, result.impact, result.users))
+    return replace(result, impact_basis=PROCESS_CHECKS if result.faults and not readings else "")
 
 
 def from_events(run: Recording, result: Result) -> Result:
     """The same without `nodes`, for a run whose files are gone."""
     source, names = user_probes(run.summary)
     intervals = [event.data for event in run.events if event.kind == "interval"]
-    result = _with_users(run, result, source, {name: _estimated(run, intervals, name) for name in names})
+    readings = {name: _estimated(run, intervals, name) for name in _of_requests(run, names)}
+    result = _with_users(run, result, source, readings, dict.fromkeys(readings, np.zeros(0, np.int64)))
     return replace(result, users=result.users and replace(result.users, estimated=True))
 
 
-def _with_users(run: Recording, result: Result, source: str, readings: Mapping[str, Readings]) -> Result:
+def _of_requests(run: Recording, probes: Sequence[str]) -> list[str]:
+    of_processes = {state.name for state in run.instruments if checks_a_process(run, state)}
+    return [name for name in probes if name not in of_processes]
+
+
+def _timeouts(run: Recording, probe: str) -> Integers:
+    for i, state in enumerate(run.experiment.steady_state):
+        if state.name == probe:
+            return timed_out(run.samples, i, state.joins)
+    return timed_out(run.passes, [journey.name for journey in run.journeys].index(probe))
+
+
+def _with_users(
+    run: Recording,
+    result: Result,
+    source: str,
+    readings: Mapping[str, Readings],
+    timeouts: Mapping[str, Integers],
+) -> Result:
     faults = tuple(replace(fault, summary=words_of(run, fault).summary) for fault in result.faults)
     # Early releases stored only the worst probe of each service, the first one without its name.
     known = result.probes or result.services or [result.recovery]
@@ -39,7 +63,7 @@ def _with_users(run: Recording, result: Result, source: str, readings: Mapping[s
     recoveries = [_with_end(run, own) for own in named if own.probe in readings]
     if not recoveries or not result.started or not any(len(own.good) for own in readings.values()):
         return replace(result, faults=faults)
-    impact, users = measured(run, source, readings, recoveries, result.nodes)
+    impact, users = measured(run, source, readings, recoveries, result.nodes, timeouts)
     return replace(result, faults=faults, impact=impact, users=users)
 
 

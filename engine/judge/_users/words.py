@@ -1,6 +1,9 @@
-"""The impact on users in one sentence."""
+"""What happened to users or their data, in one sentence."""
 
-from engine import text
+from collections.abc import Collection
+
+from engine import faults, text
+from engine.judge._users.basis import HEALTH_CHECKS, MOSTLY_TIMEOUTS, TIMEOUTS, checks_a_process
 from engine.judge._users.fault_words import FaultWords, fault_words
 from engine.judge._users.impact import MIN_REQUESTS, SLOWER, UNAFFECTED
 from engine.judge.recording import Recording
@@ -9,37 +12,83 @@ from engine.judge.result import Fault, Result, Users
 MOST = 0.75  # share of slow requests from which the sentence speaks of all
 
 
+def fault_of(run: Recording, fault: Fault) -> faults.Fault | None:
+    """Returns the fault as the experiment has it, with its parameters."""
+    steps = {f"f{i}": step.fault for i, step in enumerate(run.experiment.faults)}
+    return steps.get(fault.id.partition(".")[0])
+
+
 def words_of(run: Recording, fault: Fault) -> FaultWords:
-    steps = {f"f{i}": step for i, step in enumerate(run.experiment.faults)}
-    step = steps.get(fault.id.partition(".")[0])
-    to = step.fault.destination if step else None
+    planned = fault_of(run, fault)
+    to = planned.destination if planned else None
     name = fault.service or run.target.name
     size = next((len(s.nodes) for s in (run.target, *run.watched) if s.name == name), 0)
     return fault_words(fault.name, name, fault.nodes, size, to.name if to else "")
 
 
+def when(run: Recording, ids: Collection[str] = ()) -> str:
+    """`when redis was killed`, of the faults with these ids, or else of all."""
+    blamed = [fault for fault in run.faults if fault.id in ids] or run.faults
+    clauses = {words_of(run, fault).clause for fault in blamed}
+    return clauses.pop() if len(clauses) == 1 else f"during {len(blamed)} faults"
+
+
 def sentences(run: Recording, result: Result) -> list[str]:
-    """Returns the sentence with the fault, then without it. Empty where no request shows what users met."""
-    if not result.impact or not (users := result.users) or _only_workers(run, users):
+    """Returns the same sentence with ever fewer details. Empty where no request shows what users met."""
+    if not (users := result.users):
         return []
-    faults = [fault for fault in result.faults if fault.id in users.faults] or result.faults
-    clauses = {words_of(run, fault).clause for fault in faults}
-    when = clauses.pop() if len(clauses) == 1 else f"during {len(faults)} faults"
-    what = what_users_met(result.impact, users)
-    return [f"{what} {when}", what]
+    if not result.impact:
+        return [f"Can't tell what users met: {result.doubt}"] if result.doubt else []
+    what, clause = what_users_met(result, users), when(run, users.faults)
+    if result.impact == UNAFFECTED and _has_unchecked_jobs(run):
+        return [f"No request failed{part}, but its jobs were not checked" for part in (f" {clause}", "")]
+    details = [f"{what} {clause}", what]
+    if result.impact_basis == TIMEOUTS and users.timed_out >= MIN_REQUESTS and not users.recovery.in_doubt:
+        details.insert(0, f"{what} over a span of {text.seconds(users.failures_lasted)} {clause}")
+    return details
 
 
-def what_users_met(impact: str, users: Users) -> str:
-    if impact == UNAFFECTED:
+def what_users_met(result: Result, users: Users) -> str:
+    if result.impact == UNAFFECTED:
         return "Users noticed nothing"
-    if impact == SLOWER:
+    if result.impact == SLOWER:
         who = "Requests" if users.slow_share >= MOST else "Some requests"
         times = round(float(f"{users.slowdown:.2g}"))
         return f"{who} took {'twice' if times == 2 else f'{times:,} times'} as long"
+    if result.impact_basis == HEALTH_CHECKS:
+        return _failed_checks(result, users)
+    if result.impact_basis == TIMEOUTS:
+        few = f"{users.timed_out} of {text.count(users.requests, 'request')}"
+        return f"{few if users.timed_out < MIN_REQUESTS else 'Users'} {waited(users)}"
+    if result.impact_basis == MOSTLY_TIMEOUTS:
+        return f"Users {waited(users)}, and {text.count(users.errors, 'request')} failed"
+    if users.errors < MIN_REQUESTS:
+        errors = f"{users.errors} of {text.count(users.requests, 'request')} failed"
+    else:
+        errors = f"Users got errors{_lasting(users, users.errors_lasted)}"
+    return f"{errors}, and {users.timed_out:,} {waited(users)}" if users.timed_out else errors
+
+
+def waited(users: Users) -> str:
+    """`waited more than 5 s`."""
+    return f"waited more than {text.limit(users.timeout, 'duration')}" if users.timeout else "got no answer"
+
+
+def _failed_checks(result: Result, users: Users) -> str:
+    service = users.recovery.service or result.target
     if users.failed < MIN_REQUESTS:
-        return f"{users.failed} of {text.count(users.requests, 'request')} failed"
-    return f"Users got errors for {text.seconds(users.error_time)}"
+        return f"{users.failed} of {text.count(users.requests, 'health check')} of {service} failed"
+    how = "failed" if users.errors else "timed out"
+    return f"Health checks of {service} {how}{_lasting(users, users.failures_lasted)}"
 
 
-def _only_workers(run: Recording, users: Users) -> bool:
-    return set(users.probes) <= {state.name for state in run.experiment.steady_state if state.probe.indirect}
+def _lasting(users: Users, seconds: float) -> str:
+    return "" if users.recovery.in_doubt else f" for {text.seconds(seconds)}"
+
+
+def _has_unchecked_jobs(run: Recording) -> bool:
+    """Whether the faults hit only workers, and no journey looks for what these do."""
+    hit = {fault.service for fault in run.faults}
+    states = [state for state in run.experiment.steady_state if state.service in hit]
+    is_of_workers = bool(states) and all(checks_a_process(run, state) for state in states)
+    return is_of_workers and not any(state.journey.effects for state in run.journeys)

@@ -88,10 +88,9 @@ def test_a_failed_run_begins_with_the_worst_reason() -> None:
     assert line(recorded(state="stuck"), VIOLATED) == "Rollback failed: kill active on n2"
     assert line(recorded(), VIOLATED, None) == "Not recovered within 40 s"
     slow = recorded(recover_within="10s", detect_within="1s")
-    both = "Recovery took 14.6 s (limit 10 s); detected after 2.10 s (limit 1 s)"
-    assert line(slow, VIOLATED, 14.62) == both
+    assert line(slow, VIOLATED, 14.62) == "Recovery took 14.6 s (limit 10 s)"
     lost = [Judgement("set", VIOLATED, "", findings=[{"kind": "lost"}])]
-    worst = "37 of 1,779 acknowledged writes lost; recovery took 14.6 s (limit 10 s); +1 more"
+    worst = "37 of 1,779 acknowledged writes lost when sim was killed"
     assert line(slow, VIOLATED, 14.62, LOST, checks=lost) == worst
 
 

@@ -14,7 +14,7 @@ from engine.experiment import Experiment
 from engine.json_object import Json
 from engine.judge import judge
 from engine.judge._users import fault_words, user_probes
-from engine.judge.headline import missed
+from engine.judge.headline import missed, reasons
 from engine.judge.result import Result
 from engine.samples import Status
 from tests.engine.journeys.test_judging import ERROR, GOOD, SLOW, TIMEOUT, Pass, between, judged
@@ -26,6 +26,7 @@ LIMITS = {
     "users_recover_within": "5s",
     "users_recover_after_rollback": "5s",
 }
+SLOW_ERROR = (Status.BAD, 3.0, 0)
 
 
 def recorded(name: str, folder: Path, ending: str = "finished", **parts: Any) -> Result:
@@ -50,8 +51,8 @@ def taking(usual: float, then: float, every: int = 1) -> Callable[[float], Pass]
         (taking(0.01, 2, every=10), "slower", "Some requests took 200 times as long"),
         (between(6, 6.1), "errors", "1 of 100 requests failed while shop was paused"),
         (between(5, 7), "errors", "Users got errors for 2.01 s"),
-        (between(10.5, 12), "errors", "Users got errors for 1.51 s"),
-        (between(20, 26, TIMEOUT), "down", "Users got errors for 6.01 s"),
+        (between(10.5, 12), "errors", "Users got errors for 1.50 s"),
+        (between(20, 26, TIMEOUT), "down", "Users waited more than 5 s over a span of 6.01 s while"),
     ],
 )
 def test_the_impact_ignores_noise_and_a_passed_run_names_it(
@@ -70,11 +71,17 @@ def test_errors_that_no_fault_explains_are_no_impact(tmp_path: Path, passes: Cal
 @pytest.mark.parametrize(
     ("passes", "key", "kept", "broken", "ends"),
     [
-        (between(5, 10, SLOW), "impact", "slower", "unaffected", "40 times as long while shop was paused"),
-        (between(5, 7), "impact", "errors", "slower", "errors for 2.01 s while shop was paused"),
-        (between(5, 10, SLOW), "users_p99", "<= 1s", "<= 300ms", "; p99 latency 400 ms (limit 300 ms)"),
-        (between(5, 6, TIMEOUT), "users_p99", "<= 6s", "<= 2s", "; p99 latency 5.00 s (limit 2 s)"),
-        (between(5, 12), "users_recover_within", "8s", "7s", "errors for 7.01 s while shop was paused"),
+        (
+            between(5, 10, SLOW),
+            "impact",
+            "slower",
+            "unaffected",
+            "Requests took 40 times as long (limit: unaffected)",
+        ),
+        (between(5, 7), "impact", "errors", "slower", "Users got errors for 2.01 s (limit: no errors)"),
+        (between(5, 10, SLOW), "users_p99", "<= 1s", "<= 300ms", "p99 latency 400 ms (limit 300 ms)"),
+        (between(5, 10, SLOW_ERROR), "users_p99", "<= 4s", "<= 2s", "requests took 3.00 s (p99 limit 2 s)"),
+        (between(5, 12), "users_recover_within", "8s", "7s", "Recovery took 7.01 s (limit 7 s)"),
         (between(5, 12), "users_recover_after_rollback", "3s", "2s", "rollback took 2.01 s (limit 2 s)"),
     ],
 )
@@ -84,8 +91,9 @@ def test_each_limit_for_users_decides_the_verdict(
     (other := tmp_path / "other").mkdir()
     assert judged(other, passes, expect={key: kept}).verdict == "held"
     result = judged(tmp_path, passes, expect={key: broken})
-    assert (result.verdict, len(missed(result))) == ("violated", 1)
-    assert result.headline.endswith(ends)
+    (reason,) = reasons(result)
+    assert (result.verdict, reason.endswith(ends)) == ("violated", True)
+    assert result.headline.endswith(" while shop was paused")
 
 
 def test_slower_users_get_the_time_from_the_first_slow_request_to_the_last_slow_answer(
@@ -134,7 +142,7 @@ def test_the_first_error_ends_the_time_to_detect(tmp_path: Path, name: str) -> N
 
 def test_lost_writes_come_before_users_with_a_plain_proof_and_the_setting(tmp_path: Path) -> None:
     result = recorded("lost", tmp_path, expect=LIMITS)
-    assert result.headline.startswith("54 of 90 acknowledged writes lost; users got errors for ")
+    assert result.headline == "54 of 90 acknowledged writes lost when cache was killed"
     assert [row.name for row in missed(result)] == ["set", "impact"]
     proof = result.checks[0].stories[0].sentences
     assert re.fullmatch(r"Write #\d+ of client \d was acknowledged at [\d.]+ s\.", proof[0])
@@ -143,7 +151,7 @@ def test_lost_writes_come_before_users_with_a_plain_proof_and_the_setting(tmp_pa
 
 def test_errors_from_the_injection_on_last_as_long_as_the_recovery_time(tmp_path: Path) -> None:
     result = recorded("down", tmp_path)
-    assert result.headline == "Users got errors for 13.4 s while cache was cut off"
+    assert result.headline == "Users waited more than 1 s over a span of 13.4 s while cache was cut off"
     assert result.user_recovery.in_words == "13.4 s"
 
 

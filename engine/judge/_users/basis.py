@@ -1,0 +1,65 @@
+"""What an impact rests on, and the words for it that claim no more than that."""
+
+import re
+from collections.abc import Sequence
+
+import numpy as np
+
+from engine import text
+from engine.experiment import SteadyState
+from engine.judge._users.impact import DOWN, ERRORS, UNAFFECTED
+from engine.judge.readings import deciding
+from engine.judge.recording import Instrument, Recording
+from engine.judge.result import Users
+from engine.samples import Status
+
+TIMEOUTS, MOSTLY_TIMEOUTS = "timeouts", "mostly timeouts"
+HEALTH_CHECKS, PROCESS_CHECKS = "health checks", "process checks"
+LABELS = {
+    TIMEOUTS: "Users waited",
+    MOSTLY_TIMEOUTS: "Waits and errors",
+    HEALTH_CHECKS: "Health checks failed",
+}
+HEALTH_PAGE = re.compile(r"health|ready|alive|live[zn]|\b(live|ping|status|up)\b", re.IGNORECASE)
+
+
+def basis_of(run: Recording, impact: str, users: Users) -> str:
+    """Returns "" where the impact means what its name says."""
+    if impact not in (ERRORS, DOWN):
+        return ""
+    if users.source != "journeys" and not _users_would_fail(run, users.probes):
+        return HEALTH_CHECKS
+    if not users.errors:
+        return TIMEOUTS
+    return MOSTLY_TIMEOUTS if users.timed_out > users.errors else ""
+
+
+def impact_label(impact: str, basis: str = "") -> str:
+    """`Down for users`, `Users waited`."""
+    if impact == UNAFFECTED:
+        return "Users unaffected"
+    return LABELS.get(basis) or f"{text.shown(impact)} for users"
+
+
+def checks_a_process(run: Recording, state: Instrument) -> bool:
+    """Whether the probe shows only that a worker runs."""
+    if not isinstance(state, SteadyState):
+        return False
+    service = next((service for service in run.watched if service.name == state.service), run.target)
+    is_portless = bool(service.nodes) and all(node.portless for node in service.nodes)
+    return state.probe.indirect or (is_portless and state.probe.connects)
+
+
+def _users_would_fail(run: Recording, probes: Sequence[str]) -> bool:
+    """A health page may fail while all other pages work. A broken connection hits every page."""
+    for i, state in enumerate(run.experiment.steady_state):
+        if state.name not in probes or state.kind != "http":
+            continue
+        if not HEALTH_PAGE.search(run.requests.get(state.name, "")):
+            return True
+        checks = deciding(run.samples, i, state.joins)
+        broken = checks["scheduled"][checks["status"] == Status.CONNECTION]
+        service = run.readings[state.name]
+        if np.isin(service.scheduled[~service.good], broken).any():
+            return True
+    return False

@@ -1,0 +1,54 @@
+"""The tiles of an active run, from its events so far. The report replaces them with those of the analysis."""
+
+from collections.abc import Iterable, Sequence
+
+from engine import text
+from engine.events import Interval
+from engine.json_object import Json
+from engine.judge._users.audience import user_probes
+from engine.judge._users.tiles import (
+    FAILED,
+    LATENCY,
+    LOST,
+    NOT_MEASURED,
+    RECOVERY,
+    Tile,
+    failed_requests,
+    too_few_succeeded,
+)
+from engine.judge.result import Fault, Recovery, Users
+
+PENDING, LATER = "–", "known when the run ends"
+
+
+def live_tiles(summary: Json, faults: Sequence[Fault], intervals: Iterable[Interval]) -> dict[str, Tile]:
+    """`summary` is the first event of the run, or empty before it."""
+    source, probes = user_probes(summary)
+    met = (interval["probes"] for interval in intervals if any(_meets(interval, fault) for fault in faults))
+    checks = [by_probe[name] for by_probe in met for name in probes if name in by_probe]
+    total = sum(own["total"] for own in checks)
+    failed = sum(own["total"] - own["good"] for own in checks if "failed_after" in own)
+    timed_out = sum(own.get("timed_out", 0) for own in checks)
+    users = Users(source, probes, Recovery(), total, failed, timed_out=timed_out)
+    waiting = "a worker gets no requests" if summary and not probes else "no data yet"
+    tiles = {
+        "recovery": Tile(RECOVERY, PENDING, "unknown", [LATER]),
+        "failed": Tile(FAILED, PENDING, "unknown", [waiting]),
+        "latency": Tile(LATENCY, PENDING, "unknown", [waiting]),
+        "lost": Tile(LOST, PENDING, "unknown", [LATER]),
+    }
+    if summary and not summary.get("workload") and source != "journeys":
+        tiles["lost"] = Tile(LOST, NOT_MEASURED, "unknown", ["no test data written"])
+    if total:
+        tiles["failed"] = failed_requests(users, "bad")
+        slowest = max(own["p99"] or 0.0 for own in checks)
+        if why := too_few_succeeded(users):
+            tiles["latency"] = Tile(LATENCY, PENDING, "unknown", [f"{why} so far"])
+        else:
+            tiles["latency"] = Tile(LATENCY, text.seconds(slowest), "plain", ["the slowest success so far"])
+    return tiles
+
+
+def _meets(interval: Interval, fault: Fault) -> bool:
+    is_over = fault.healed_at is not None and fault.healed_at <= interval["t"]
+    return fault.injected_at < interval["t"] + interval["width"] and not is_over

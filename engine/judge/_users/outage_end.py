@@ -1,0 +1,59 @@
+"""Who ended the outage: the service itself, or chaosboard by its rollback."""
+
+from dataclasses import replace
+
+from engine import text
+from engine.judge._users.words import fault_of, words_of
+from engine.judge.recording import Recording
+from engine.judge.result import Fault, Result
+
+START, ROLLBACK, SERVICE = "start", "rollback", "service"
+STOPPING = ("kill", "stop")  # the rollback of these starts the node, unless a supervisor has
+SAME_MOMENT = 0.5  # seconds
+
+
+def with_outage_end(run: Recording, result: Result) -> Result:
+    """Returns the result with `outage_ended_by`, `service_recovery_time` and `outage_end_text`."""
+    recovery = result.user_recovery
+    back, took = recovery.recovered_at, recovery.time_to_recover_from_injected
+    begun = [fault for fault in result.faults if back is None or fault.injected_at < back]
+    if not begun or (fault := begun[-1]).healing_at is None:
+        return result
+    ended = fault.ended_at or fault.healing_at + fault.own_wait
+    words = _start_in_words(run, result, fault, ended) if fault.started_by_rollback else ""
+    if back is None or took is None or recovery.in_doubt:
+        return replace(result, outage_end_text=words)
+    rollback = fault.healing_at + fault.own_wait
+    was_out = back >= rollback and any(
+        fault.injected_at <= (o.end or back) and o.start < rollback for o in recovery.outages
+    )
+    if not was_out or fault.started_by_rollback is False:
+        return replace(result, outage_ended_by=SERVICE, service_recovery_time=took, outage_end_text=words)
+    if fault.name in STOPPING and fault.started_by_rollback is None:
+        return result
+    rest = round(min(max(back - ended, 0.0), took), 6)
+    if fault.started_by_rollback:
+        return replace(result, outage_ended_by=START, service_recovery_time=rest, outage_end_text=words)
+    lasted = text.seconds(ended - fault.injected_at)
+    words = f"The outage lasted until chaosboard ended the fault after {lasted}"
+    words += f", and {text.seconds(rest)} more." if rest >= SAME_MOMENT else "."
+    return replace(result, outage_ended_by=ROLLBACK, service_recovery_time=rest, outage_end_text=words)
+
+
+def _start_in_words(run: Recording, result: Result, fault: Fault, started: float) -> str:
+    _, _, name, is_singular = words_of(run, fault)
+    it, they = ("it", "it") if is_singular else ("them", "they")
+    after = text.seconds(started - fault.injected_at)
+    if fault.name == "kill" and not getattr(fault_of(run, fault), "keep_down", False):
+        words = f"Nothing restarted {name}. chaosboard started {it} after {after}"
+    else:
+        words = f"chaosboard kept {name} down, and started {it} after {after}"
+    nodes = [n for n in result.nodes if n.broken and n.service == fault.service and n.node in fault.nodes]
+    times = [node.recovered_at for node in nodes if node.recovered_at is not None and not node.in_doubt]
+    if not times or len(times) < len(nodes):
+        return f"{words}."
+    ready, users_back = max(*times, started), result.users and result.users.recovery.recovered_at
+    words += f", and {they} needed {text.seconds(ready - started)} more."
+    if users_back and not result.user_recovery.in_doubt and users_back - ready >= SAME_MOMENT:
+        words += f" Requests succeeded again {text.seconds(users_back - ready)} after that."
+    return words
