@@ -77,6 +77,10 @@ class _NotStarted(Unreachable):
     """A node that chaosboard has ended did not start again."""
 
 
+class _TimedOut(Unreachable):
+    """Something was too slow, which an overloaded host may explain."""
+
+
 def suggest(name: object, known: Iterable[str]) -> str:
     """For the error about an unknown name: the `known` names, and the one that it resembles."""
     names = list(known)
@@ -103,8 +107,8 @@ _SENT: dict[str, type[EngineError]] = {"Refused": Refused, "Unreachable": Unreac
 
 def to_answer(error: EngineError) -> dict[str, str]:
     """The error as the JSON that a remote engine sends in place of an answer."""
-    kind = type(error).__name__
-    return {"error": error.message, "remedy": error.remedy, "kind": kind if kind in _SENT else ""}
+    kind = next((name for name, sent in _SENT.items() if isinstance(error, sent)), "")
+    return {"error": error.message, "remedy": error.remedy, "kind": kind}
 
 
 def raise_from_answer(answer: Mapping[str, Any]) -> None:

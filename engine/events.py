@@ -200,6 +200,8 @@ class Fault(TypedDict):
     ]
     effect: Annotated[NotRequired[str], "what was measured at the target so far; empty if not measured"]
     own_wait: Annotated[NotRequired[float], "seconds that the rollback waited for a supervisor in vain"]
+    lifted_at: Annotated[NotRequired[float], "when the rollback had done its work, before it was verified"]
+    restarted_at: Annotated[NotRequired[float], "when the rollback itself had started the last node"]
     lasted: Annotated[NotRequired[dict[str, float]], "seconds, for each node on which it ended early"]
     observed: Annotated[
         NotRequired[dict[str, Any]], "by node, the raw data of the measurements `restarts` and `figures`"
@@ -218,6 +220,7 @@ class ProbeInterval(TypedDict):
     p99: float | None
     max: float | None
     failed_after: Annotated[NotRequired[float], "the longest that a failed check took"]
+    timed_out: Annotated[NotRequired[int], "checks that got no answer in time"]
 
 
 class NodeInterval(TypedDict):
@@ -313,6 +316,7 @@ class Note(TypedDict):
     running: Annotated[NotRequired[bool], "whether it runs since"]
     wanted: Annotated[NotRequired[bool], "whether its workload wants it since"]
     failed_start: Annotated[NotRequired[bool], "true if chaosboard could not start it again"]
+    ended_by_overload: Annotated[NotRequired[str], "the evidence, if an overloaded host ended the run"]
 
 
 class Fact(TypedDict):

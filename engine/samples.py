@@ -31,6 +31,9 @@ class Status(IntEnum):
     UNTESTED = 6  # chaosboard could not find out; never a sample, see `engine.run.untested`
 
 
+ERRORS = (Status.BAD, Status.CONNECTION)  # the service has failed, and was not only too slow
+
+
 class Outcome(IntEnum):
     """The result of one operation. `ops.bin` feeds the charts, and has FAIL for every operation that got an error."""
 
@@ -54,6 +57,7 @@ _MAX_STRINGS = 65_000  # their numbers have 16 bits
 _MAX_STRING_LENGTH = 300  # characters
 COMPLETE = ".complete"  # ending of the file that says before which time no sample is missing
 CAUSES = ".causes"  # ending of the file that has the number and the cause of each error text with one
+OVERLOADS_FILE = "overloads.jsonl"
 UNTESTED_FILE = "untested.jsonl"  # beside the samples: the checks that chaosboard could not make
 SAMPLED_FILE = "sampled.jsonl"  # likewise: when the stored measurements that a probe read were taken
 

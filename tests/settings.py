@@ -13,6 +13,7 @@ if "CHAOSBOARD_TEST_STATE" not in os.environ:
     atexit.register(shutil.rmtree, _state, ignore_errors=True)
 
 os.environ.setdefault("CHAOSBOARD_DISCOVERY_PORTS", "30100-30199")  # not those of other tests' servers
+os.environ.setdefault("CHAOSBOARD_MAX_LOAD", "off")  # other tests' load must not change a verdict
 
 _board = importlib.import_module("chaosboard.settings")
 globals().update({name: value for name, value in vars(_board).items() if name.isupper()})

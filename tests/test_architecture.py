@@ -12,7 +12,7 @@ from engine import ROOT
 
 GROUND = "the ground floor"
 FLOORS = (  # the rooms of engine/, lowest first; a room imports lower floors only, and a floor's rooms not one another
-    {"_compatibility", "_causes"},
+    {"_compatibility", "_causes", "_in_run"},
     {GROUND},
     {"_secrets", "_traces", "_venv"},
     {"history", "kinds", "wire", "_frames", "_terminal"},

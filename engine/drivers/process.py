@@ -14,6 +14,7 @@ from typing import ClassVar
 import psutil
 
 from engine import state
+from engine.clock import now_ns
 from engine.drivers import Life, Selector, _former_leaders, _pid_files, _restarts, _starting, _supervised
 from engine.drivers import _systemd_dependents as dependents
 from engine.drivers._found_process import TRACE_ROOM as TRACE_ROOM
@@ -308,6 +309,7 @@ class Process(FoundProcess):
             captured["left_down"] = str(refused)
             return
         captured.pop("left_down", None)
+        began = now_ns()
         if unit:
             self._start_unit(captured)
         elif how:
@@ -320,6 +322,9 @@ class Process(FoundProcess):
             _count_wait(captured, waited)
             captured["asked"] = True
             supervisord.start(program)
+        else:
+            return
+        captured["restarted_at"] = began
 
     def _clear_pid_file(self, captured: Captured) -> None:
         """After a start that failed, the pid file may have been in the way: the next one begins without it."""

@@ -10,6 +10,7 @@ from typing import ClassVar
 
 import psutil
 
+from engine.clock import now_ns
 from engine.drivers import Driver, Life, Selector
 from engine.drivers import _bare_databases as databases
 from engine.drivers import _systemd_dependents as dependents
@@ -205,6 +206,7 @@ class Systemd(Driver):
             self._order("restart", captured["unit"])
         dependents.start(captured.get("dependents"))
         if not systemctl.is_up(self._show()):
+            captured["restarted_at"] = now_ns()
             systemctl.start(self.user_manager, captured["unit"])
 
     def _is_hollow(self, unit: dict[str, str], captured: Captured) -> bool:

@@ -35,8 +35,10 @@ from engine.json_object import Json
 from engine.parameters import dump
 from engine.probes import REGISTRY as PROBES
 from engine.probes import usual_for
-from engine.target import Target, TargetDocument
+from engine.target import WORKER, Target, TargetDocument
 from engine.workloads import Workload
+
+WATCHED_EVERY = 0.5  # seconds between two checks of a watched service that is no entry
 
 
 @dataclass(frozen=True)
@@ -108,15 +110,17 @@ class Experiment:
         names = {*self.watched, *(dependents(self.target, self.targets) if self.watches_dependents else ())}
         return tuple(target for target in self.targets if target.name in names)
 
-    def watching(self, services: Sequence[Target]) -> "Experiment":
+    def watching(self, services: Sequence[Target], target: Target | None = None) -> "Experiment":
         """This experiment on these watched services: each has a steady state, the usual one where none is given.
 
         Limits for `dependents` stay under that name where none of the services is one: they are not tested then.
+        `target` tells which of the services are behind it.
         """
         own = [state for state in self.steady_state if not state.service]
         for service in services:
             states = [state for state in self.steady_state if state.service == service.name]
-            own += _on(states or [_usual_steady_state(service)], service)
+            is_entry = _is_entry(service, [*services, target] if target else services)
+            own += _on(states or [_usual_steady_state(service, is_entry=is_entry)], service)
         watch = tuple(Watch(s.name, self.own_limits(s.name, services)) for s in services)
         if not any(self._is_dependent(s.name, services) for s in services):
             watch += tuple(w for w in self.watch or () if w.service == DEPENDENTS and w.expect)
@@ -251,12 +255,19 @@ def _on(states: Sequence[SteadyState], service: Target) -> list[SteadyState]:
     return [state.on(service) for state in chosen]
 
 
-def _usual_steady_state(service: Target) -> SteadyState:
+def _is_entry(service: Target, services: Sequence[Target]) -> bool:
+    """Whether its checks may stand for users: it takes requests, and no such service is in front of it."""
+    answering = {other.name for other in services if other.kind != WORKER}
+    return service.name in answering and answering.isdisjoint(dependents(service.name, services))
+
+
+def _usual_steady_state(service: Target, *, is_entry: bool) -> SteadyState:
     kind = usual_for(service.checked_as)
     tolerance = Tolerance((comparison("availability", ">= 99%"),))
-    return SteadyState(
+    state = SteadyState(
         service.name, kind, PROBES.get(kind)(), tolerance, service=service.name, inherits_timeout=True
     )
+    return state if is_entry else replace(state, every=WATCHED_EVERY)
 
 
 def _steady_to_dict(state: SteadyState) -> SteadyStateDocument:

@@ -49,6 +49,7 @@ class NodeSeen:
     problem: str
     field: str = ""  # of the service's connection, which fixes a bad answer
     advice: str = ""  # of its driver, where the node is out of reach
+    timed_out: bool = False
 
     @property
     def reachable(self) -> bool:
@@ -56,7 +57,7 @@ class NodeSeen:
         return self.health is Health.UP
 
     def to_dict(self) -> Json:
-        shown = {name: value for name, value in vars(self).items() if name != "field"}
+        shown = {name: value for name, value in vars(self).items() if name not in ("field", "timed_out")}
         return {**shown, "can": list(self.can), "reachable": self.reachable}
 
 
@@ -103,6 +104,7 @@ class Answer:
     text: str
     view: View | None
     field: str = ""  # of the service's connection, which fixes a bad answer
+    timed_out: bool = False
 
 
 def health_of(status: Status) -> Health:
@@ -188,7 +190,9 @@ async def ask(probe: Probe, node: Node, timeout: float, *, views: bool = True) -
         reading, took = await _look(session, timeout)
         if not reading.ok:
             found = diagnosis(reading.error)
-            return Answer(health_of(reading.why), found.summary, None, found.field)
+            return Answer(
+                health_of(reading.why), found.summary, None, found.field, reading.why is Status.TIMEOUT
+            )
         if not views or not isinstance(session.session, Leads):
             return Answer(Health.UP, seconds(took), None)
         try:
@@ -253,4 +257,5 @@ def _seen(node: Node, answer: Answer, leads: bool | None) -> NodeSeen:
         problem=problem,
         field=answer.field,
         advice=advice,
+        timed_out=answer.timed_out,
     )

@@ -2,15 +2,18 @@
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from engine import text
 from engine._compatibility import dictionaries
 from engine.experiment import Experiment
 from engine.history import in_run
+from engine.json_object import Json
 from engine.judge import (
     _call_table,
     _ended_by_restart,
+    _stopped,
     _users,
     journeys,
     load_command,
@@ -19,6 +22,7 @@ from engine.judge import (
     result,
     untested,
 )
+from engine.judge._doubts import Doubts
 from engine.judge._measurements import measurements
 from engine.judge._traffic import own_load
 from engine.judge.causes import causes
@@ -57,9 +61,21 @@ from engine.verdict import Judgement, Verdict, worst
 def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Result:
     """The result of the run recorded in `directory`. `reason` says why it ended early, if it did."""
     run = load(directory)
+    judged = partial(_judged, ending, reason, measurements(run), *_checks(run))
+    return judged(run, Doubts.of(run, lambda best: judged(best, Doubts())))
+
+
+def _judged(
+    ending: str,
+    reason: str,
+    collected: Json,
+    checks: list[Judgement],
+    operations: result.Operations | None,
+    run: Recording,
+    doubts: Doubts,
+) -> Result:
     states = run.instruments
     recoveries = {state.name: probe_recovery.recoveries(run, state) for state in states}
-    collected = measurements(run)
     faults = tuple(
         _ended_by_restart.marked(
             run, traffic(fault, run.flows_of(fault.service), run.ns), collected.get("exits", ())
@@ -72,7 +88,6 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     ]
     services = _services(probes)
     figures = probe_recovery.slowest(services)
-    checks, operations = _checks(run)
     views = _leader_views(run)
     stated = probe_recovery.naming_probes(
         run, limits(run, recoveries, operations, ending, checks), recoveries
@@ -91,9 +106,25 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     stated, lacking = _ended_by_restart.uncounted(stated, faults), untested.lacking(run)
     stated, restored = untested.excused(stated, lacking), untested.excused(restored, lacking)
     met = _users.from_recording(
-        run, Result(ending=ending, faults=faults, probes=tuple(probes), started=run.started(ending))
+        run,
+        Result(
+            ending=ending,
+            target=run.target.name,
+            faults=faults,
+            recovery=figures,
+            probes=tuple(probes),
+            started=run.started(ending),
+        ),
     )
     stated = [*_users.judged(run, met, unchecked=met.user_recovery.service in lacking), *stated]
+    met = replace(
+        met,
+        services=tuple(sorted(services, key=_first_unwell)) if run.watched or len(services) > 1 else (),
+        journeys=tuple(of_journeys),
+        stopped=tuple(_stopped.services(run, collected.get("exits", ())) if ending == "finished" else ()),
+    )
+    excused = partial(doubts.excused, met=met)
+    stated, restored = excused(stated), excused(restored)
     main = next(state for state in states if state.name == figures.probe)
     coverage = [*([measured(run.gaps, run.at(run.end))] if run.gaps else []), *lacking.values()]
     coverage += untested.not_scraped(run)
@@ -107,26 +138,24 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     ]
     evidence: list[Judgement] = []
     if run.has_evidence:
-        known = Known(stated, _counted(checks, run.experiment), restored, coverage, recoveries, faults, views)
+        counted, stopped = _counted(checks, run.experiment), doubts.marked(met).stopped or met.stopped
+        known = Known(stated, counted, restored, coverage, recoveries, faults, views, stopped, excused)
         evidence, listed = gather(run, known, ending, reason)
         expected += [judgement for judgement in listed if judgement not in expected]
     verdict = _verdict(expected, checks, run.experiment, ending)
     differs = [row.headline for row in evidence if row.name == "restored" and row.verdict is Verdict.VIOLATED]
-    met = replace(met, journeys=tuple(of_journeys))
+    met = _users.with_outage_end(run, doubts.marked(met))
     rolled_back = restored[-1].verdict is Verdict.HELD
     return replace(
         met,
         verdict=verdict,
-        headline=headline(run, figures, operations, expected, checks, verdict, ending, reason, met),
+        headline=headline(run, met.recovery, operations, expected, checks, verdict, ending, reason, met),
         ending_reason=reason,
         name=run.experiment.name,
-        target=run.target.name,
         started_at=run.started_at,
         duration=run.at(run.end),
         phases=tuple(run.phases),
         unmeasured=tuple(run.gaps),
-        recovery=figures,
-        services=tuple(sorted(services, key=_first_unwell)) if run.watched or len(services) > 1 else (),
         time_to_alert=_time_to_alert(run),
         phases_measured=_phases_measured(run, main),
         leadership=tuple(views),

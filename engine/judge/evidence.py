@@ -1,18 +1,17 @@
 """The five kinds of evidence that a run needs to pass, each summed up from the judgements that it rests on."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from engine import text
-from engine.clock import NS
 from engine.judge import journeys, probe_recovery, single_leader, workload_recovery
 from engine.judge._traffic import host_bans
 from engine.judge.effect import effects
-from engine.judge.expectations import NOT_RECOVERED
+from engine.judge.expectations import END_IN_DOUBT, NOT_RECOVERED
 from engine.judge.leadership import split_brain
-from engine.judge.node_recovery import others_work
+from engine.judge.node_recovery import others_down
 from engine.judge.recording import Recording
-from engine.judge.result import Fault, LeaderView, first_sentence
+from engine.judge.result import Fault, LeaderView, Stopped, first_sentence
 from engine.verdict import Judgement, Verdict
 
 EXPECTED = {
@@ -36,6 +35,8 @@ class Known(NamedTuple):
     recoveries: probe_recovery.Recoveries
     faults: Sequence[Fault]
     views: Sequence[LeaderView]
+    stopped: Sequence[Stopped] = ()
+    excused: Callable[[Sequence[Judgement]], list[Judgement]] = list  # without the failures in doubt
 
 
 def gather(run: Recording, known: Known, ending: str, reason: str) -> tuple[list[Judgement], list[Judgement]]:
@@ -82,13 +83,13 @@ def _promises(run: Recording, known: Known) -> list[Judgement]:
         *single_leader.never_two(run, known.views, split_brain(known.views)),
         *workload_recovery.resumed_in_time(run),
         *workload_recovery.read_at_end(run),
-        *probe_recovery.brought_down(run),
+        *known.excused(probe_recovery.brought_down(run)),
     ]
 
 
 def _recovered(run: Recording, known: Known) -> list[Judgement]:
-    failing = [judgement for judgement in known.stated if judgement.measured == NOT_RECOVERED]
-    failing += probe_recovery.steady_at_end(run, known.recoveries)
+    failing = [judgement for judgement in known.stated if judgement.measured in (NOT_RECOVERED, END_IN_DOUBT)]
+    failing += known.excused(probe_recovery.steady_at_end(run, known.recoveries))
     counts = {"probe": len(run.experiment.steady_state), "journey": len(run.journeys)}
     steady = _shown(
         "recovery", f"{text.join([text.count(n, noun) for noun, n in counts.items() if n])} in steady state"
@@ -97,18 +98,11 @@ def _recovered(run: Recording, known: Known) -> list[Judgement]:
 
 
 def _restored(run: Recording, known: Known) -> list[Judgement]:
-    """A node that had a fault is left to `node_recovery`, which also knows nodes that worked just before it."""
-    first_probes = {lane.service: lane.probe for lane in reversed(run.lanes)} | {"": 0}
-    hit = {(first_probes.get(fault.service), node) for fault in run.faults for node in fault.nodes}
-    wanted = (lane for lane in run.lanes if (lane.service, lane.node_name) not in run.unwanted)
-    others = [lane for lane in wanted if (lane.probe, lane.node_name) not in hit]
-    due = run.samples["scheduled"]
-    last = run.samples[due >= run.end - int(run.experiment.recovery.stable * NS)]
-    before = run.samples[due + run.samples["latency"] < run.first_injection]
-    down = others_work(others, before, last, recovered=run.recovered)
+    why = "; ".join(stopped.text for stopped in known.stopped)
+    down = [others_down(why, sum(len(stopped.nodes) for stopped in known.stopped))] if why else []
     rolled_back = f"{text.count(len(run.faults), 'fault')} rolled back; nodes work as before"
     return [
-        *(_unmet([*reversed(known.restored), *down]) or [_shown("restored", rolled_back)]),
+        *(_unmet([*reversed(known.restored), *known.excused(down)]) or [_shown("restored", rolled_back)]),
         *single_leader.as_many_as_before(run, known.views),
         *workload_recovery.removed(run),
     ]

@@ -15,6 +15,7 @@ from engine.verdict import Judgement, Verdict
 ONE_COPY = "linearizable"
 MIN_MEASURED = 0.5  # share of a run
 NOT_RECOVERED = "not recovered"  # measured where the steady state never came back
+END_IN_DOUBT = "recovery not seen"  # in its place, where a gap or an overloaded host may explain that
 MEASURED = {"availability": "availability", "p50": "p50 latency", "p99": "p99 latency", "max": "max latency"}
 BY_CHECKS = {"linearizable": "Linearizability", "isolation": "Isolation", "staleness": "Staleness"}
 

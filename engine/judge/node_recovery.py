@@ -66,26 +66,32 @@ def expected_to_work(candidates: Iterable[Lane], before: Samples) -> list[Lane]:
     return [lane for lane in candidates if had_worked(of_node(before, lane.node, lane.probe).good)]
 
 
-def others_work(
-    candidates: Sequence[Lane], before: Samples, last: Samples, *, recovered: bool
-) -> list[Judgement]:
-    """Whether the nodes that worked `before` the faults still do in the `last` checks; nothing if all do.
+def down_lanes(candidates: Sequence[Lane], before: Samples, last: Samples, *, recovered: bool) -> list[Lane]:
+    """The lanes whose node worked `before` the faults, and does not in the `last` checks.
 
     Where the run saw them `recovered`, only a node that failed its very last checks is down.
     """
     answers = {
         lane: of_node(last, lane.node, lane.probe).good for lane in expected_to_work(candidates, before)
     }
-    down = [
-        lane.name
+    return [
+        lane
         for lane, good in answers.items()
         if len(good) >= LAST_FAILED
         and (not good[-LAST_FAILED:].any() if recovered else good.mean() < MIN_GOOD)
     ]
-    if not down:
-        return []
-    why = f"Rollback failed: {text.join(down)} worked before, but not after"
-    return [Judgement(OTHERS, Verdict.VIOLATED, why, "every node works as before", f"{len(down)} down")]
+
+
+def others_work(
+    candidates: Sequence[Lane], before: Samples, last: Samples, *, recovered: bool
+) -> list[Judgement]:
+    """Fails if there are `down_lanes`. A run says more: see `Result.stopped`."""
+    down = [lane.name for lane in down_lanes(candidates, before, last, recovered=recovered)]
+    return [others_down(f"{text.join(down)} worked before, but not after", len(down))] if down else []
+
+
+def others_down(why: str, count: int) -> Judgement:
+    return Judgement(OTHERS, Verdict.VIOLATED, why, "every node works as before", f"{count} down")
 
 
 def node_recovery(

@@ -16,6 +16,7 @@ from engine.history import History, in_run
 from engine.history import read as read_history
 from engine.journeys import recorded
 from engine.json_object import Json
+from engine.judge import _fault_ends
 from engine.judge.node_recovery import Lane, lanes
 from engine.judge.readings import Readings, of_node, of_operations, readings
 from engine.judge.recovery import in_time
@@ -97,7 +98,7 @@ class Recording:
 
     @cached_property
     def faults(self) -> list[Fault]:
-        return faults_of(self.events)
+        return [_fault_ends.added(fault, self.events, self.target.name) for fault in faults_of(self.events)]
 
     def faults_on(self, service: str = "") -> list[Fault]:
         """Returns the faults on the nodes of one watched service, or else of the target."""

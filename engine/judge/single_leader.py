@@ -51,8 +51,8 @@ def as_many_as_before(run: Recording, views: Sequence[LeaderView]) -> list[Judge
     if run.recovered or (len(now) == len(before) and not alone):
         return [Judgement(AS_BEFORE, Verdict.HELD, f"{expected}, as before", expected, expected)]
     if len(now) == len(before):
-        why = f"Rollback failed: {text.join(alone)} followed a leader before, but not after"
+        why = f"{text.join(alone)} followed a leader before, but not after"
         return [Judgement(AS_BEFORE, Verdict.VIOLATED, why, expected, f"{len(alone)} not following")]
     found = f"{text.count(len(now), 'leader')} ({text.join(now)})" if now else "no leader"
-    why = f"Rollback failed: {found}, {len(before)} before"
+    why = f"{text.capitalize(found)} after the run, {len(before)} before"
     return [Judgement(AS_BEFORE, Verdict.VIOLATED, why, expected, found)]

@@ -87,7 +87,7 @@ def removed(run: Recording) -> list[Judgement]:
         return []
     expected = "test data removed"
     if left := run.dataset.get("left"):
-        why = f"Rollback failed: test data not removed ({left})"
+        why = f"Test data not removed ({left})"
         return [Judgement(REMOVED, Verdict.VIOLATED, why, expected, "test data not removed")]
     if not run.dataset.get("removed"):
         why = "Rollback not verified: test data may be left"

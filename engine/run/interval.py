@@ -13,7 +13,7 @@ import numpy.typing as npt
 
 from engine.events import NodeInterval, OperationsInterval, ProbeInterval
 from engine.experiment.tolerance import Tolerance
-from engine.judge.readings import readings
+from engine.judge.readings import readings, timed_out
 from engine.judge.recovery import in_time, measures
 from engine.samples import Outcome, Samples, Status
 
@@ -48,6 +48,8 @@ def probe(samples: Samples, i: int, joins: str, tolerance: Tolerance) -> ProbeIn
     }
     if len(waited := (service.completed - service.scheduled)[~service.good]):
         figures["failed_after"] = round(int(waited.max()) / 1e9, 3)
+    if unanswered := len(timed_out(samples, i, joins)):
+        figures["timed_out"] = unanswered
     return figures
 
 

@@ -104,6 +104,11 @@ class LiveJourneys:
         limits = [out_of_bound(c, values.get(c.measure)) for c in self.states[i].tolerance.broken(values)]
         return ", ".join(limits) or ("" if values["availability"] else "no pass succeeded")
 
+    def has_errors(self, over: float) -> bool:
+        """Whether a journey that is not steady got an error, and was not only too slow."""
+        unsteady = (i for i in range(len(self.states)) if self._why(i, over))
+        return any(np.isin(self._latest(i, over)["status"], samples.ERRORS).any() for i in unsteady)
+
     def last_error(self, over: float) -> str:
         """The latest error of the first journey that is not steady, as a sentence; "" without one."""
         for i, state in enumerate(self.states):

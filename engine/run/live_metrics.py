@@ -23,7 +23,7 @@ from engine.run import interval
 from engine.run.live_calls import LiveCalls
 from engine.run.live_checks import LiveChecks
 from engine.run.live_journeys import LiveJourneys
-from engine.samples import LineTail, Outcome, Samples, Status, Tail, complete_before
+from engine.samples import ERRORS, LineTail, Outcome, Samples, Status, Tail, complete_before
 from engine.target import Target
 
 WIDTHS = (0.1, 0.2, 0.25, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0, 60.0)  # seconds that an interval may last
@@ -33,6 +33,7 @@ SLACK = 0.15  # seconds from the time-out of a check to its sample being read
 WRITE_DELAY = 0.03  # seconds in which the prober writes an answer to its file
 MAX_WORK = 0.25  # seconds on intervals, after which the run looks after its faults again
 MAX_STEADY = 30.0  # seconds of the baseline whose passes are kept, to tell whether it was steady
+MIN_CHECKS = 1.25  # intervals of a probe that are looked at, at least: one check is due in them
 MAX_NAMES = 1000  # of servers behind balancers
 MAX_DELAY = 10.0  # seconds by which a prober on a busy machine may be late
 
@@ -229,7 +230,8 @@ class LiveMetrics:
         return {**measures(window), "availability": availability(in_time(window, tolerance))}
 
     def _window(self, i: int, over: float) -> Readings:
-        return readings(self.latest(over), i, self.experiment.steady_state[i].joins)
+        state = self.experiment.steady_state[i]
+        return readings(self.latest(max(over, MIN_CHECKS * state.every)), i, state.joins)
 
     def latest(self, over: float) -> Samples:
         """The checks of the last `over` seconds that are all answered."""
@@ -258,6 +260,16 @@ class LiveMetrics:
                 who = f"{state.service}: " if state.service else ""
                 problems.append(f"{who}{', '.join(limits) or 'no check succeeded'}")
         return problems + self.journeys.unsteady(over)
+
+    def has_errors(self, over: float) -> bool:
+        """Whether a probe or journey that is not steady got an error in that time, and was not only too slow."""
+        bad = _bad(self.latest(over))
+        for i, state in enumerate(self.experiment.steady_state):
+            values, statuses = self.measured(i, over), deciding(bad, i, state.joins)["status"]
+            is_unsteady = state.tolerance.broken(values) or values["availability"] == 0
+            if is_unsteady and np.isin(statuses, ERRORS).any():
+                return True
+        return self.journeys.has_errors(over)
 
     def last_error(self, over: float) -> tuple[str, str]:
         """The name of the first probe that is not steady and had an error in that time, and its latest error."""

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from engine import ROOT
 from engine import state as files
-from engine.errors import EngineError
+from engine.errors import EngineError, _TimedOut
 from engine.experiment import Experiment
 from engine.parameters import dump
 from engine.probes import REGISTRY as PROBES
@@ -70,27 +70,30 @@ class Child:
             while word.encode() not in output:
                 left = end - time.monotonic()
                 if left <= 0:
-                    raise EngineError(
-                        f"The {self.name} did not say {word!r} in {seconds:g} s.", self.last_words()
-                    )
+                    raise _TimedOut(f"The {self.name} was not {word} after {seconds:g} s.", self.last_words())
                 if not selector.select(min(left, POLL_INTERVAL)):
                     meanwhile()
                     continue
                 chunk = os.read(self.process.stdout.fileno(), 4096)
                 if not chunk:
-                    if reason := self._reason():
-                        raise EngineError(reason)
-                    raise EngineError(f"The {self.name} ended before it was {word}.", self.last_words())
+                    raise self._reason() or EngineError(
+                        f"The {self.name} ended before it was {word}.", self.last_words()
+                    )
                 output += chunk
 
-    def _reason(self) -> str:
-        """What the child gave as the reason for its end; "" where it crashed."""
+    def _reason(self) -> EngineError | None:
+        """What the child gave as the reason for its end; None where it crashed."""
         with contextlib.suppress(subprocess.TimeoutExpired):
             self.process.wait(1.0)
         _, gives, reason = f"\n{self.log.read_text(errors='replace', encoding='utf-8')}".rpartition(
             f"\n{self.name}: "
         )
-        return " ".join(reason.split())[:MAX_REASON] if gives else ""
+        if not gives:
+            return None
+        if self.process.returncode == os.EX_TEMPFAIL:  # see `parent_pipe.give_up`
+            message, _, remedy = reason.removesuffix("\n").rpartition("\n")
+            return _TimedOut(" ".join(message.split())[:MAX_REASON], remedy)
+        return EngineError(" ".join(reason.split())[:MAX_REASON])
 
     def last_words(self) -> str:
         lines = self.log.read_text(errors="replace", encoding="utf-8").strip().splitlines()[-3:]

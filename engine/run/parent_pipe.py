@@ -8,12 +8,12 @@ import asyncio
 import os
 import sys
 from collections.abc import Callable
-from typing import Any, Literal
+from typing import Any, Literal, NoReturn
 
 import orjson
 
 from engine._secrets import mask_in_this_process
-from engine.errors import BadInput, Problem
+from engine.errors import BadInput, EngineError, Problem, _TimedOut
 
 _STDIN = 0
 
@@ -86,6 +86,14 @@ class ParentPipe:
     def _end(self, reason: Literal["stop", "eof"]) -> None:
         if self._ending and not self._ending.done():
             self._ending.set_result(reason)
+
+
+def give_up(name: str, error: EngineError) -> NoReturn:
+    """Ends this child with its reason. The status tells the parent whether something was only too slow."""
+    if not isinstance(error, _TimedOut):
+        sys.exit(f"{name}: {error}")
+    print(f"{name}: {error.message}\n{error.remedy}", file=sys.stderr)
+    sys.exit(os.EX_TEMPFAIL)
 
 
 def say(word: str) -> None:

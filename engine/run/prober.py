@@ -21,6 +21,7 @@ from typing import Any
 
 import orjson
 
+from engine import _in_run
 from engine.clock import NS, hurry, now_ns
 from engine.errors import EngineError
 from engine.garbage import keep_pauses_short
@@ -97,7 +98,9 @@ class Prober:
             self._schedules.append((self.balance.tick, round(BALANCE_INTERVAL * NS), 0.0))
 
     def _fire(self, lanes: list[Lane], scheduled: int) -> None:
-        for lane in () if self._is_paused else lanes:
+        """Skips checks that were due in a stall: they would be left out, and reach the nodes all at once."""
+        is_stale = now_ns() - scheduled > self.max_stall * NS
+        for lane in () if self._is_paused or is_stale else lanes:
             lane.fire(scheduled)
 
     def handle(self, message: Any) -> None:
@@ -189,8 +192,8 @@ def _session(probe: Probe, node: Node, deadlines: Deadlines) -> node_checks.Chec
 
 
 async def main(pipe: ParentPipe, spec: ProberSpec) -> None:
-    hurry()
     prober = Prober(spec)
+    hurry()  # only now: loading the libraries of the probes must not hold up the services
     keep_pauses_short()
     await prober.run(pipe.ending(prober.handle))
     say("done")
@@ -203,6 +206,7 @@ if __name__ == "__main__":
 
     try:
         pipe = ParentPipe()
-        uvloop.run(main(pipe, pipe.read_spec()))
+        with _in_run.running():
+            uvloop.run(main(pipe, pipe.read_spec()))
     except EngineError as error:
         sys.exit(f"prober: {error}")

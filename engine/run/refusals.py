@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from pathlib import Path
 
-from engine.errors import EngineError
+from engine.errors import EngineError, _TimedOut
 from engine.inspection.checks import NodeSeen
 from engine.run import untested
 from engine.run.live_metrics import LiveMetrics
@@ -16,14 +16,16 @@ def out_of_reach(service: Target, missing: Sequence[NodeSeen]) -> EngineError:
     answers = "; ".join(f"{n.name}{n.address and ' at '}{n.address}: {n.answer.rstrip('.')}" for n in missing)
     share = f"{len(missing)} of {count(len(service.nodes), 'node')}"
     which = f": {join([n.name for n in missing])}" if len(missing) < len(service.nodes) else ""
-    return EngineError(
+    kind = _TimedOut if all(node.timed_out for node in missing) else EngineError
+    return kind(
         f"{share} of {service.name} unreachable{which}. {answers}.",
         next((n.advice for n in missing if n.advice), "") or "Check the nodes and the connection settings.",
     )
 
 
 def entry_out_of_reach(service: Target, entry: NodeSeen) -> EngineError:
-    return EngineError(
+    kind = _TimedOut if entry.timed_out else EngineError
+    return kind(
         f"The entry address of {service.name} fails: {entry.address}: {entry.answer.rstrip('.')}.",
         "Start what listens there, or change the entry address.",
     )
@@ -44,4 +46,5 @@ def not_steady(
         reason = f"{error} {reason}"
     elif error := untested.last_reason(list(states), directory, metrics.settled_until(), over):
         return EngineError(error, "Fix the probe.")
-    return EngineError(reason, "Fix the service or relax the steady state.")
+    kind = EngineError if metrics.has_errors(over) else _TimedOut
+    return kind(reason, "Fix the service or relax the steady state.")

@@ -61,6 +61,7 @@ class Reporter:
             own_wait=round(window.own_wait, 6),
             records=[r.id for r in window.records],
             links=[list(pair) for pair in window.selection.links],
+            **{name: round(self.at(ns), 6) for name, ns in window.rollback_times.items()},
             **({"service": window.step.service} if window.step.service else {}),
             **({"observed": window.observed} if window.state == "healing" and window.observed else {}),
             **({"lasted": {node: round(t, 6) for node, t in window.lasted.items()}} if window.lasted else {}),

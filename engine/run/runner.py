@@ -8,11 +8,11 @@ from pathlib import Path
 from typing import IO, Any
 from urllib.parse import quote
 
-from engine import drivers, extras
+from engine import _in_run, drivers, extras
 from engine import state as files
 from engine.clock import now_ns
 from engine.ending import ending_of
-from engine.errors import EngineError, Refused
+from engine.errors import EngineError, Refused, _TimedOut
 from engine.events import Emit, Log
 from engine.experiment import Experiment, destinations, journeys
 from engine.experiment.plan import plan, plug_ins
@@ -20,7 +20,7 @@ from engine.host import reserves
 from engine.inspection.checks import TIMEOUT, NodeSeen, unreachable
 from engine.judge.result import Result
 from engine.probes import Probe
-from engine.run import _exited_nodes, _own_resets, refusals, unused_addresses
+from engine.run import _exited_nodes, _host_watch, _own_resets, refusals, unused_addresses
 from engine.run._each_call.conducting import Conductor
 from engine.run._idle import Idle
 from engine.run._pace_watch import PaceWatch
@@ -67,6 +67,7 @@ class _Ended(Exception):
         self.reason = reason
 
 
+@_in_run.running()
 def run(
     experiment: Experiment,
     target: Target,
@@ -112,6 +113,7 @@ def run(
     try:
         return this.perform()
     finally:
+        this.host.close()
         this.nodes.close()
         this.load.end()
         this.redirects.close()
@@ -187,7 +189,7 @@ class _Run:
         self.watched = tuple({service.name: service for service in found}.values())
         self.target = target = journeys.sealed(target)
         experiment, named = _with_services(
-            experiment.on(target).watching(self.watched), (target, *self.watched), services
+            experiment.on(target).watching(self.watched, target), (target, *self.watched), services
         )
         self.services = (target, *self.watched)
         self.victims = [s for s in self.watched if s.name in experiment.fault_services]  # beside the target
@@ -199,6 +201,8 @@ class _Run:
         self.plan = plan(experiment, target, seed=run_id)
         self.width = width_for(experiment, self.plan.duration)  # seconds that an interval of the charts lasts
         self.report = Reporter(Log(directory / "events.jsonl", emit))
+        self.host = _host_watch.HostWatch(self.services, directory)
+        self.has_told_overload = False
         self.metrics = LiveMetrics(experiment, target, directory, self.width)
         self.observers = Observers(experiment, target, self.watched, directory)
         self.journeys = JourneyProcess(experiment, (target, *named), directory)
@@ -239,6 +243,7 @@ class _Run:
 
     def perform(self) -> Result:
         ending, reason = "finished", ""
+        self.host.start()
         try:
             self.preflight()
             self.baseline()
@@ -269,6 +274,9 @@ class _Run:
             return "halted", capitalize(str(halt))
         if full := reserves.state_full(self.state):
             return "aborted", full
+        if isinstance(error, _TimedOut) and (evidence := self.host.overload):
+            self.report.emit("note", level="warn", text=error.message, ended_by_overload=evidence)
+            return "failed", f"This host is overloaded ({evidence}). {error.message} {_host_watch.REMEDY}"
         return "failed", str(error)
 
     def preflight(self) -> None:
@@ -555,6 +563,9 @@ class _Run:
         self.share_secrets()
         self.load.check()
         self.follow_nodes()
+        if not self.has_told_overload and (evidence := self.host.overload):
+            self.has_told_overload = True
+            self.report.emit("note", level="warn", text=f"This host is overloaded ({evidence}).")
         if self.faults_began and (why := why_abort(self.metrics, (now_ns() - self.faults_began) / 1e9)):
             raise _Ended("aborted", why)
 
@@ -595,6 +606,7 @@ class _Run:
 
     def end_observers(self, *, finished: bool = True) -> None:
         """Ends the prober, the load generator and the journeys, and reports all that they measured."""
+        self.host.close()
         self.nodes.close()
         self.load.end()
         self.journeys.ask_to_stop(self.rolled_back)

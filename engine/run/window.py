@@ -178,6 +178,16 @@ class FaultWindow:
         return max((healed.own_wait for healed in self._healed()), default=0.0)
 
     @property
+    def rollback_times(self) -> dict[str, int]:
+        """`lifted_at` and `restarted_at` of the last node, where known. A second rollback is no part of the fault."""
+        healed = [] if self.healed_again else self._healed()
+        times = {
+            "lifted_at": [each.lifted_at for each in healed if each.lifted_at],
+            "restarted_at": [each.restarted_at for each in healed if each.restarted_at],
+        }
+        return {name: max(own) for name, own in times.items() if own}
+
+    @property
     def not_clean(self) -> set[str]:
         """The ids of the records whose rollback was not verified, even if the warden has succeeded since."""
         return {healed.record.id for healed in self._healed() if healed.state != "clean"}

@@ -5,7 +5,7 @@ before the driver acts, and another process may use it, on another day.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Protocol, TypedDict, runtime_checkable
 
 from engine.json_object import Json
@@ -48,6 +48,7 @@ class ReadBack:
     is left, but has no effect any more, because the process or pod that it was for was replaced. `returning`: nothing more
     can be done, and the node is starting, which takes as long as it needs. `own_wait` are the seconds of the rollback in
     which chaosboard waited for a supervisor that did not start the node: they are no recovery time.
+    `lifted_at` is when the rollback had done its work, in monotonic ns.
     """
 
     gone: bool | None
@@ -56,6 +57,7 @@ class ReadBack:
     replaced: bool = False
     returning: bool = False
     own_wait: float = 0.0
+    lifted_at: int | None = field(default=None, compare=False)
 
 
 class Delayed(str):

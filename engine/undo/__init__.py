@@ -99,6 +99,8 @@ class Healed:
     returning: bool = False  # as in ReadBack
     at: int = field(default_factory=clock.now_ns)
     own_wait: float = 0.0  # as in ReadBack
+    lifted_at: int | None = None  # likewise
+    restarted_at: int | None = None  # when the rollback itself had started the node, in monotonic ns
 
 
 def prepare(
@@ -319,7 +321,9 @@ def heal(state: Path, id: str, *, patience: float = READ_BACK_TIMEOUT) -> Healed
         with contextlib.suppress(OSError):  # the fault goes first
             if "stay_up" not in record.captured:  # else it stays stuck during each long attempt
                 store.write(state, replace(record, state="healing"))
-        read_back = revival.after(state, record, heal_and_read_back(record, patience), patience)
+        record.captured.pop("restarted_at", None)  # by the injection
+        lifted = heal_and_read_back(record, patience)
+        read_back = revival.after(state, record, lifted, patience)
         result = {True: "clean", False: "stuck", None: "unverified"}[read_back.gone]
         healed = replace(record, state=result, text=read_back.text, healed_at=time.time())
         with contextlib.suppress(OSError):
@@ -327,7 +331,15 @@ def heal(state: Path, id: str, *, patience: float = READ_BACK_TIMEOUT) -> Healed
                 store.close(state, healed)
             else:
                 store.write(state, healed)
-        return Healed(healed, result, read_back.text, read_back.returning, own_wait=read_back.own_wait)
+        return Healed(
+            healed,
+            result,
+            read_back.text,
+            read_back.returning,
+            own_wait=read_back.own_wait,
+            lifted_at=lifted.lifted_at,
+            restarted_at=record.captured.get("restarted_at"),
+        )
 
 
 def heal_and_wait(state: Path, id: str) -> Healed | None:
@@ -336,7 +348,12 @@ def heal_and_wait(state: Path, id: str) -> Healed | None:
     healed = heal(state, id)
     while healed and healed.returning and time.monotonic() < end:
         again = heal(state, id) or replace(healed, returning=False)  # the warden has read it back meanwhile
-        healed = replace(again, own_wait=max(healed.own_wait, again.own_wait))
+        healed = replace(
+            again,
+            own_wait=max(healed.own_wait, again.own_wait),
+            lifted_at=healed.lifted_at,
+            restarted_at=again.restarted_at or healed.restarted_at,
+        )
     return healed
 
 

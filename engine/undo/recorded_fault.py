@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from engine import credentials
+from engine.clock import now_ns
 from engine.drivers import REGISTRY as DRIVERS
 from engine.drivers import RemoteDriver
 from engine.errors import BadInput, EngineError, Refused
@@ -33,13 +34,13 @@ def heal_and_read_back(record: UndoRecord, patience: float) -> ReadBack:
             return driver.heal_remote(record)
         fault.heal(driver, node, record.captured, record.id)
         healed, delay = time.monotonic(), MIN_RETRY_DELAY
-        end = healed + patience
+        end, lifted_at = healed + patience, now_ns()
         while True:
             result = fault.read_back(driver, node, record.captured, record.id)
             if result.gone and "stay_up" in record.captured:
                 return _staying_up(record, result)
             if result.gone or time.monotonic() > end:
-                return result
+                return replace(result, lifted_at=lifted_at)
             # Once may not do: a program ends at once while its old pid file still seems to be valid.
             if time.monotonic() > healed + delay:
                 fault.heal(driver, node, record.captured, record.id)

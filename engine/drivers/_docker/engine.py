@@ -13,7 +13,7 @@ from signal import SIGKILL
 from typing import Any
 from urllib.parse import urlsplit
 
-from engine.errors import EngineError, Refused, Unreachable
+from engine.errors import EngineError, Refused, Unreachable, _TimedOut
 from engine.host import processes
 from engine.json_object import Json
 from engine.state import PART
@@ -71,7 +71,7 @@ def engine(url: str, patience: float) -> Iterator[Any]:
         kind = Refused if error.is_client_error() else EngineError
         raise kind(f"The Docker engine says: {error.explanation or error}") from None
     except requests.exceptions.Timeout:
-        raise Unreachable(
+        raise _TimedOut(
             f"The Docker engine at {url} did not answer within {patience:g} s.", "Is it halted or overloaded?"
         ) from None
     except (docker.errors.DockerException, requests.exceptions.RequestException, OSError) as error:
@@ -91,9 +91,7 @@ def _way(url: str) -> dict[str, object]:
 def _silent(url: str, error: BaseException) -> Unreachable:
     text = str(error)
     if "timed out" in text.lower():
-        return Unreachable(
-            f"The Docker engine at {url} is not responding.", "Check whether it is overloaded."
-        )
+        return _TimedOut(f"The Docker engine at {url} is not responding.", "Check whether it is overloaded.")
     for sign, why in (
         ("FileNotFound", "there is no such socket"),
         ("ConnectionRefused", "connection refused"),

@@ -1,5 +1,6 @@
 """The lives of a container. A restart clears the exit code in its state, so exits come from the engine's events."""
 
+import time
 from collections.abc import Iterator
 from datetime import datetime
 from typing import Any
@@ -18,7 +19,9 @@ def life(api: Any, attrs: Attrs, before: str) -> Life:
     ended = ""
     if exits and exits[-1].status is not None:
         ended = f"{'out of memory, ' if exits[-1].out_of_memory else ''}exit code {exits[-1].status}"
-    return Life(now, ended, pid=pid if now and is_here(attrs["Id"], pid) else 0, exits=exits)
+    if not (now and is_here(attrs["Id"], pid)):  # another host has its own clock
+        return Life(now, ended, exits=exits)
+    return Life(now, ended, max(time.time_ns() - _ns(now), 0) / 1e9, pid, exits)
 
 
 def _exits(api: Any, attrs: Attrs, before: str, now: str) -> Iterator[exit_status.Exit]:
@@ -47,5 +50,5 @@ def _exits(api: Any, attrs: Attrs, before: str, now: str) -> Iterator[exit_statu
             id = ""
 
 
-def _ns(time: str) -> int:
-    return int(datetime.fromisoformat(time).timestamp() * 1e9)
+def _ns(iso: str) -> int:
+    return int(datetime.fromisoformat(iso).timestamp() * 1e9)

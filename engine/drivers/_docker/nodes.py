@@ -17,6 +17,7 @@ from engine.text import in_order, join
 PROJECT = "com.docker.compose.project"
 SERVICE = "com.docker.compose.service"
 ONE_OFF = "com.docker.compose.oneoff"  # "True" for `docker compose run`
+TEMPORARY = re.compile(r"[0-9a-f]{12}_.+")  # the name of a container while Compose replaces it
 
 
 @dataclass(frozen=True)
@@ -49,6 +50,7 @@ class Containers(Selector):
         chosen = [
             c for c in swarm.present(listed) if self._is_meant(c["Labels"]) and not containers.is_own(c)
         ]
+        chosen = [c for c in chosen if c["State"] == "running" or not TEMPORARY.fullmatch(_name(c))]
         services = Counter(c["Labels"].get(SERVICE) for c in chosen)
         nodes, reach = [], Reach(url)
         for container in sorted(chosen, key=lambda c: in_order(_name(c))):

@@ -13,6 +13,7 @@ from pathlib import Path
 from signal import SIGKILL, Signals
 from typing import Any
 
+from engine.clock import now_ns
 from engine.drivers._docker import engine as containers
 from engine.drivers._docker.engine import Attrs, policy_of
 from engine.drivers._processes import wait_until
@@ -84,6 +85,7 @@ def start(api: Any, attrs: Attrs, captured: Captured) -> None:
             now, ended = map(datetime.fromisoformat, (api.info()["SystemTime"], state["FinishedAt"]))
             captured["own_wait"] = max(0.0, (now - ended).total_seconds() - DELAY)
         api.start(attrs["Id"])
+        captured["restarted_at"] = now_ns()
     elif off and containers.is_up(attrs) and state["StartedAt"] == captured["started_at"]:
         api.restart(attrs["Id"])  # it has survived the signal, and nothing else turns the policy on again
 

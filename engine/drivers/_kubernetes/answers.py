@@ -3,7 +3,7 @@
 import json
 from dataclasses import dataclass
 
-from engine.errors import EngineError, Refused, Unreachable
+from engine.errors import EngineError, Refused, Unreachable, _TimedOut
 from engine.json_object import Json
 
 Object = Json  # as the API shows it
@@ -87,12 +87,13 @@ def pause(error: Exception, before: int) -> float:
 def in_words(error: Exception, host: str, method: str, place: Place, sub: str) -> EngineError:
     """The error as one of this engine, in words."""
     from kubernetes.client import ApiException  # type: ignore[import-untyped]  # it has no types
-    from urllib3.exceptions import HTTPError
+    from urllib3.exceptions import HTTPError, ReadTimeoutError
 
     code, answer = status(error), _answer(error)
     if isinstance(error, HTTPError | ValueError | OSError) or (isinstance(error, ApiException) and not code):
         reason = str(getattr(error, "reason", "") or error).strip().splitlines()[-1]
-        return Unreachable(
+        is_slow = isinstance(getattr(error, "reason", error), ReadTimeoutError)
+        return (_TimedOut if is_slow else Unreachable)(
             f"The Kubernetes API at {host} did not answer: {reason}.", "Is it up and reachable?"
         )
     if not isinstance(error, ApiException):

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
+from engine import _in_run
 from engine.drivers._kubernetes.answers import (
     CHAOS_MESH,
     GROUPS,
@@ -40,11 +41,12 @@ PAGE_SIZE = 500  # objects in one page of a list
 class Api:
     """`kubeconfig` and `context` as in the driver; both "" means: in-cluster, then ~/.kube/config.
 
-    `quick` is for where somebody waits for a page: a cluster that does not answer is soon given up.
+    `quick` is for where somebody waits for a page: a cluster that does not answer is soon given up. A run ignores it.
     """
 
     def __init__(self, kubeconfig: str = "", context: str = "", *, quick: bool = False) -> None:
         self._client = connect(kubeconfig, context)
+        quick = quick and not _in_run.is_running()
         self._timeouts, self._tries = (
             (QUICK_TIMEOUTS, 2) if quick else ((CONNECT_TIMEOUT, READ_TIMEOUT), MAX_TRIES)
         )

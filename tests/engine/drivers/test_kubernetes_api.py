@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from engine import _in_run
 from engine.drivers._kubernetes import answers, client
 from engine.drivers._kubernetes import api as wire
 from engine.drivers._kubernetes.answers import Conflict, Gone, NotThere, Place, TooMany
@@ -148,6 +149,17 @@ def test_where_somebody_waits_it_is_soon_given_up(
     with pytest.raises(Unreachable, match="did not answer"):
         api.every(PODS)
     assert len(server.asked("GET", "/pods")) == 2
+
+
+def test_a_run_waits_longer_than_a_page(
+    server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(wire, "QUICK_TIMEOUTS", (1e-9, 1e-9))
+    with _in_run.running():
+        api = Api(server.kubeconfig(tmp_path / "config"), quick=True)
+    server.trouble("GET", "/pods", times=2, code=503)
+    api.every(PODS)
+    assert len(server.asked("GET", "/pods")) == 3
 
 
 def test_a_bad_request_is_not_tried_again(server: Server, api: Api) -> None:

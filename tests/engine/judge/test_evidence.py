@@ -21,18 +21,22 @@ WELL, DOWN, SLOW = (Status.OK, 0.005), (Status.CONNECTION, 0.001), (Status.OK, 0
 
 def judged(
     folder, db=lambda at: WELL, api=lambda at: WELL, fault=None, injected=5, healed=20, evidence=True,
-    recovered=False, says="connection refused", **parts,
+    recovered=False, says="connection refused", front=None, **parts,
 ):  # fmt: skip
-    """A run on `db` that watches `api`; each tells the status and latency of its check at a time, or None."""
-    targets = [
-        {"name": name, "nodes": [{"name": f"{name}1", "address": "127.0.0.1:1"}]} for name in ("db", "api")
-    ]
+    """A run on `db` that watches `api`; each tells the status and latency of its check at a time, or None.
+
+    `front` is a further service, which depends on `api`.
+    """
+    checks = {"db": db, "api": api, **({"front": front} if front else {})}
+    targets = [{"name": name, "nodes": [{"name": f"{name}1", "address": "127.0.0.1:1"}]} for name in checks]
+    if front:
+        targets[-1]["depends_on"] = ["api"]
     name = (fault or {}).get("fault", "kill")
     document = {
         "name": "written",
         "targets": targets,
-        "steady_state": [{"probe": "tcp"}, {"service": "api", "probe": "tcp"}],
-        "watch": ["api"],
+        "steady_state": [{"probe": "tcp"}, *({"service": name, "probe": "tcp"} for name in list(checks)[1:])],
+        "watch": list(checks)[1:],
         "faults": [{"at": "0s", "for": "15s", "kill": {}}],
         "recovery": {"timeout": "20s", "stable": "2s"},
         "expect": {"recover_within": "18s"},
@@ -54,7 +58,7 @@ def judged(
         (folder / f"{file}.json").write_text(json.dumps(content))
     writer = Writer(folder / "samples.bin")
     for tenth in range(END * 10):
-        for probe, check in enumerate((db, api)):
+        for probe, check in enumerate(checks.values()):
             if (answer := check(tenth / 10)) is None:
                 continue
             status, latency = answer
@@ -70,7 +74,8 @@ def between(start, end, check=DOWN):
 
 def test_a_passed_run_says_what_users_met(tmp_path):
     result = judged(tmp_path, between(5, 10.8))
-    assert (result.verdict, result.headline) == ("held", "Users got errors for 5.80 s when db was killed")
+    assert result.verdict == "held"
+    assert result.headline == "Health checks of db failed for 5.80 s when db was killed"
     assert str(result.causes[0]) == "tcp on db1 failed at 5.00 s, during kill: connection refused"
 
 
@@ -141,7 +146,8 @@ def test_a_service_that_fails_again_at_the_end_has_not_recovered(tmp_path):
     loose = {"probe": "tcp", "tolerance": {"availability": ">= 60%"}}
     result = judged(tmp_path, api=between(33, END), steady_state=[loose, {**loose, "service": "api"}])
     assert result.verdict == "violated"
-    assert result.headline.startswith("api: not in steady state at the end")
+    assert result.headline == "api stopped, and has not come back"
+    assert result.evidence[3].measured.startswith("api: not in steady state at the end")
 
 
 @pytest.mark.parametrize(
@@ -233,7 +239,7 @@ def test_the_last_check_before_a_fault_excuses_no_node_that_stays_down(tmp_path,
     (tmp_path / "hit").mkdir()
     (tmp_path / "other").mkdir()
     assert "Not recovered: db1" in [row.headline for row in judged(tmp_path / "hit", db=dies).expectations]
-    assert "api1 worked before, but not after" in judged(tmp_path / "other", api=dies).evidence[-1].measured
+    assert "api stopped, and has not come back" in judged(tmp_path / "other", api=dies).evidence[-1].measured
 
 
 def test_checks_that_a_fault_keeps_waiting_are_no_part_of_the_baseline(tmp_path):

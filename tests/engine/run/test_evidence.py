@@ -165,18 +165,18 @@ def test_the_second_probe_of_a_watched_service_is_named_and_counted(folder, stor
     assert cause.error.startswith("status 500")
 
 
-def test_a_node_that_stopped_along_with_the_target_fails_the_rollback(folder, store):
+def test_a_node_that_stopped_along_with_the_target_fails_the_run(folder, store):
     with serving() as other:
         targets = [service("a", store.address, other.address)]
         result = perform(folder, targets, {"active": breaking(other, "GET")}, recovery=SHORT)
-    assert result.headline == "Rollback failed: a2 worked before, but not after"
+    assert result.headline == "a2 still fails its checks after the rollback"
     assert (result.verdict, result.clean, evidence(result)["restored"]) == ("violated", False, "violated")
 
 
-def test_test_data_that_stays_fails_the_rollback(folder, store):
+def test_test_data_that_stays_fails_the_run(folder, store):
     store.broken = ("DELETE",)
     result = perform(folder, [service("a", store.address)], workload=WORKLOAD)
-    assert result.headline.startswith("Rollback failed: test data not removed")
+    assert result.headline.startswith("Test data not removed")
     assert (result.verdict, result.clean) == ("violated", False)
     assert store.values
 
@@ -254,5 +254,5 @@ def test_two_leaders_at_once_fail_the_run_although_one_steps_down(folder, pair):
 def test_a_second_leader_at_the_end_fails_the_rollback(folder, pair):
     target, promote, _ = pair
     result = perform(folder, [target], {"active": promote}, recovery=SHORT, **REDIS)
-    assert result.headline.startswith("Rollback failed: 2 leaders (r1 and r2), 1 before")
+    assert result.headline.startswith("2 leaders (r1 and r2) after the run, 1 before")
     assert result.clean is False

@@ -1,0 +1,19 @@
+"""Tells drivers whether this process performs a run. A page gives up on a slow manager soon, and a run must not."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+_runs: list[object] = []  # no context variable, since the threads of a run would not inherit it
+
+
+@contextmanager
+def running() -> Iterator[None]:
+    _runs.append(run := object())
+    try:
+        yield
+    finally:
+        _runs.remove(run)
+
+
+def is_running() -> bool:
+    return bool(_runs)
