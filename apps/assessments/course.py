@@ -22,8 +22,10 @@ from engine.judge.result import Result
 from engine.text import seconds
 
 FIRST_PAUSE = timedelta(seconds=20)  # between two checks of a broken application; later ones grow
+MAX_PAUSE = timedelta(minutes=1)
 MAX_WAIT = timedelta(minutes=30)  # for a broken application
 _RESULT = ("options", "plan", "report", "state", "reason", "verdict", "steps", "steps_done", "states")
+ANSWERED = "The application has answered again. Checking whether it keeps working."
 ANEW = "Start a new assessment."
 
 State = Assessment.State
@@ -57,8 +59,13 @@ def _is_due(assessment: Assessment) -> bool:
     if _why_stop(assessment, last):
         return True
     if last and not last.run.done:
-        return False
+        return has_answered(assessment, last.run) and assessment.reason != ANSWERED
     return assessment.state != State.WAITING or _is_time_to_check(assessment, last)
+
+
+def has_answered(assessment: Assessment, run: Run | None) -> bool:
+    """Whether the check of a waiting assessment has got past its start, where all requests must succeed."""
+    return assessment.state == State.WAITING and run is not None and run.phase in ("baseline", "recovery")
 
 
 def _has_expired(assessment: Assessment) -> bool:
@@ -94,6 +101,8 @@ def advance(assessment: Assessment) -> None:
         end(assessment, State.STOPPED, why)
     elif last is None or last.run.done:
         _act(assessment, last)
+    elif has_answered(assessment, last.run):
+        _set(assessment, State.WAITING, ANSWERED)
 
 
 def _act(assessment: Assessment, last: Attempt | None) -> None:
@@ -151,8 +160,9 @@ def _waits_for_other_run(assessment: Assessment) -> bool:
 
 
 def _wait(assessment: Assessment, reason: str) -> None:
-    if assessment.state != State.WAITING:
-        _set(assessment, State.WAITING, reason)
+    is_new = assessment.state != State.WAITING
+    _set(assessment, State.WAITING, reason)
+    if is_new:
         _settle(assessment)
         notices.waits(assessment)
 
@@ -168,7 +178,7 @@ def _is_time_to_check(assessment: Assessment, last: Attempt | None) -> bool:
         last is None or last.run.created_at < assessment.since
     ):  # a person says that the application works again
         return True
-    pause = max(FIRST_PAUSE, _waited(assessment) / 4)
+    pause = min(max(FIRST_PAUSE, _waited(assessment) / 4), MAX_PAUSE)
     return timezone.now() - (last.run.finished_at or last.run.created_at) >= pause
 
 

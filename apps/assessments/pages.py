@@ -8,6 +8,7 @@ from typing import NamedTuple
 import orjson
 
 from apps.assessments import _page, pages_charts, pages_matrix, pages_plan, services, veiled
+from apps.assessments.course import has_answered
 from apps.assessments.models import Assessment, Finding
 from apps.assessments.pages_charts import Drawing
 from apps.runs.models import Run
@@ -92,6 +93,7 @@ def _linked(assessment: Assessment, every: Sequence[Card]) -> set[str]:
 
 def context(assessment: Assessment) -> dict[str, object]:
     report, waits = services.report_of(assessment), assessment.state == Assessment.State.WAITING
+    waits = waits and not has_answered(assessment, services.current_run(assessment))
     plan, every = services.plan_of(assessment), cards(assessment)
     fixed, remaining = fixed_since(every), _page.remaining_steps(assessment)
     ahead = tuple(remaining or _page.open_steps(assessment))

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from engine.assessment import _wording, formats
@@ -80,6 +81,8 @@ def _tile(journey: str, cell: Cell | None, report: Report, fixed: Mapping[str, R
         return Tile(journey, *label, cell.answers[0].run, f"only {_faults(cell.answers)}")
     worst = () if cell.impact == UNAFFECTED else [a for a in cell.answers if a.impact == cell.impact]
     run = next((finding.run for finding in defects if finding not in closed), cell.run)
+    if run != cell.run:  # the figures of its recovery are not in the run that the tile links to
+        cell = replace(cell, recovery=None, recovery_time=None)
     outcome = _unbroken([*_wording.of_data(cell), *_wording.of_recovery(cell)])
     return Tile(journey, *label, run, _faults(worst), _unbroken(formats.figures(cell)), outcome, titles)
 

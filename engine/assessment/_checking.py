@@ -11,7 +11,7 @@ from engine.assessment.kinds import CRASH, NO_TIMEOUT, severity
 from engine.assessment.observations import Observation
 from engine.assessment.questions import LIFECYCLE, MIN_CALLS, Trait, named
 from engine.assessment.result import DEFECT, RISK, Cleared
-from engine.assessment.rules import REGISTRY, Clear, Found, History, NotMeasured, Outcome
+from engine.assessment.rules import RECOVERY, REGISTRY, Clear, Found, History, NotMeasured, Outcome
 from engine.assessment.sign import Sign
 
 HARM_IN_DOUBT = 15  # of one lost or repeated call that no application could avoid
@@ -116,6 +116,9 @@ def _outcomes(kind: str, observation: Observation, history: History) -> list[Out
     outcomes = [returned] if isinstance(returned, Outcome) else list(returned or ())
     if not all(isinstance(outcome, Outcome) for outcome in outcomes):
         raise TypeError("check must return Found, Clear, NotMeasured or None")
+    if rule.category == RECOVERY and kind != CRASH and (doubt := observation.recovery_doubt):
+        unsure = NotMeasured(f"Recovery: {doubt}", "Assess again on a less busy host.", is_inconclusive=True)
+        outcomes = [unsure if isinstance(each, Found) and not each.effect else each for each in outcomes]
     if observation.fault.ended_by_restart:  # the rest of the fault might have shown the weakness
         return [outcome for outcome in outcomes if not isinstance(outcome, Clear)]
     return outcomes

@@ -2,6 +2,8 @@
 
 A 429 during a fault may come from a rate limit that the passes have used up, or from load shedding that the fault has
 caused. A control run tells them apart: it sends the same load without a fault.
+
+The data of the journeys may slow the application down. Then the next run measures its capacity again.
 """
 
 import math
@@ -10,13 +12,15 @@ from contextlib import suppress
 from dataclasses import replace
 
 from engine import text, units
+from engine.assessment._growth import slowed_request
 from engine.assessment._slowing import has_load, slowed
 from engine.assessment.plan_parts import CHECK, Plan, Step, Try
 from engine.assessment.plan_scope import check_interval
+from engine.assessment.question_answers import left_exited, stays_broken
 from engine.experiment.journey_reader import MIN_RATE
 from engine.experiment.reader import shown
 from engine.journeys._passes import logins, rate_limits
-from engine.judge.journey_result import CHECKS, LOGINS, PASSES, OwnLoad, Rejections
+from engine.judge.journey_result import CHECKS, LOGINS, PASSES, OwnLoad, Rejections, RequestCost
 from engine.judge.result import Result
 
 OF_CAPACITY, OF_LIMIT = 0.4, 0.6  # the shares of a measured rate that the journeys then use
@@ -45,10 +49,15 @@ class Pacing:
         self._has_begun = False
         self._doubted: dict[int, OwnLoad] = {}  # by position in `tries`: rejections that await a control run
         self._controlled = 0.0  # seconds for which the present load met no limit
+        self._costs: Sequence[RequestCost] = ()  # when the capacity was last measured
+        self.slowed = ""  # the request that has become slower since, in words
+        self._is_well = True  # at the end of the latest run
         for one in tries:
             with suppress(KeyError):
                 said = self.sentence
+                had_begun = self._has_begun
                 self._add(plan.step(one.step), one)
+                self._note_growth(plan.step(one.step), one, has_measured=bool(self.slowed) or not had_begun)
                 self.has_changed = self.sentence != said
 
     @property
@@ -70,7 +79,7 @@ class Pacing:
         step = self.plan.step(step.key)
         pace = {
             "max_rate": self.max_rate and units.show(self.max_rate, "rate"),
-            "measure": not self._has_begun and "surge" not in step.document,
+            "measure": bool(self.slowed or not self._has_begun) and "surge" not in step.document,
             "few_logins": self._few_logins,
         }
         given = {key: value for key, value in pace.items() if value}
@@ -83,6 +92,33 @@ class Pacing:
             return None
         check, seconds = self.paced(check), math.ceil(max(map(_control_time, self._doubted.values())))
         return replace(check, document={**check.document, "baseline": shown(seconds)}, duration=seconds)
+
+    def capacity_check(self) -> Step | None:
+        """Returns a check that measures the capacity, if overload may be why the latest run did not end well."""
+        check = next((step for step in self._plan.repairs if step.key == CHECK), None)
+        return self.paced(check) if check and self.slowed and not self._is_well else None
+
+    def _note_growth(self, step: Step, one: Try, *, has_measured: bool) -> None:
+        result, load = one.result, one.result.own_load or OwnLoad()
+        if result.ending not in ("finished", "failed") or "surge" in step.document or not has_load(step):
+            return
+        if has_measured or not self._costs:
+            self._costs, self.slowed = load.requests or self._costs, ""
+        else:
+            last = next(
+                (each.result for each in reversed(self.tries) if each.result.faults and each is not one), None
+            )
+            after_outage = not self._is_well or bool(last and stays_broken(last))
+            self.slowed = slowed_request(self._costs, load.requests, after_outage=after_outage)
+        self._is_well = result.started and not stays_broken(result)
+
+    def _forget_overload(self) -> None:
+        """Drops the latest faults if the application stayed broken after them, and the checks since: the load did that."""
+        last = max((i for i, one in enumerate(self.tries) if one.result.faults), default=0)
+        if any(
+            stays_broken(one.result) and not left_exited(one.result) for one in self.tries[last : last + 1]
+        ):
+            del self.tries[last:]
 
     def _add(self, step: Step, one: Try) -> None:
         result, load = one.result, one.result.own_load or OwnLoad()
@@ -130,6 +166,11 @@ class Pacing:
             self.obstacle = f"The login is refused at {load.refused_login.rstrip('.')}.", logins.REMEDY
         elif load.capacity:
             cause = f"{self._plan.entry} completes at most {load.capacity:.2g}/s"
+            if self.slowed:
+                cause += (
+                    f", since {slowed_request(self._costs, load.requests, after_outage=False) or self.slowed}"
+                )
+                self._forget_overload()
             self._set(OF_CAPACITY * load.capacity, 0.0, cause, ADD_CAPACITY)
         elif limited:
             self._stay_below([*limited, *(r for old in self._doubted.values() for r in old.rejections)], load)

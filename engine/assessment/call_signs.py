@@ -8,6 +8,7 @@ from engine.assessment.observations import Observation, Seen
 from engine.judge.call_result import CallsOfJourney
 
 NO_TIMEOUT = 30.0  # seconds that a call must have waited
+LATE = 2.0  # seconds by which a call may outlast its timeout on a busy machine
 AGREEING = 0.1  # share by which the figures of two runs may differ
 WHOLE = 0.1  # share by which counted calls may miss a whole number, since passes overlap the period's ends
 FIRST_CALL = 1.0  # seconds of a fault before the first call meets it, beyond the time between two passes
@@ -31,10 +32,17 @@ def polling(seen: Observation) -> list[str]:
     return [journey.name for journey in seen.plan.journeys if journey.polls]
 
 
+def is_within_timeout(observation: Observation, waited: float) -> bool:
+    """Whether the caller was seen to give up calls after about as long as this one had waited."""
+    calls = observation.calls
+    timeouts = (calls.gave_up_after, calls.read_timeout, calls.connect_timeout) if calls else ()
+    return any(timeout and waited <= timeout + LATE for timeout in timeouts)
+
+
 def endless_wait(seen: Observation) -> float | None:
     """How long a call had waited at the rollback, if that is too long. Where calls don't show it, a pass may."""
     calls = seen.calls
-    if (waited := unfinished_wait(seen) or 0.0) >= NO_TIMEOUT:
+    if (waited := unfinished_wait(seen) or 0.0) >= NO_TIMEOUT and not is_within_timeout(seen, waited):
         return waited
     # A broker's client may give up a connection, and send again on the next one while the user goes on waiting.
     may_resend = kinds.of(paths.service(seen.plan, seen.dependency).kind).is_broker
@@ -58,7 +66,8 @@ def why_no_wait_is_known(seen: Observation) -> str:
     """Of a hanging dependency without a sign: "" where the caller was seen to give up."""
     calls = seen.calls
     longest = max((journey.under.longest or 0.0 for journey in seen.journeys), default=0.0)
-    if calls and calls.gave_up and (calls.waiting_for or 0.0) < NO_TIMEOUT:
+    waited = (calls and calls.waiting_for) or 0.0
+    if calls and calls.gave_up and (waited < NO_TIMEOUT or is_within_timeout(seen, waited)):
         return (
             ""
             if read_timeout(seen)
@@ -72,7 +81,7 @@ def why_no_wait_is_known(seen: Observation) -> str:
         return (
             f"Calls to {seen.dependency} share a connection, and users waited up to {text.seconds(longest)}"
         )
-    if (calls.waiting_for or 0.0) >= NO_TIMEOUT:
+    if waited >= NO_TIMEOUT:
         return f"Calls to {seen.dependency} stayed open, but users waited at most {text.seconds(longest)}"
     if calls.canceled:
         return f"Calls to {seen.dependency} ended when the health check hung up. Add a journey that needs {seen.dependency}"

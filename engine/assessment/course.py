@@ -1,19 +1,19 @@
 """What an assessment does next, given its plan and the runs that it has made."""
 
+import math
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
 from engine import text
-from engine.assessment import _quick, reading
-from engine.assessment._each_call import steps as each_call
+from engine.assessment import _broken, _quick, reading
 from engine.assessment._stopped import first_stop
 from engine.assessment.course_record import Record, has_begun
 from engine.assessment.observations import observations
 from engine.assessment.plan_parts import CHECK, CONTINUE, NotTested, Plan, Step, Try
-from engine.assessment.question_answers import exited_services, left_blocked, stays_broken
+from engine.assessment.question_answers import left_blocked, left_exited, stays_broken
 from engine.assessment.questions import is_search, next_search_step
+from engine.experiment.reader import shown
 from engine.judge.result import Result
-from engine.target import WORKER
 
 RUN, WAIT, DONE = "run", "wait", "done"
 OPEN, SKIPPED = "open", "skipped"  # with DONE, the states of a step
@@ -48,11 +48,27 @@ def next_action(plan: Plan, tries: Sequence[Try]) -> Action:
         return Action(DONE, text=" ".join(pacing.obstacle))
     if control := pacing.control():
         return Action(RUN, control, "The same load without a fault, to tell a rate limit from load shedding.")
+    if check := pacing.capacity_check():
+        return Action(RUN, check, f"Measures the capacity again: {pacing.slowed}.")
     action = _at_any_load(plan, record)
     if action.step is None:
         return action
     why = pacing.sentence if pacing.has_changed and action.kind == RUN else action.text
-    return replace(action, step=pacing.paced(action.step), text=why)
+    return replace(action, step=_after_backlog(pacing.paced(action.step), record), text=why)
+
+
+def _after_backlog(step: Step, record: Record) -> Step:
+    """A worker that works again first does the jobs that waited, at least as fast as the journeys have sent them."""
+    faulty = [i for i, (own, result) in enumerate(record.runs) if own.questions and result.faults]
+    if step.key != CHECK or not faulty:
+        return step
+    last = record.runs[faulty[-1]][1]
+    may_work_again = faulty[-1] < len(record.runs) - 1 or left_exited(last)
+    if not (may_work_again and (stop := first_stop(last))):
+        return step
+    waited = shown(math.ceil((last.duration or stop.injected_at) - last.faults[0].injected_at))
+    recovery = {**step.document.get("recovery", {}), "redelivery": waited}
+    return replace(step, document={**step.document, "recovery": recovery})
 
 
 def _at_any_load(plan: Plan, record: Record) -> Action:
@@ -106,6 +122,9 @@ def _repair(plan: Plan, record: Record) -> Action | None:
     check = next((step for step in plan.repairs if step.key == CHECK), None)
     if check is None:
         return None
+    gone = _broken.crashed(begun[1]) if begun and not since and stays_broken(begun[1]) else []
+    if begun and (restart := _restart(plan, record, begun[0], gone)):  # no check is needed to see that
+        return Action(RUN, restart, f"{_broken.after(plan, *begun, set()).sentence}.")
     if not checks:  # it may have healed in the pause between two runs, as from a backlog
         return Action(RUN, check) if since or (begun and _may_be_broken(begun[1])) else None
     if begun is None:
@@ -120,35 +139,31 @@ def _repair(plan: Plan, record: Record) -> Action | None:
         ((step, result) for step, result in reversed(runs) if step.questions and result.faults),
         (check, checks[-1]),
     )
-    left = [fault.text for fault in last.faults if fault.state == "unverified" and fault.text]
-    failed = (cause.service,) if left else each_call.left_broken(last) or cause.callers or (cause.service,)
-    suspects = failed if left else tuple(dict.fromkeys([*_down(plan, last), *failed]))
-    restarted = {step.service for step, _ in since if _is_restart(step)}
-    why = f"{plan.entry} is still broken" + (f" after “{cause.title}”" if cause.questions else "")
-    why += f": {left[0].rstrip('.')}" if left else ""
     if _is_restart(since[-1][0]):
         return Action(RUN, check)
+    if checks[-1].doubt and not _broken.crashed(last):
+        return Action(WAIT, check, f"Can't tell whether the application works: {checks[-1].doubt}.")
+    restarted = {step.service for step, _ in since if _is_restart(step)}
+    suspects, why = _broken.after(plan, cause, last, restarted)
+    if restart := _restart(plan, record, cause, [name for name in suspects if name not in restarted]):
+        return Action(RUN, restart, f"{why}.")
+    starts = [record.failed_starts[name] for name in suspects if name in record.failed_starts]
+    return Action(WAIT, check, " ".join([f"{why}.", *starts, f"Restart {text.join(suspects)}."]), suspects)
+
+
+def _restart(plan: Plan, record: Record, cause: Step, services: Sequence[str]) -> Step | None:
+    """Returns the first restart of one of the services that the plan allows after that step."""
     restarts = {
         s.service: s for s in filter(_is_restart, plan.repairs) if s.service not in record.failed_starts
     }
-    for step in (restarts[name] for name in suspects if name in restarts.keys() - restarted):
-        if not step.only_after or cause.whole in step.only_after:
-            return Action(RUN, step, f"{why}.")
-    starts = [record.failed_starts[name] for name in suspects if name in record.failed_starts]
-    return Action(WAIT, check, " ".join([f"{why}.", *starts, f"Restart {text.join(suspects)}."]), suspects)
+    steps = (restarts[name] for name in services if name in restarts)
+    return next((step for step in steps if not step.only_after or cause.whole in step.only_after), None)
 
 
 def _may_restart(plan: Plan, tries: Sequence[Try], services: Collection[str]) -> bool:
     """Whether allowing restarts might help with these services."""
     excluded = {gap.service for gap in plan.refused_restarts} | Record(plan, tries).failed_starts.keys()
     return not plan.restarts and not excluded.issuperset(services)
-
-
-def _down(plan: Plan, result: Result) -> list[str]:
-    """The services with a process that was gone at the end. A failed health page may only point at another service."""
-    workers = {service.name for service in plan.services if service.kind == WORKER}
-    failing = (p.service or result.target for p in result.probes if any(o.end is None for o in p.outages))
-    return [*exited_services(result), *(name for name in failing if name in workers)]
 
 
 def _has_worked(step: Step, result: Result) -> bool:
@@ -207,7 +222,8 @@ def left_out(plan: Plan, tries: Sequence[Try]) -> list[NotTested]:
     if (repair := _repair(plan, record)) and repair.kind == WAIT:
         option = ", or allow it to restart services" if _may_restart(plan, tries, repair.services) else ""
         remedy = f"Restart {text.join(repair.services)} and resume the assessment{option}."
-        usual = "An earlier fault has left the application broken.", remedy, ""
+        broken = "An earlier fault has left the application broken.", remedy, ""
+        usual = broken if repair.services else (repair.text, *usual[1:])
     elif plan.time_limit and _is_out_of_time(plan, record, _upcoming(plan, record)):
         usual = OUT_OF_TIME, _quick.REMEDY, CONTINUE
     return [

@@ -6,7 +6,11 @@ from engine import text
 from engine.assessment import paths
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait, lost_responses
+from engine.judge.journey_words import Fate, Writes, described
 from engine.verdict import Verdict
+
+CHECK_THE_EFFECT = "Check that each request saves its own entry, and that the effect finds it."
+_REMEDIES = {Fate.LOST_WITHOUT_FAULT: CHECK_THE_EFFECT, Fate.QUEUED: "Lower the rate."}
 
 
 def too_few_passes(seen: Observation, journeys: Sequence[Seen]) -> str:
@@ -23,5 +27,22 @@ def too_few_passes(seen: Observation, journeys: Sequence[Seen]) -> str:
 
 def unread(seen: Observation) -> str:
     """The effects that the run could not count, in words; "" where it counted all."""
+    if not (uncounted := _uncounted(seen)):
+        return ""
+    if uncounted[0].fate in _REMEDIES:
+        return uncounted[0].sentence
     names = [e.name for j in seen.journeys for e in j.whole.effects if e.verdict is Verdict.UNKNOWN]
-    return f"Effect {text.join(list(dict.fromkeys(names)))} could not be read to the end" if names else ""
+    return f"Effect {text.join(list(dict.fromkeys(names)))} could not be read to the end"
+
+
+def remedy_for_unread(observation: Observation) -> str:
+    return _REMEDIES.get(_uncounted(observation)[0].fate, "See the run for the cause.")
+
+
+def _uncounted(observation: Observation) -> list[Writes]:
+    return [
+        described(journey.name, effect, names_journey=True)
+        for journey in observation.journeys
+        for effect in journey.whole.effects
+        if effect.verdict is Verdict.UNKNOWN
+    ]

@@ -3,7 +3,7 @@
 HARD_DEPENDENCY, NO_TIMEOUT, RETRY_STORM = "hard-dependency", "no-timeout", "retry-storm"
 WRONG_ANSWER, BACKGROUND_STOPPED = "wrong-answer", "background-stopped"
 NO_RECONNECT, DUPLICATE_EFFECT, LOST_EFFECT = "no-reconnect", "duplicate-effect", "lost-effect"
-LOST_WRITES, SINGLE_POINT = "lost-writes", "single-point"
+LOST_WRITES, SINGLE_POINT, SLOW_RECOVERY = "lost-writes", "single-point", "slow-recovery"
 BLIND_HEALTH_CHECK, METASTABLE, CRASH = "blind-health-check", "metastable", "crash"
 MISSED_LIMIT, INCONSISTENT_DATA = "missed-limit", "inconsistent-data"  # of ordinary runs; they have no rule
 

@@ -1,5 +1,6 @@
 """The matrix of journeys by dependencies, and which calls are hard or optional as measured."""
 
+import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
@@ -11,6 +12,7 @@ from engine.assessment.plan_parts import Plan
 from engine.assessment.questions import Trait
 from engine.assessment.result import HARD, OPTIONAL, Answer, Arrow, Cell, Finding
 from engine.assessment.rules._shared import effect_rules
+from engine.assessment.rules.slow_recovery import SLOW
 from engine.judge.journey_result import DUPLICATED, FAILED, LOST, SLOWER, UNAFFECTED, UNTESTED
 
 IMPACTS = (UNTESTED, UNAFFECTED, SLOWER, FAILED)  # the worst last
@@ -79,11 +81,15 @@ def _meets(seen: Observation, journey: Seen, call: paths.Call) -> bool:
 def _impact(seen: Observation, journey: Seen) -> str:
     """A busy machine makes any journey a little slower. That is not blamed on calls for which it doesn't wait."""
     under, calls = journey.under, call_signs.calls_of(seen, journey)
-    is_unrelated = paths.in_background(seen.plan, seen.step.service) or (
-        calls and calls.usual == calls.calls == 0
+    is_unrelated = (
+        paths.in_background(seen.plan, seen.step.service)
+        or seen.chain(journey) is None
+        or (calls and calls.usual == 0 and not calls.calls)
     )
-    is_slight = (under.p50 or 0.0) < (journey.whole.usual_p50 or 0.0) + QUEUED
-    return UNAFFECTED if under.impact == SLOWER and is_unrelated and is_slight else under.impact
+    added = (under.p50 or 0.0) - (journey.whole.usual_p50 or 0.0)
+    # It can only have queued behind the calls of others if these took long.
+    may_have_queued = added >= QUEUED and (not seen.calls or (seen.calls.longest_wait or 0.0) >= QUEUED)
+    return UNAFFECTED if under.impact == SLOWER and is_unrelated and not may_have_queued else under.impact
 
 
 def _answer(trial: _Trial) -> Answer:
@@ -129,16 +135,12 @@ def _cell(name: str, call: paths.Call, trials: list[_Trial]) -> Cell:
     absence = Trait.KILLS if call[0] == call[1] else Trait.UNAVAILABLE
     if not any(answer.has(absence) or answer.impact == FAILED for answer in answers):
         return Cell(name, *call, UNTESTED, answers=tuple(answers))
-    worst = max(answers, key=_severity)
+    run = max(answers, key=_telling).run  # the cell links to it
+    worst = max((answer for answer in answers if answer.run == run), key=_severity)
     of_data = (found for trial in latest if trial.harms_data for found in _of_data(trial.checked))
     has_stopped = any(rules.named(found.kind).category == rules.RECOVERY for found in of_data)
     recovered = all(journey.under.recovered for _, journey in own) and not has_stopped
-    times = [
-        a.recovery
-        for a in answers
-        if a.impact == FAILED and a.recovery is not None and (a.recovery or a.availability != 1)
-    ]
-    outages = [trial.journey.under.time_to_recover_from_injected for trial in trials if times and recovered]
+    recovery, outage = _longest_recovery(latest, run) if recovered else (None, None)
     calls, usual = _calls(own)
     is_felt = any(
         _impact(seen, other) != UNAFFECTED for seen, _ in own if not seen.on_nodes for other in seen.journeys
@@ -149,8 +151,8 @@ def _cell(name: str, call: paths.Call, trials: list[_Trial]) -> Cell:
         *call,
         worst.impact,
         calls=calls,
-        recovery=max(times) if times and recovered else None,
-        recovery_time=max(filter(None, outages), default=None),
+        recovery=recovery,
+        recovery_time=outage,
         run=worst.run,
         question=worst.question,
         availability=worst.availability,
@@ -169,6 +171,19 @@ def _cell(name: str, call: paths.Call, trials: list[_Trial]) -> Cell:
     )
 
 
+def _longest_recovery(trials: list[_Trial], run: str) -> tuple[float | None, float | None]:
+    """Returns the seconds from the rollback and from the injection, both of one fault of that run."""
+    times = [
+        (answer.recovery, trial.journey.under.time_to_recover_from_injected or 0.0)
+        for trial in trials
+        for answer in [_answer(trial)]
+        if answer.run == run and answer.impact == FAILED and answer.recovery is not None
+        if answer.recovery or answer.availability != 1
+    ]
+    recovery, outage = max(times, default=(None, None))
+    return recovery, outage or None
+
+
 def _failover(trial: _Trial) -> float | None:
     observation, outage = trial.observation, trial.journey.under.time_to_recover_from_injected
     if observation.has(Trait.STOPS_REPLICATION):  # that failover began before the kill
@@ -179,6 +194,13 @@ def _failover(trial: _Trial) -> float | None:
         if observation.has(Trait.KILLS) and has_others and (outage or 0.0) < observation.duration
         else None
     )
+
+
+def _telling(answer: Answer) -> tuple[float, ...]:
+    """As `_severity`, but a slow or missing recovery comes before the rest."""
+    impact, harmed, *rest = _severity(answer)
+    recovery = math.inf if answer.recovery is None else answer.recovery
+    return impact, harmed, recovery if recovery > SLOW else 0.0, *rest
 
 
 def _severity(answer: Answer) -> tuple[float, ...]:

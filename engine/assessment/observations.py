@@ -160,6 +160,12 @@ class Observation:
         return all(journey.under.recovered for journey in self.journeys)
 
     @property
+    def recovery_doubt(self) -> str:
+        """Why the run can't tell when the journeys recovered, as when this host was overloaded; "" if it can."""
+        own = (p for p in self.result.probes if p.journey or not self.plan.journeys)
+        return self.result.doubt if any(probe.in_doubt for probe in own) else ""
+
+    @property
     def last_pass(self) -> float:
         """When the run stopped waiting for the recovery."""
         ends = (phase.end for phase in self.result.phases if phase.name == "recovery")

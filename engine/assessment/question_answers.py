@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from engine import text
 from engine._causes import Cause, Reason
-from engine.assessment._stopped import first_stop
+from engine.assessment._stopped import first_stop, left_waiting
 from engine.assessment.plan_parts import Step
 from engine.judge._traffic import host_bans
 from engine.judge.journey_result import UNTESTED
@@ -42,6 +42,8 @@ def _why_spoiled(pulses: Sequence[Fault], result: Result) -> str:
     start, end = pulses[0].injected_at, last.healing_at or last.healed_at or last.injected_at
     if (stop := first_stop(result)) and stop.injected_at < start:
         return "An effect had stopped arriving after an earlier fault."
+    if left_waiting(last, result):
+        return "Its jobs may still have waited when a later fault ended a process."
     later = [fault.injected_at for fault in result.faults if fault.injected_at > last.injected_at]
     for rejected in result.own_load.rejections if result.own_load else ():
         if not later or rejected.at < min(later):

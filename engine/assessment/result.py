@@ -209,9 +209,9 @@ class Cell(JsonObject):
         float | None, "after which the caller gave up waiting for an answer; null if not seen"
     ] = None
     calls: Annotated[float | None, "for each request while the dependency failed"] = None
-    recovery: Annotated[float | None, "the longest from a rollback to steady state; null without outage"] = (
-        None
-    )
+    recovery: Annotated[
+        float | None, "in `run`, the longest from a rollback to steady state; null without outage"
+    ] = None
     run: Annotated[str, "of the worst answer"] = ""
     question: Annotated[str, "of the worst answer"] = ""
     availability: Annotated[float | None, "of the worst answer, from 0 to 1"] = None
@@ -237,7 +237,7 @@ class Cell(JsonObject):
     wrong: Annotated[int, "successful answers that had lost their content, under all faults"] = 0
     restarted: Annotated[bool, "whether a restart of the caller ended the wait in `waited`"] = False
     recovery_time: Annotated[
-        float | None, "the longest from an injection to steady state; null without outage"
+        float | None, "of the same fault, from its injection to steady state; null without outage"
     ] = None
 
 

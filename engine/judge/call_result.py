@@ -13,6 +13,9 @@ class CallsOfJourney(JsonObject):
     journey: str
     calls: Annotated[float | None, "during the fault"]
     usual: Annotated[float | None, "before the first fault"]
+    after: Annotated[float | None, "at the end of the run, if all passes then failed without a timeout"] = (
+        None
+    )
 
 
 @dataclass(frozen=True)
@@ -66,3 +69,6 @@ class CallsUnderFault(JsonObject):
     canceled: Annotated[
         int, "calls that ended when a health check or a journey hung up; they did not give up"
     ] = 0
+    connects_per_pass: Annotated[bool, "whether most passes opened a connection before the first fault"] = (
+        False
+    )

@@ -13,8 +13,8 @@ from engine.experiment import Expect, Step
 from engine.experiment._timeouts import patient_faults
 from engine.judge import call_log
 from engine.judge._canceled_calls import OUTLASTS, Requests, canceled
-from engine.judge._traffic import dead_connections
-from engine.judge.call_log import CallLog, Calls, begun, calls_of
+from engine.judge._traffic import dead_connections, later_calls
+from engine.judge.call_log import CallLog, Calls, Metered, begun, calls_of
 from engine.judge.call_result import CallsOfJourney, CallsUnderFault
 from engine.judge.expectations import not_tested
 from engine.judge.journey_calls import between_ends, of_lone_passes, typical
@@ -110,13 +110,14 @@ def _measure(run: Recording, log: CallLog, fault: Fault, to: str) -> tuple[Calls
         usual_calls_per_pass=usual and round(usual.per_pass, 1),
         retry_pause=pause,
         backs_off=None if pause is None else pause >= MIN_BACKOFF,
-        journeys=tuple(_of_journeys(run, calls, start, end)),
+        journeys=tuple(_of_journeys(run, meters, start, end)),
+        connects_per_pass=later_calls.connects_per_pass(run, meters),
     ), load
 
 
-def _of_journeys(run: Recording, calls: Calls, start: int, end: int) -> Iterator[CallsOfJourney]:
+def _of_journeys(run: Recording, meters: Sequence[Metered], start: int, end: int) -> Iterator[CallsOfJourney]:
     """Where passes overlap, all calls count for the only journey that usually makes any."""
-    passes = run.all_passes
+    calls, passes = calls_of(meters), run.all_passes
     before = of_lone_passes(calls, passes, run.ns(0), run.first_injection)
     during = of_lone_passes(calls, passes, start, end)
     usual = {i: typical(counts) for i, counts in before.items()}
@@ -134,7 +135,7 @@ def _of_journeys(run: Recording, calls: Calls, start: int, end: int) -> Iterator
                 now = round(load.per_pass, 1)
             if i not in usual and (load := _load(calls, own, run.ns(0), run.ns(0), run.first_injection)):
                 usual[i] = round(load.per_pass, 1)
-        yield CallsOfJourney(state.name, now, usual.get(i))
+        yield CallsOfJourney(state.name, now, usual.get(i), later_calls.at_end(run, meters, i))
 
 
 def _with_waits(

@@ -26,6 +26,7 @@ from engine.run.assess_aborts import refuse_unknown_journeys
 from engine.run.assess_arguments import add_arguments as add_arguments
 from engine.run.assess_file import Described, Journal, prepared, start_commands
 from engine.run.assess_progress import (
+    print_crashes,
     print_outcome,
     print_short_plan,
     print_start,
@@ -232,6 +233,7 @@ def _drive(
         journal.add(replace(one, took=round(time.monotonic() - began, 1)))
         if action.kind != course.WAIT:
             print_outcome(action.step, one, verbose=verbose)
+            print_crashes(plan, one)
         if one.result.ending in ("aborted", "halted"):
             return False
     if action.text:

@@ -4,9 +4,11 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from engine import text
-from engine.assessment import Plan, Step, Try, _wording, course
+from engine.assessment import Plan, Step, Try, _wording, course, reading
 from engine.assessment._commands import estimates
 from engine.assessment.course_record import Record
+from engine.assessment.kinds import CRASH
+from engine.assessment.observations import observations
 from engine.assessment.plan_parts import CALLS, CHECK
 from engine.assessment.question_answers import answers, stays_broken
 from engine.assessment.questions import named
@@ -86,19 +88,25 @@ def print_wait(plan: Plan, why: str, *, may_restart: bool = True) -> None:
 
 
 def printing_faults(step: Step, *, verbose: bool = True) -> Callable[[list[Event]], None]:
-    """A listener that prints warnings, and with `verbose` each fault of the step as it begins."""
+    """A listener that prints warnings and exits, and with `verbose` each fault of the step as it begins."""
 
     def emit(events: list[Event]) -> None:
         for event in events:
             if verbose and event.kind == "fault" and event.data["state"] == "injecting":
                 question = step.question(event.data["id"]) or "restart"
                 print(f"{event.at:>8.1f} s  {question}: {event.data['line']}", flush=True)
-            elif (
-                event.kind == "note" and event.data["level"] in ("warn", "error") and "node" not in event.data
-            ):
+            elif event.kind == "note" and _is_worth_a_line(event, step):
                 print(f"{event.at:>8.1f} s  {event.data['text']}", flush=True)
 
     return emit
+
+
+def _is_worth_a_line(note: Event, step: Step) -> bool:
+    """Of the notes on nodes, only an exit that the step has not asked for."""
+    if "node" not in note.data:
+        return note.data["level"] in ("warn", "error")
+    ended = {service for _, _, service in step.endings}
+    return note.data.get("running") is False and note.data.get("service") not in ended
 
 
 def print_outcome(step: Step, one: Try, *, verbose: bool = True) -> None:
@@ -115,6 +123,13 @@ def print_outcome(step: Step, one: Try, *, verbose: bool = True) -> None:
     print(
         *(f"{'':>12}{line}" for line in said + [result.headline] * stays_broken(result)), sep="\n", flush=True
     )
+
+
+def print_crashes(plan: Plan, one: Try) -> None:
+    """A crash needs no further run to be certain if its service stayed down, so it does not wait for the report."""
+    for finding in reading.read(observations(plan, [one])).findings:
+        if finding.kind == CRASH:
+            print(f"{'':>12}{finding.kind} ({finding.severity}): {finding.text}", flush=True)
 
 
 def _impacts(step: Step, one: Try, question: str) -> str:

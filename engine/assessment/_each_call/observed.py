@@ -51,7 +51,9 @@ class Part(NamedTuple):
                 row | {"fault": fault.id} if row.get("at", -1) >= cells[0].began else row
                 for row in measurements["logs"]
             ]
-        return replace(whole, faults=(fault,), calls=(), measurements=measurements)
+        return replace(
+            whole, faults=(fault,), calls=whole.calls if self.shown else (), measurements=measurements
+        )
 
     def under(self, journey: str, fault: str) -> JourneyUnderFault:
         own = [each for each in self.shown if each.row.journey == journey][:1]

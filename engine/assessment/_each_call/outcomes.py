@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from engine import text
-from engine.assessment import _logged, paths
+from engine.assessment import _breakers, _logged, kinds, paths
 from engine.assessment._each_call import steps
 from engine.assessment._each_call.observed import Part
 from engine.assessment.observations import Observation
@@ -51,6 +51,10 @@ GAPS = {
         "Could not test {count}: the calls are compressed",
         "Turn off compression in the caller's client during the test.",
     ),
+    traced_calls.OTHER_TRAFFIC: (
+        "{count} may have hit the same call of other traffic",
+        "Stop other traffic to the application, and assess again.",
+    ),
     traced_calls.PART_USED: (
         "Under {count}, the request succeeded with only a part of the response",
         "Check what the caller stored. To have that checked, let an effect count only whole answers.",
@@ -70,6 +74,9 @@ def found(observation: Observation, part: Part) -> Iterator[tuple[str, Found]]:
             sentence = f"{text.capitalize(_logged.thread_name(report))} of {service} ended. {sentence}"
         names = list(dict.fromkeys(each.row.journey for each in part.shown))
         journeys = [j for name in names for j in observation.journeys if j.name == name]
+        if kind == checks.NO_RECONNECT and journeys and _breakers.holds_back(observation, journeys[0]):
+            kind = kinds.SLOW_RECOVERY
+            sentence += f". {_breakers.sentence(service, row.dependency)}"
         has_failed = any(each.result.request for each in part.shown)
         exits = observation.crashes(service) if kind == checks.CRASH else []
         yield (
@@ -175,9 +182,9 @@ def cleared(observation: Observation, part: Part) -> Iterator[Cleared]:
         return
     journeys = [j for j in observation.journeys if any(row.journey == j.name for row in tried)]
     effects = [effect for journey in journeys for effect in journey.whole.effects]
-    kinds = [*ALWAYS * bool(journeys), *OF_EFFECTS * bool(effects)]
-    kinds += [checks.PARTIAL] * any(effect.requires for effect in effects)
-    kinds += [checks.BACKGROUND_STOPPED] * any(not row.journey for row in tried)
+    shown = [*ALWAYS * bool(journeys), *OF_EFFECTS * bool(effects)]
+    shown += [checks.PARTIAL] * any(effect.requires for effect in effects)
+    shown += [checks.BACKGROUND_STOPPED] * any(not row.journey for row in tried)
     unclear = {
         p.kind
         for _, each in cells
@@ -198,7 +205,7 @@ def cleared(observation: Observation, part: Part) -> Iterator[Cleared]:
     )
     own = Cleared(
         observation.again,
-        tuple(kind for kind in kinds if kind not in unclear),
+        tuple(kind for kind in shown if kind not in unclear),
         tuple(journey.name for journey in journeys),
         tuple(effect.name for effect in effects),
         dependency=arrow.dependency,
@@ -206,6 +213,10 @@ def cleared(observation: Observation, part: Part) -> Iterator[Cleared]:
         calls=len({row.id for row in tried}),
     )
     yield own
+    if (
+        checks.NO_RECONNECT in own.kinds
+    ):  # one failed call opens few breakers, so it covers no calls for that kind
+        yield replace(own, kinds=(kinds.SLOW_RECOVERY,), calls=0)
     if steps.replaces_lost_response(arrow, rows):
         key = f"{arrow.service} -> {arrow.dependency}"
         is_prompt = not arrow.stopped and all(each.result != "slow-recovery" for _, each in cells)

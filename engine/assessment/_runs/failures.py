@@ -14,11 +14,12 @@ from engine.assessment.call_signs import read_timeout
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
 from engine.assessment.result import Finding
-from engine.judge import _users
+from engine.judge import _users, journey_words
 from engine.judge._traffic import host_bans
 from engine.judge.anomalies import short_name
 from engine.judge.expectations import lost_writes
 from engine.judge.headline import missed, only_lost, rank_of
+from engine.judge.journey_words import Fate
 from engine.judge.result import Fault, Result
 from engine.verdict import Judgement, Verdict
 
@@ -46,6 +47,11 @@ BY_RANK = {  # the title and the harm of a missed limit
     **dict.fromkeys(("users p99", "p99 during faults", "p99"), SLOW),
 }
 BY_IMPACT = {"down": ("Recovery too slow", 45), "errors": ("Failed requests", 35), "slower": SLOW}
+WAITED = "Long waits", 35  # no request got an error, but chaosboard gave some up
+BY_FATE = {
+    Fate.OVERDUE: ("Late writes", 35),
+    Fate.STALLED: ("Stalled writes", 65),
+}  # none is known to be lost
 OTHER = "Missed limit", 20
 LOOK_CLOSER = "Find the cause in the run's errors and logs, or accept the finding."
 STILL_THERE = "The run still shows this finding."
@@ -94,7 +100,7 @@ def of_limit(record: RunRecord, known: Sequence[Finding]) -> Finding | None:
         limits = [each for each in limits if rank_of(each) != "effects"]
     if not limits:
         return None
-    title, harm = BY_RANK.get(rank_of(limits[0])) or BY_IMPACT.get(result.impact, OTHER)
+    title, harm = _title_and_harm(result, rank_of(limits[0]))
     faults = [f for f in result.faults if result.users and f.id in result.users.faults] or result.faults
     tips = remedies.for_limits(result, target.kind, [node.name for node in target.nodes])
     found = _finding(record, kinds.MISSED_LIMIT, title, harm, limits[0].headline, faults)
@@ -102,10 +108,23 @@ def of_limit(record: RunRecord, known: Sequence[Finding]) -> Finding | None:
     if rank_of(limits[0]) in STATED:
         found = replace(found, limit=_limit(limits[0]))
     observation = next((each for each in record.observations if [each.fault] == list(faults)), None)
-    is_about_users = result.impact in BY_IMPACT and (title, harm) in BY_IMPACT.values()
+    is_about_users = result.impact in BY_IMPACT and (title, harm) in (*BY_IMPACT.values(), WAITED)
     if observation and (is_about_users or not observation.has_recovered):
         return _traced(found, observation)
     return found
+
+
+def _title_and_harm(result: Result, rank: str) -> tuple[str, int]:
+    writes = journey_words.worst(result.journeys)
+    if rank == "effects" and writes and writes.fate in BY_FATE and len(writes.clauses) == 1:
+        return BY_FATE[writes.fate]
+    if rank not in BY_RANK and result.impact == "errors" and _only_waited(result):
+        return WAITED
+    return BY_RANK.get(rank) or BY_IMPACT.get(result.impact, OTHER)
+
+
+def _only_waited(result: Result) -> bool:
+    return bool(result.users and result.users.failed and result.users.timed_out == result.users.failed)
 
 
 def why_not_gone(record: RunRecord, finding: Finding) -> str:
@@ -206,7 +225,8 @@ def _traced(finding: Finding, observation: Observation) -> Finding:
     )
     if is_failover and len(observation.fault.nodes) == 1:
         found = _explained(finding, observation, kinds.SINGLE_POINT)
-        return found if found.service == name else replace(found, label="Failed calls")
+        label = "Slow calls" if _only_waited(observation.result) else "Failed calls"
+        return found if found.service == name else replace(found, label=label)
     if caller == name or not observation.has_recovered:
         return _explained(finding, observation)
     if _kept_waiting(observation, journey):
@@ -216,7 +236,11 @@ def _traced(finding: Finding, observation: Observation) -> Finding:
             finding, label="Hanging calls", fix=fix, key=sign.key(kinds.NO_TIMEOUT, caller, name)
         )
         return _explained(finding, observation, kinds.NO_TIMEOUT)
-    if observation.result.impact == "slower" or observation.traits == Trait.WAITS:
+    if (
+        observation.result.impact == "slower"
+        or observation.traits == Trait.WAITS
+        or _only_waited(observation.result)
+    ):
         return _explained(replace(finding, label="Slow calls"), observation)
     fix = f"Make {caller} answer without {name}, or use another node. If neither is possible, accept the finding."
     like = "" if observation.has(Trait.WAITS) else kinds.HARD_DEPENDENCY

@@ -55,7 +55,7 @@ def _failure(cell: Cell) -> Label:
     if not cell.recovered or cell.lost or cell.duplicated or cell.partial or cell.wrong:
         return Label("Fails", "warn")
     if cell.answers and not any(answer.lasting for answer in cell.answers):
-        return Label("Some errors", "neutral")
+        return Label("Some failures", "neutral")
     if cell.timeout is None:
         return Label("Fails as expected", "neutral")
     longest = max(cell.timeout, cell.connect_timeout or 0.0)

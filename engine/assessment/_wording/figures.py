@@ -47,6 +47,6 @@ def of_recovery(cell: Cell) -> Iterator[str]:
         if cell.recovery_time and cell.recovery_time != cell.failover:
             yield f"recovery time {text.seconds(cell.recovery_time)}"
         if cell.recovery:
-            yield f"errors until {text.seconds(cell.recovery)} after the fault"
+            yield f"failed until {text.seconds(cell.recovery)} after the fault"
         elif not cell.failover:
-            yield "no errors after the fault"
+            yield "no failures after the fault"

@@ -5,7 +5,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from engine.assessment import paths, questions
-from engine.assessment._stopped import stopped_by
+from engine.assessment._stopped import final_exits, stopped_by
 from engine.assessment.observations import Observation
 from engine.assessment.outage_signs import is_back
 from engine.assessment.questions import Trait
@@ -17,6 +17,7 @@ from engine.judge.result import Fault
 from engine.target import WORKER
 
 GAP = 1.5  # times the pause between two passes, within which they count as neighbors
+DURABLE = ("postgres", "mysql")  # by default, a commit is on the disk before it is acknowledged
 
 
 class Cause(Enum):
@@ -24,6 +25,8 @@ class Cause(Enum):
     STOPPED = auto()
     DROPPED = auto()
     WAITING = auto()  # the jobs may still be in their queue
+    CRASHED = auto()  # the same, because their worker has exited
+    UNDECIDED = auto()  # a killed queue forgot them, or its worker had taken them
 
 
 class Loss(NamedTuple):
@@ -35,7 +38,8 @@ class Loss(NamedTuple):
     def text(self) -> str:
         """`3 of 60 orders were never mailed`."""
         worst = self.wrong[0]
-        return worst.words.missing(worst.number, worst.total)
+        is_open = self.cause is Cause.STOPPED and worst.effect.stalled
+        return (worst.words.stalled if is_open else worst.words.lost)(worst.number, worst.total)
 
 
 def of(observation: Observation, history: History) -> dict[Cause, Loss]:
@@ -66,6 +70,8 @@ def _blame(observation: Observation, wrong: Wrong) -> tuple[Cause, str]:
     if stop and observation.step.question(stop.id) == observation.question:
         if observation.has(Trait.INTERRUPTS_JOBS):
             return Cause.WAITING, observation.step.service
+        if exited := [row["service"] for row in final_exits(observation.result) if row["service"] in workers]:
+            return Cause.CRASHED, exited[0]
         # chaosboard starts a node that it has killed, so the application is not to blame if that node stays idle.
         if is_worker or not is_back(observation) or (workers and observation.healed_idle):
             return Cause.WAITING, (*workers, failed.name)[0]
@@ -75,9 +81,34 @@ def _blame(observation: Observation, wrong: Wrong) -> tuple[Cause, str]:
         return Cause.DROPPED, caller
     if failed.nodes > 1 or _has_forgotten(observation, wrong, is_queue=bool(workers)):
         return Cause.FORGOTTEN, failed.name
+    if workers and _may_have_been_queued(observation, wrong):
+        operations = observation.result.operations
+        if not (operations and operations.acknowledged) or operations.lost is None:
+            return Cause.UNDECIDED, failed.name
+        if operations.lost:  # the workload has shown that the store forgets
+            return Cause.FORGOTTEN, failed.name
     while_down = sum(observation.fault.injected_at <= mark.at < observation.end for mark in wrong.marks)
     is_swallowed = while_down > 1 and 2 * while_down >= wrong.journey.under.passes
     return Cause.DROPPED, workers[0] if workers and not is_swallowed else caller
+
+
+def _may_have_been_queued(observation: Observation, wrong: Wrong) -> bool:
+    """Whether the journey writes to a store that keeps data in memory, and lost only its last jobs before the kill."""
+    is_volatile = paths.service(observation.plan, observation.dependency).kind not in DURABLE
+    since = observation.fault.injected_at - _last_moment(observation, wrong, is_queue=True)
+    # A kill takes a moment. If passes fail without the store, it has taken each one that succeeded.
+    until = observation.end if observation.is_lasting(wrong.journey) else observation.fault.injected_at
+    is_last = all(since <= mark.at < until for mark in wrong.marks)
+    return is_volatile and is_last and observation.chain(wrong.journey) is not None
+
+
+def _pause(observation: Observation, wrong: Wrong) -> float:
+    return observation.last_pass / max(wrong.journey.whole.passes, 1)
+
+
+def _last_moment(observation: Observation, wrong: Wrong, *, is_queue: bool) -> float:
+    """Returns the seconds before a kill in which the latest writes began."""
+    return (wrong.journey.whole.usual_p50 or 0.0) + (GAP + is_queue) * _pause(observation, wrong)
 
 
 def _has_forgotten(observation: Observation, wrong: Wrong, *, is_queue: bool) -> bool:
@@ -94,11 +125,10 @@ def _has_forgotten(observation: Observation, wrong: Wrong, *, is_queue: bool) ->
     times = [
         mark.at for mark in wrong.effect.marks if mark.kind == LOST and observation.step.question(mark.fault)
     ]
-    pause = observation.last_pass / max(wrong.journey.whole.passes, 1)
-    duration = wrong.journey.whole.usual_p50 or 0.0
+    pause = _pause(observation, wrong)
 
     def lost_latest(fault: Fault) -> bool:
-        since = fault.injected_at - duration - (GAP + is_queue) * pause
+        since = fault.injected_at - _last_moment(observation, wrong, is_queue=is_queue)
         return sum(since <= at < fault.injected_at for at in times) > is_queue
 
     def lost_next(fault: Fault) -> bool:

@@ -1,7 +1,9 @@
 """What the rules about failing journeys share."""
 
+from collections.abc import Sequence
+
 from engine import text
-from engine.assessment import paths
+from engine.assessment import _breakers, paths
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.outage_signs import back_at, is_back
 from engine.assessment.sign import named, worst_first
@@ -19,6 +21,12 @@ def unrecovered(observation: Observation) -> list[Seen]:
         if is_back(observation)
         else []
     )
+
+
+def held_back(observation: Observation, history: Sequence[Observation]) -> list[Seen]:
+    """Returns the unrecovered journeys, if a circuit breaker or a cached error keeps all of them from calling."""
+    journeys = unrecovered(observation)
+    return journeys if all(_breakers.holds_back(observation, each, history) for each in journeys) else []
 
 
 def was_overloaded(observation: Observation) -> bool:

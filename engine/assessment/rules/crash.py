@@ -3,12 +3,15 @@ from dataclasses import replace
 
 from engine import text
 from engine.assessment import _key_ends, _logged, kinds, paths
-from engine.assessment.observations import Observation
+from engine.assessment._stopped import stopped_by
+from engine.assessment.observations import Observation, probes_of
+from engine.assessment.outage_signs import is_back
 from engine.assessment.questions import Trait
 from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.sign import key, worst_first
 from engine.json_object import Json
 from engine.judge.journey_result import FAILED
+from engine.target import WORKER as WORKER_KIND
 
 ORDERLY_SIGNALS = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP")  # with which a manager stops a process
 ORDERLY_STATUSES = (None, 0, 130, 143)  # the last two follow SIGINT and SIGTERM
@@ -26,9 +29,9 @@ class Crash(Rule):
     A worker that ends in an orderly way is no crash. Neither is a process that ends in the same way without a fault. If
     a master kills a worker that hangs, the finding is `no-timeout`.
 
-    A crash is critical if the process stays down, or if requests fail while a whole node is gone. It is low if a master
-    replaces a worker and no request fails. Crashes in different functions are separate findings, as is an error event
-    of Node.js without a listener. One closes when its fault shows only others.
+    A crash is critical if the service stays down, also inside a container that runs on, or if requests fail while a
+    whole node is gone. It is low if a master replaces a worker and no request fails. Crashes in different functions are
+    separate findings, as is an error event of Node.js without a listener. One closes when its fault shows only others.
 
     Cause: Nothing catches the error of a call, or the error event of an idle connection.
 
@@ -117,7 +120,7 @@ def stuck_workers(observation: Observation, service: str) -> list[Json]:
 
 def harm(observation: Observation, exits: list[Json], *, is_down: bool, has_failed: bool) -> int | None:
     """Returns None for the rule's own. Requests that need the dependency would fail without a crash too."""
-    if is_down or not exits:
+    if is_down or not exits or _left_service_down(observation, exits):
         return None
     if has_failed and paths.is_optional(observation.plan, (exits[0]["service"], observation.dependency)):
         return None
@@ -173,12 +176,28 @@ def _stayed_down(row: Json, observation: Observation) -> bool:
     return bool(row["at"] + RESTART_TIME <= observation.end <= row["back_at"])
 
 
+def _left_service_down(observation: Observation, exits: list[Json]) -> bool:
+    """Whether the service no longer worked after a child process had exited, as under nodemon, which starts no other."""
+    service = exits[0]["service"]
+    if not is_back(observation) or not all(row.get("worker") for row in exits):
+        return False
+    outages = (outage for probe in probes_of(observation.result, service) for outage in probe.outages)
+    effects = (effect for journey in observation.journeys for effect in journey.whole.effects)
+    is_idle = paths.service(observation.plan, service).kind == WORKER_KIND and any(
+        stopped_by(effect, observation.result) == observation.fault for effect in effects
+    )
+    is_last = observation.part is not None or observation.fault.id == observation.result.faults[-1].id
+    return is_idle or any(o.end is None and (is_last or o.start < observation.end) for o in outages)
+
+
 def _found(observation: Observation, service: str, exits: list[Json]) -> Found:
     first, is_down = exits[0], any(_stayed_down(row, observation) for row in exits)
-    who = f"A worker of {service}" if first.get("worker") else service
+    is_hollow = _left_service_down(observation, exits)
+    who = f"A {'process' if is_hollow else 'worker'} of {service}" if first.get("worker") else service
     sentence = f"{who} {first.get('how') or 'exited'} {observation.circumstance}"
     sentence += f" ({text.count(len(exits), 'exit')} in all)" if len(exits) > 1 else ""
     sentence += ", and nothing started it again" if is_down and exits[-1]["back_at"] is None else ""
+    sentence += f", and {service} did not work again" if is_hollow else ""
     # A supervisor, such as gunicorn's master, kills a process that waits for too long.
     was_stuck = (
         any(map(observation.has, Trait.SILENT | Trait.SILENCES_OPEN)) and first["at"] < observation.end
@@ -192,7 +211,7 @@ def _found(observation: Observation, service: str, exits: list[Json]) -> Found:
         failed,
         harm=lowered,
         # Recycling may use any status, and a baseline is too short to show it. So a second run must agree.
-        is_certain=is_down,
+        is_certain=is_down or is_hollow,
         symptom_of=tuple(key(kind, service, observation.dependency) for kind in causes),
-        directness=4 if is_down else 2 * (lowered is None) + (not observation.has(Trait.WAITS)),
+        directness=4 if is_down or is_hollow else 2 * (lowered is None) + (not observation.has(Trait.WAITS)),
     )

@@ -1,10 +1,12 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
+from engine import text
 from engine.assessment import kinds, paths
+from engine.assessment.effect_signs import CHECK_THE_EFFECT
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.rules import DATA, History, NotMeasured, Outcome, Rule, _losses
+from engine.assessment.rules import DATA, Found, History, NotMeasured, Outcome, Rule, _losses
 from engine.assessment.rules._losses import Cause
 from engine.assessment.rules._shared import effect_rules
 from engine.judge.journey_result import LOST
@@ -17,6 +19,8 @@ OF_KILLED_WORKER = (
 
 class LostEffect(Rule):
     """The user got a confirmation, but a caller or a worker has dropped the work, so its effect is missing.
+
+    Jobs that are still queued are no finding, and neither are losses that also happen without a fault.
 
     Cause: A worker acknowledges a job before it has done it, or a caller ignores a failed write.
 
@@ -41,11 +45,9 @@ class LostEffect(Rule):
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         losses = _losses.of(observation, history)
         if wrong := effect_rules.without_fault(observation, LOST):
-            usual = _losses.Loss(Cause.DROPPED, wrong[0].journey.service, wrong)
-            found = effect_rules.found(
-                usual.service, f"{usual.text} without any fault, although acknowledged", wrong
-            )
-            yield replace(found, dependency="", directness=2)
+            yield NotMeasured(wrong[0].words.lost_without_fault(), CHECK_THE_EFFECT, is_inconclusive=True)
+        if loss := losses.get(Cause.CRASHED):
+            yield NotMeasured(f"Lost effects: {loss.service} had exited, so the missing jobs may still wait")
         if loss := losses.get(Cause.WAITING):
             reason = (
                 f"Lost effects: {loss.service} had not resumed its work, so the missing jobs may still wait"
@@ -53,6 +55,8 @@ class LostEffect(Rule):
             yield NotMeasured(
                 reason, "See why it was idle, or raise the effect's `within`.", is_inconclusive=True
             )
+        if loss := losses.get(Cause.UNDECIDED):
+            yield _of_queue_or_worker(observation, loss)
         if loss := losses.get(Cause.DROPPED):
             found = effect_rules.found(
                 loss.service, f"{loss.text} {observation.circumstance}, although acknowledged", loss.wrong
@@ -65,3 +69,15 @@ class LostEffect(Rule):
             yield replace(found, fix=fix, directness=is_killed - is_interrupted)
         else:
             yield from _losses.cleared(observation, losses)
+
+
+def _of_queue_or_worker(observation: Observation, loss: _losses.Loss) -> Found:
+    workers = text.join(
+        [name for name in observation.step.callers if paths.in_background(observation.plan, name)]
+    )
+    sentence = (
+        f"{loss.text} {observation.circumstance}, although acknowledged. "
+        f"The run can't tell whether the loss was in {loss.service} or in {workers}"
+    )
+    fix = f"Make {loss.service} save each job before it acknowledges it, and make {workers} remove a job only when it is done."
+    return replace(effect_rules.found(loss.service, sentence, loss.wrong), fix=fix)

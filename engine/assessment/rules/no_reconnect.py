@@ -2,15 +2,22 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from engine import text
-from engine.assessment import paths
-from engine.assessment.observations import Observation
+from engine.assessment import _breakers, kinds, paths
+from engine.assessment.observations import Observation, Seen
 from engine.assessment.outage_signs import back_at, is_back
 from engine.assessment.questions import Trait
 from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule, _losses
 from engine.assessment.rules._losses import Cause
-from engine.assessment.rules._outages import still_failed, time_after_rollback, unrecovered, was_overloaded
+from engine.assessment.rules._outages import (
+    held_back,
+    still_failed,
+    time_after_rollback,
+    unrecovered,
+    was_overloaded,
+)
 from engine.assessment.rules._shared import effect_rules
 from engine.assessment.rules.slow_recovery import SLOW
+from engine.assessment.sign import key
 
 RESUME = (
     "Make {} reconnect to {} after an error, and renew its subscriptions and consumers. "
@@ -24,6 +31,9 @@ AFTER_OWN_RESTART = "Keep sessions and other state of {} outside its processes, 
 
 class NoReconnect(Rule):
     """A journey still fails 60 s after the rollback although the dependency answers, or an effect no longer arrives.
+
+    Its calls must fail, or its connection must never be made again. If a service that can connect makes no call, the
+    finding is `slow-recovery`. If its process has exited, the finding is `crash`.
 
     Cause: The service opens its connection or subscription once, and never replaces it. Or it sets up something only
     once that the dependency forgets, such as a transient exchange.
@@ -58,14 +68,14 @@ class NoReconnect(Rule):
             )
         elif unrecovered(observation):
             if not was_overloaded(observation):
-                yield _still_failing(observation)
+                yield _still_failing(observation, history)
         elif loss := losses.get(Cause.STOPPED):
             is_worker = paths.in_background(observation.plan, loss.service)
             idle = f": {loss.service} did no work" if is_worker else ", and no more arrived"
             sentence = f"{loss.text}{idle} {observation.afterwards}"
             found = effect_rules.found(loss.service, sentence, loss.wrong)
             yield replace(found, fix=after_full_disk(observation) or RESUME.format(loss.service, name))
-        else:
+        elif Cause.CRASHED not in losses:
             yield Clear()
             yield from _losses.cleared(observation, losses)
 
@@ -76,7 +86,7 @@ def _is_back_too_late(observation: Observation) -> bool:
     return observation.last_pass - back < min(SLOW, back - observation.end)
 
 
-def _still_failing(observation: Observation) -> Outcome:
+def _still_failing(observation: Observation, history: History) -> Outcome:
     """If the next run worked without a restart, its new logins or connections may be all that has changed."""
     journeys, sentence = unrecovered(observation), still_failed(observation)
     logging_in = {journey.name for journey in observation.plan.journeys if journey.logs_in}
@@ -87,6 +97,8 @@ def _still_failing(observation: Observation) -> Outcome:
         )
     caller = observation.caller(journeys[0])
     sentence += ", and worked later without a restart" if observation.healed_idle else ""
+    sentence += _about_calls(observation, journeys[0])
+    breaker = key(kinds.SLOW_RECOVERY, caller, observation.dependency)
     fix = AFTER_OWN_RESTART.format(caller) if caller == observation.dependency else ""
     return Found(
         caller,
@@ -95,7 +107,18 @@ def _still_failing(observation: Observation) -> Outcome:
         share=1.0,
         fix=after_full_disk(observation) or fix,
         is_certain=not observation.healed_idle,
+        symptom_of=(breaker,) if held_back(observation, history) else (),
     )
+
+
+def _about_calls(observation: Observation, journey: Seen) -> str:
+    """Returns a further sentence with its leading period, or ""."""
+    caller = observation.caller(journey)
+    if _breakers.makes_no_call(observation, journey):
+        return f". Its requests made no more calls from {caller} to {observation.dependency}"
+    if not observation.calls and caller != observation.dependency and _breakers.speaks_http(observation):
+        return f". The calls of {caller} were not seen, so an open circuit breaker is not ruled out"
+    return ""
 
 
 def after_full_disk(observation: Observation) -> str:

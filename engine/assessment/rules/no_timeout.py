@@ -2,7 +2,14 @@ import re
 
 from engine import text
 from engine.assessment import _liveness, _logged, kinds, paths
-from engine.assessment.call_signs import FIRST_CALL, NO_TIMEOUT, endless_wait, why_no_wait_is_known
+from engine.assessment.call_signs import (
+    FIRST_CALL,
+    NO_TIMEOUT,
+    endless_wait,
+    is_within_timeout,
+    read_timeout,
+    why_no_wait_is_known,
+)
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
 from engine.assessment.rules import OUTAGE, Clear, Found, History, NotMeasured, Outcome, Rule, crash
@@ -22,7 +29,8 @@ class NoTimeout(Rule):
     """A call to a hanging dependency still waits after 30 s, and so do the users or a worker.
 
     A wait of 25 s counts too if the death of the process ended it, and one of 10 s if a liveness probe did.
-    So does any wait that a master ended by killing its worker. A shorter timeout is only shown in the matrix.
+    So does any wait that a master ended by killing its worker. A timeout that was measured, also one
+    of 30 s, is only shown in the matrix.
 
     Cause: The client has no timeout, which is the default of many libraries, or it limits only the time to connect.
 
@@ -40,6 +48,8 @@ class NoTimeout(Rule):
         if not observation.has(Trait.SILENT):
             return None
         if (waited := endless_wait(observation) or _wait_until_death(observation)) is not None:
+            if _has_timeout_elsewhere(observation, history, waited):
+                return NotMeasured("Timeout: the fault ended just as the calls reached their timeout")
             journeys = worst_first([j for j in observation.journeys if _waits(observation, j, waited)])
             is_worker = not observation.on_nodes and paths.in_background(
                 observation.plan, observation.step.service
@@ -67,6 +77,15 @@ class NoTimeout(Rule):
             return _after_lock(observation)
         why = why_no_wait_is_known(observation)
         return NotMeasured(f"Timeout: {text.uncapitalize(why)}") if why else Clear()
+
+
+def _has_timeout_elsewhere(observation: Observation, history: History, waited: float) -> bool:
+    """Whether another hang of the same calls has measured a timeout that this wait had not clearly passed."""
+    calls = observation.step.service, observation.dependency
+    others = (other for other in history if (other.step.service, other.dependency) == calls)
+    # A connect timeout says nothing of the wait for an answer, while many clients have one timeout for both.
+    telling = (other for other in others if read_timeout(other) or other.question == observation.question)
+    return not _wait_until_death(observation) and any(is_within_timeout(other, waited) for other in telling)
 
 
 def _after_lock(observation: Observation) -> Outcome:

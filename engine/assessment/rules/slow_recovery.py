@@ -1,9 +1,10 @@
 from engine import text
-from engine.assessment import kinds, paths
+from engine.assessment import _breakers, kinds, paths
 from engine.assessment.observations import Observation, Seen, probes_of
-from engine.assessment.outage_signs import is_back
+from engine.assessment.outage_signs import back_at, is_back
 from engine.assessment.questions import Trait
 from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules._outages import held_back, still_failed
 from engine.assessment.sign import key, named
 
 SLOW = 12.0  # seconds: above the 10 s of nginx's fail_timeout and of many circuit breakers
@@ -12,7 +13,8 @@ SLOW = 12.0  # seconds: above the 10 s of nginx's fail_timeout and of many circu
 class SlowRecovery(Rule):
     """A journey fails for more than 12 s after the dependency is back, and then recovers by itself.
 
-    A circuit breaker that tries again within seconds is sound.
+    It also counts if the journey still fails at the end of the run, at once and without a call, although its service
+    can open new connections. A circuit breaker that tries again within seconds is sound.
 
     Cause: The service caches an error, or waits long before its next attempt.
 
@@ -32,8 +34,10 @@ class SlowRecovery(Rule):
     needs = "a dependency that fails, and journeys that recover"
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
-        if not (observation.step.callers and observation.has_recovered and is_back(observation)):
+        if not (observation.step.callers and is_back(observation)):
             return None
+        if not observation.has_recovered:
+            return _of_open_breaker(observation, history)
         if observation.has(Trait.SILENCES_OPEN):  # TCP's own backoff may outlast the rollback
             return None
         delays = {journey.name: _delay(observation, journey) for journey in observation.journeys}
@@ -48,12 +52,29 @@ class SlowRecovery(Rule):
             return NotMeasured(why, f"Replace port_only of {name} by a health page or a login.")
         return Found(
             caller,
-            f"Errors of {named(late)} went on for {text.seconds(delays[late[0].name])} {observation.afterwards}",
+            f"{text.capitalize(named(late))} still failed for {text.seconds(delays[late[0].name])} {observation.afterwards}",
             late,
             # Calls without a timeout, or their retries, leave a backlog.
             symptom_of=tuple(key(kind, caller, name) for kind in (kinds.NO_TIMEOUT, kinds.RETRY_STORM)),
             directness=(not observation.has(Trait.WAITS)) + (not observation.on_nodes),
         )
+
+
+def _of_open_breaker(observation: Observation, history: History) -> Found | None:
+    journeys = held_back(observation, history)
+    if not journeys or observation.last_pass - back_at(observation) <= SLOW:
+        return None
+    caller, name = observation.caller(journeys[0]), observation.dependency
+    why = f". {_breakers.sentence(caller, name)}" if _breakers.makes_no_call(observation, journeys[0]) else ""
+    return Found(
+        caller,
+        still_failed(observation) + why,
+        journeys,
+        share=1.0,
+        is_certain=True,
+        symptom_of=(key("leak", caller, name), key(kinds.BACKGROUND_STOPPED, caller, name)),
+        directness=3 + bool(why),
+    )
 
 
 def _delay(observation: Observation, journey: Seen) -> float:

@@ -79,7 +79,7 @@ class Try(TypedDict):
     broken: Literal["", "requests", "effects", "background"]  # what never came back
     is_cut_short: NotRequired[bool]  # the time ran out before the application worked again
     sent_status: NotRequired[int]  # that the caller got, where its provider never sends `status`
-    unverified: NotRequired[str]  # of a cut: `part-used`, `encrypted` or `no-body`
+    unverified: NotRequired[str]  # `other-traffic`, or of a cut: `part-used`, `encrypted` or `no-body`
 
 
 class CallLog:

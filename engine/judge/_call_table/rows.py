@@ -161,6 +161,7 @@ class _Cell:
         if not tries:
             result = types.NOT_HIT if every else types.LEFT_OUT if self._is_over else types.PENDING
             return CallResult(fault, result, UNTESTED, words.LABELS[result])
+        tries = [tried for tried in tries if not self._may_have_missed(tried)] or tries
         shown = next(filter(_has_period, tries), tries[-1])
         found = sorted(self._problems(tries), key=lambda pair: -LEVELS.index(pair[0].level))
         result, level = (found[0][0].kind, found[0][0].level) if found else self._sound(tries)
@@ -170,7 +171,7 @@ class _Cell:
             fault,
             result,
             level,
-            found[0][1] if found else words.LABELS[result],
+            found[0][1] if found else self._label(result),
             len(tries),
             shown.get("sent_status", shown["status"]),
             tuple(problem for problem, _ in found),
@@ -184,6 +185,12 @@ class _Cell:
             ),
             most,
         )
+
+    def _label(self, result: str) -> str:
+        return words.GOES_ON if result == "handled" and not self._call["journey"] else words.LABELS[result]
+
+    def _may_have_missed(self, tried: Try) -> bool:
+        return _unverified(tried) == types.OTHER_TRAFFIC and not any(self._problems([tried]))
 
     def _problems(self, tries: Sequence[Try]) -> Iterator[tuple[CallProblem, str]]:
         """Yields each with its label. An exit explains all else that its try shows."""

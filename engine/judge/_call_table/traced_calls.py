@@ -11,6 +11,7 @@ SOUND, DOUBT, RISK, DEFECT, UNTESTED = "sound", "doubt", "risk", "defect", "unte
 PENDING, LEFT_OUT, NOT_HIT, UNSETTLED = "pending", "left-out", "not-hit", "unsettled"
 ENCRYPTED, COMPRESSED = "encrypted", "compressed"  # the proxy could not read the call
 PART_USED = "part-used"  # the request succeeded with a part of a stream
+OTHER_TRAFFIC = "other-traffic"  # the fault may have hit the same call of another request
 
 
 @dataclass(frozen=True)
@@ -36,7 +37,7 @@ class CallResult(JsonObject):
     result: Annotated[
         str,
         "the kind of its worst problem; or handled, clean-error, stored, fallback, slow-recovery; "
-        "or pending, left-out, not-hit, unsettled, encrypted, compressed, part-used",
+        "or pending, left-out, not-hit, unsettled, encrypted, compressed, part-used, other-traffic",
     ]
     level: Annotated[str, "sound, doubt, risk, defect or untested"]
     label: Annotated[str, "the result in a few words"]

@@ -8,6 +8,7 @@ from engine.judge._call_table.traced_calls import (
     ENCRYPTED,
     LEFT_OUT,
     NOT_HIT,
+    OTHER_TRAFFIC,
     PART_USED,
     PENDING,
     UNSETTLED,
@@ -32,6 +33,7 @@ LABELS = {
     NOT_HIT: "Not hit",
     UNSETTLED: "Not verified",
     PART_USED: "Not verified",
+    OTHER_TRAFFIC: "Not verified",
     ENCRYPTED: "Not tested",
     COMPRESSED: "Not tested",
     checks.WRONG_ANSWER: "Wrong answer",
@@ -40,6 +42,7 @@ LABELS = {
     checks.CRASH: "Crash",
     checks.BACKGROUND_STOPPED: "Loop stopped",
 }
+GOES_ON = "Keeps calling"  # all that is known of a background call that was `handled`
 LACKS = {
     checks.ENTRIES: "had only a part of its entries",
     checks.OWN_WRITE: "did not show the user's own change",

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from engine.clock import NS, now_ns
 from engine.journeys._each_call import OPEN_CONNECTIONS, Try, checks, entry_of, recording
+from engine.judge._call_table.traced_calls import OTHER_TRAFFIC
 from engine.run._each_call import tracing
 from engine.run._each_call.arrows import Arrow, ArrowSpec, Recorder
 from engine.run._each_call.tracing import Key, Traced
@@ -19,6 +20,7 @@ ORDER = (RESPONSE_LOST, REQUEST_LOST, SERVER_ERROR, RESPONSE_CUT)  # the most te
 SHARE = 0.25  # of the fault's duration, for first tries. The rest is for repeats, and for waiting on a broken service
 BACKGROUND_SHARE = 0.08
 LAST_MOMENT = 6 * NS  # before the fault's end, from which on nothing begins
+SHARED_TRIES = 3  # to hit a call that other traffic makes too
 GOOD_PASSES = 3  # after the reset, so that the stale connections of a pool are used up
 
 
@@ -98,7 +100,9 @@ class Sweep:
         calls = [await tracing.trace(visitor, arrows, set(idle)) for visitor in self._visitors]
         regular = tracing.regular(idle)
         background = [tracing.in_background(key, exchange) for key, exchange in regular.items()]
-        every = [*(traced for own in calls for traced in own), *background]
+        of_journeys = [traced for own in calls for traced in own]
+        tracing.note_shared(of_journeys, background, idle)
+        every = [*of_journeys, *background]
         if is_narrowed := bool(only) and only <= {cell.entry for cell in _cells(every)}:
             for traced in every:
                 traced.call["faults"] = list({c.fault: None for c in _cells([traced]) if c.entry in only})
@@ -143,15 +147,19 @@ class Sweep:
         self._confirmed |= cell.agreed
 
     async def _try(self, cell: _Cell, times: int = 1, *, isolated: bool = False) -> bool:
-        """Returns whether the fault hit its call. A pass may miss the call once, as on a new connection."""
-        for _ in range(2):
+        """Returns whether the fault hit its call. A pass may miss the call once, as on a new connection.
+
+        Other traffic may take the fault, so a try that shows nothing for that reason is repeated too.
+        """
+        for _ in range(SHARED_TRIES if cell.traced.is_shared else 2):
             if now_ns() > self._trier.end:
                 raise Stop("The fault's time ran out.")
             tried = self._trier.blank(cell.traced, cell.fault, cell.status, times)
             await self._trier.of_pass(cell.traced, tried, isolated=isolated)
             if tried["broken"]:
                 raise Stop(_broken(cell.traced))
-            if tried["is_hit"]:
+            may_have_missed = tried.get("unverified") == OTHER_TRAFFIC and not cell.signs(tried)
+            if tried["is_hit"] and not may_have_missed:
                 cell.tries.append(tried)
                 return True
         return False

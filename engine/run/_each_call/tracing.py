@@ -3,7 +3,7 @@
 import asyncio
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import count
 from statistics import median
@@ -40,6 +40,7 @@ class Traced:
     skip: int = 0
     marked: bool = False
     usual: int = 1  # calls of this name in a pass
+    is_shared: bool = False  # calls of this name are made both for a journey and without one
 
 
 async def watch_idle(arrows: Sequence[Arrow], seconds: float = IDLE) -> dict[Key, list[Exchange]]:
@@ -53,6 +54,14 @@ async def watch_idle(arrows: Sequence[Arrow], seconds: float = IDLE) -> dict[Key
 
 def regular(seen: dict[Key, list[Exchange]]) -> dict[Key, Exchange]:
     return {key: own[0] for key, own in seen.items() if own[-1]["began"] - own[0]["began"] >= MIN_PERIOD * NS}
+
+
+def note_shared(of_journeys: Sequence[Traced], background: Sequence[Traced], idle: Collection[Key]) -> None:
+    """A fault finds its call by the name, unless that has the mark of the pass."""
+    own = {(traced.arrow, traced.name) for traced in of_journeys}
+    for traced in (*of_journeys, *background):
+        key = traced.arrow, traced.name
+        traced.is_shared = not traced.marked and key in idle and key in own
 
 
 def in_background(key: Key, exchange: Exchange) -> Traced:

@@ -77,6 +77,8 @@ class Trier:
         tried["first"] = first = visitor.reply(visit)
         if tried["fault"] == RESPONSE_CUT:
             await self._check_cut(traced, tried, visit, is_late=is_late)
+        if traced.is_shared and first["ok"] and (is_late or await _has_other_calls(traced, tried)):
+            tried["unverified"] = traced_calls.OTHER_TRAFFIC
         if tried["is_hit"]:
             self._open.setdefault(visitor, []).append((tried, visit))
             if not first["ok"] and not first["acknowledged"]:
@@ -199,6 +201,8 @@ class Trier:
         """The loop has stopped if one of the arrow's regular calls no longer comes. Raises Stop."""
         await traced.arrow.aim(_aim(traced, tried))
         await self._wait_for_hits(traced, tried, NEXT_HIT)
+        if traced.is_shared:
+            tried["unverified"] = traced_calls.OTHER_TRAFFIC
         since, awaited = now_ns(), {key for key in regular if key[0] is traced.arrow}
         while tried["is_hit"] and awaited:
             await asyncio.sleep(2 * POLL_INTERVAL)
@@ -214,6 +218,11 @@ class Trier:
                 )
         tried["ended"] = now_ns()
         self._recorder.write("try", tried)
+
+
+async def _has_other_calls(traced: Traced, tried: Try) -> bool:
+    """Only a call that was the only one of its name is surely that of the pass. A retry looks like other traffic."""
+    return sum(each["name"] == traced.name for each in await traced.arrow.since(tried["began"])) > 1
 
 
 def _may_cut_the_head(traced: Traced) -> bool:

@@ -126,7 +126,7 @@ def test_it_waits_for_a_broken_application_until_a_check_passes(shop: Target) ->
     assessment = perform(services.begin(shop, DOWN, by="ada"), BROKEN)
     assert state_of(assessment) == (
         "waiting",
-        "shop is still broken after “All calls to cache”. Restart shop.",
+        "The application does not work after “All calls to cache”. Restart shop.",
     )
     assert "no-reconnect" in {row.shown.kind for row in services.open_findings()}
     services.tick()
@@ -141,6 +141,21 @@ def test_it_waits_for_a_broken_application_until_a_check_passes(shop: Target) ->
     assert steps(assessment) == ["all -> cache#down", *["(check)"] * 3, "all -> db#down"]
     waiting, _ended = Notice.objects.order_by("pk")
     assert waiting.title == "Restart needed: shop"
+
+
+def test_the_call_for_a_restart_goes_as_soon_as_a_check_gets_answers(
+    shop: Target, admin_client: Client
+) -> None:
+    assessment = perform(services.begin(shop, DOWN, by="ada"), BROKEN)
+    waiting = state_of(assessment)
+    services.resume(assessment, "ada")
+    Run.objects.filter(pk=current(assessment).pk).update(phase="baseline")
+    services.tick()
+    page = admin_client.get(f"/assessments/{assessment.pk}/").text
+    assert ("has answered again" in page, "Restart shop" in page) == (True, False)
+
+    end(current(assessment), refused())
+    assert (state_of(assessment), Notice.objects.count()) == (waiting, 1)
 
 
 def test_it_does_not_wait_for_ever(shop: Target) -> None:

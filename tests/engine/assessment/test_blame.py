@@ -81,8 +81,9 @@ def test_a_finding_hides_nothing_that_another_fault_showed(changes, expected):
 def test_what_also_happens_without_a_fault_names_no_call(kind, during, blamed):
     marks = {0.5: "", **{3.1 + i / 5: "f0" for i in range(during)}}
     found = report(PLAN, [marked(run("api -> payments#errors", Taken()), kind, marks)])
-    assert [finding.dependency for finding in found.findings] == [*blamed, ""]
-    assert "without any fault" in found.findings[-1].text
+    # A duplicate is there for all to see, while a missing mark may be a mistake of the effect.
+    assert [finding.dependency for finding in found.findings] == [*blamed, *[""] * (kind == "duplicated")]
+    assert any("without any fault" in said for said in (*gaps(found), *(f.text for f in found.findings)))
     assert found.cell("order", "api", "payments").impact == ("failed" if blamed else "unaffected")
 
 

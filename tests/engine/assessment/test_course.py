@@ -66,7 +66,8 @@ def test_no_fault_follows_while_the_application_is_broken() -> None:
     keys, tries = driven(small_plan(), STUCK, failing(1, 2))
     assert keys == [DB, CHECK, *[f"wait {CHECK}"] * 2, CACHE]
     waiting = course.next_action(small_plan(), tries[:2])
-    assert (waiting.text, waiting.services) == (f"shop is still broken after “{DB}”. Restart api.", ("api",))
+    assert waiting.text == f"The application does not work after “{DB}”. Restart api."
+    assert waiting.services == ("api",)
     assert course.left_out(small_plan(), tries[:2])[-1].remedy.startswith("Restart api and resume")
     assert left_out(small_plan(), tries) == {"db down": "The application stays broken after a fault of db."}
 
@@ -130,8 +131,8 @@ def test_after_a_restart_that_mends_it_each_question_is_asked_that_can_show_some
     plan = with_restarts("down", "hanging", "idle-reset")
     crash = Taken(failing=BOTH, stuck=BOTH, exits=[{"status": 1}])
     changes = {f"{DB}#down": crash, f"{DB}#hanging": Taken(33.0, BOTH, waiting=32.8)}
-    keys, tries = driven(plan, changes, failing(1))
-    assert keys == [DB, CHECK, RESTART, CHECK, f"{DB}#hanging", "db#node-killed"]
+    keys, tries = driven(plan, changes)
+    assert keys == [DB, RESTART, CHECK, f"{DB}#hanging", "db#node-killed"]
     assert set(left_out(plan, tries)) == {"db idle-reset", "db restart"}
     found = report(plan, tries)
     assert ([each.kind for each in found.defects], found.complete) == (["crash", "no-timeout"], True)

@@ -103,7 +103,7 @@ def test_a_caller_is_not_blamed_for_a_dependency_of_which_only_the_port_is_check
 
 def test_a_cached_error_is_a_slow_recovery_and_a_breaker_that_tries_again_within_seconds_is_sound():
     assert defects({DOWN: Taken(6, ["order"], until=34.1)}) == {
-        "slow-recovery": "Errors of journey order went on for 28.0 s after db was back."
+        "slow-recovery": "Journey order still failed for 28.0 s after db was back."
     }
     assert defects({DOWN: Taken(6, ["order"], until=16)}) == {}
 

@@ -95,7 +95,7 @@ def test_rejected_logins_are_not_blamed_on_the_dependency() -> None:
 
 @pytest.mark.parametrize(
     ("other_errors", "retry_after", "said"),
-    [(False, 0, "Raise the limit"), (True, 900, "Raise the limit"), (True, 0, "still broken")],
+    [(False, 0, "Raise the limit"), (True, 900, "Raise the limit"), (True, 0, "does not work")],
 )
 def test_a_quota_that_is_used_up_is_told_from_a_broken_application(
     other_errors: bool, retry_after: int, said: str

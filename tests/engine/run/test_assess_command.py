@@ -237,7 +237,7 @@ def test_the_wait_for_a_restart_ends_with_the_finding(
     monkeypatch.setattr(assess_command, "_plan", lambda *_, **__: replace(small_plan(), restarts=restarts))
     assert assess("--wait", "0s") == 1
     said = capsys.readouterr()
-    assert f"still broken after “{DB}”. Restart api." in said.out
+    assert f"does not work after “{DB}”. Restart api." in said.out
     assert ("--restart" in said.out) != restarts
     assert "Add --resume" in said.err
 

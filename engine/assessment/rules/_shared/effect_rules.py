@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from engine import text
 from engine.assessment import kinds
-from engine.assessment.effect_signs import too_few_passes, unread
+from engine.assessment.effect_signs import remedy_for_unread, too_few_passes, unread
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
 from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome
@@ -32,7 +32,9 @@ class Wrong(NamedTuple):
 
     @property
     def total(self) -> int:
-        return max(self.effect.acknowledged, self.effect.found or 0, self.number)
+        """As in the run's report. A pass that was never acknowledged can't be lost, but it can be duplicated."""
+        found = 0 if self.marks[0].kind == LOST else self.effect.found or 0
+        return max(self.effect.acknowledged, found, self.number)
 
 
 def _select(observation: Observation, kind: str, is_own: Callable[[WrongMark], bool]) -> list[Wrong]:
@@ -42,7 +44,8 @@ def _select(observation: Observation, kind: str, is_own: Callable[[WrongMark], b
         for effect in journey.whole.effects:
             listed = [mark for mark in effect.marks if mark.kind == kind]
             own = list(filter(is_own, listed))
-            if own and effect.verdict is Verdict.VIOLATED and not (kind == LOST and effect.still_arriving):
+            is_open = kind == LOST and (effect.still_arriving or effect.lost is None)
+            if own and effect.verdict is Verdict.VIOLATED and not is_open:
                 total = (effect.lost if kind == LOST else effect.duplicated) or 0
                 selected.append(Wrong(journey, effect, own, total if len(own) == len(listed) else len(own)))
     return sorted(selected, key=lambda wrong: -wrong.number)
@@ -119,7 +122,7 @@ def found(service: str, sentence: str, wrong: list[Wrong]) -> Found:
 def counted(observation: Observation, kind: str, *, blamed_elsewhere: bool = False) -> Iterator[Outcome]:
     """Clears each effect that was counted in enough passes, and has no wrong marks of that kind."""
     if why := unread(observation):
-        yield NotMeasured(why, "See the run for the cause.", is_inconclusive=True)
+        yield NotMeasured(why, remedy_for_unread(observation), is_inconclusive=True)
         return
     wrong = [] if blamed_elsewhere else [*during_fault(observation, kind), *without_fault(observation, kind)]
     for journey in observation.journeys:

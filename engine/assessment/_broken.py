@@ -1,0 +1,51 @@
+"""Which services a run has left broken, and the words for it."""
+
+from typing import NamedTuple
+
+from engine import text
+from engine.assessment import paths
+from engine.assessment._each_call import steps as each_call
+from engine.assessment.plan_parts import Plan, Step
+from engine.judge.result import Result
+from engine.target import WORKER
+
+
+class Broken(NamedTuple):
+    services: tuple[str, ...]
+    sentence: str  # without a period
+
+
+def after(plan: Plan, step: Step, result: Result, restarted: set[str]) -> Broken:
+    """Blames a service only for its own exit or failed check. Without either, any caller of the step may be the cause."""
+    title = f" “{step.title}”" if step.questions else ""
+    since = f" after{title}" if title else ""
+    if left := [fault.text for fault in result.faults if fault.state == "unverified" and fault.text]:
+        return Broken((step.service,), f"{step.service} is still broken{since}: {left[0].rstrip('.')}")
+    callers = each_call.left_broken(result) or step.callers or (step.service,)
+    if names := tuple(name for name in crashed(result) if name not in restarted):
+        return Broken(names, f"{text.join(names)} crashed{f' during{title}' if title else ''}")
+    if names := tuple(name for name in _failing(plan, step, result) if name not in restarted):
+        return Broken(names, f"{text.join(names)} {'is' if len(names) == 1 else 'are'} still broken{since}")
+    suspects = tuple(dict.fromkeys([*crashed(result), *_failing(plan, step, result), *callers]))
+    return Broken(suspects, f"The application does not work{since}")
+
+
+def crashed(result: Result) -> list[str]:
+    """Returns the services with a process that no fault has ended, and that was gone at the end of the run."""
+    exits = result.measurements.get("exits", ())
+    gone = (row["service"] for row in exits if not (row["back_at"] or row.get("worker") or row.get("caused")))
+    return list(dict.fromkeys([*gone, *(each.service for each in result.stopped if each.crashed)]))
+
+
+def _failing(plan: Plan, step: Step, result: Result) -> list[str]:
+    """A failed health page may only point at a service behind it: one that fails too, or the caller that met the fault."""
+    checks = (p for p in result.probes if not p.journey and not p.in_doubt)
+    failing = {p.service or result.target: None for p in checks if any(o.end is None for o in p.outages)}
+    failing |= dict.fromkeys(each.service for each in result.stopped)
+    callers = each_call.left_broken(result) if each_call.is_step(step) else step.callers
+
+    def is_in_front(name: str) -> bool:
+        behind = {*failing, *(() if name in callers else callers)} - {name}
+        return paths.service(plan, name).kind != WORKER and any(paths.path(plan, name, n) for n in behind)
+
+    return [name for name in failing if not is_in_front(name)]
