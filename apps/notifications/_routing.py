@@ -12,14 +12,16 @@ INCIDENTS: dict[int, str] = {
 }
 
 
-def subscribed(about: About, severity: int, target: int | None, team: int | None) -> set[Route]:
+def subscribed(
+    about: About, severity: int, target: int | None, team: int | None, is_change: bool
+) -> set[Route]:
     routes = Route._base_manager.filter(
         Q(targets=None) | Q(targets=target),
         Q(environments=None) | Q(environments__targets=target, environments__targets__isnull=False),
         team=team,
         enabled=True,
     )
-    events = {about.event, Event.CHANGE} if about.change else {about.event}
+    events = {about.event, Event.CHANGE} if is_change else {about.event}
     return {
         route
         for route in routes
@@ -27,12 +29,14 @@ def subscribed(about: About, severity: int, target: int | None, team: int | None
     }
 
 
-def of_schedule(about: About, trigger: str, team: int | None, others: set[Route]) -> set[Route]:
+def of_schedule(
+    about: About, trigger: str, team: int | None, others: set[Route], is_change: bool
+) -> set[Route]:
     """Skips a destination whose address already gets the message through one of the `others`."""
     source, _, number = trigger.partition(" ")
     if source != "schedule" or not number.isdecimal():
         return set()
-    applies = {When.ALWAYS: True, When.FAILURE: about.is_failure, When.CHANGE: bool(about.change)}
+    applies = {When.ALWAYS: True, When.FAILURE: about.is_failure, When.CHANGE: is_change}
     routes = Route._base_manager.filter(
         schedules=int(number),
         schedules__notify_when__in=[when for when in When if applies[when]],

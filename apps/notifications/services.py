@@ -43,19 +43,22 @@ def notify(
     about: About | None = None,
     trigger: str = "",
     schedule_only: bool = False,
+    has_new_verdict: bool = False,
 ) -> None:
     """Tells the matching routes of the team, once for each `key`. In the transaction of what happened, if there is one.
 
     The end of an incident also goes to the routes that were told of it and no longer match.
     Where `trigger` names a schedule, its destinations are notified too, or with `schedule_only` just these.
+    A run that `has_new_verdict` goes to the destinations that asked for changes.
     """
     service = Route.targets.rel.model._base_manager.filter(pk=target)
     name, team = service.values_list("name", "team").first() or (None, None)
     about = about or About()
     if not about.event:
         about = replace(about, event=_routing.INCIDENTS[severity] if incident else Event.INTEGRATION)
-    chosen = set() if schedule_only else _routing.subscribed(about, severity, target, team)
-    scheduled = _routing.of_schedule(about, trigger, team, chosen)
+    is_change = has_new_verdict or bool(about.change)
+    chosen = set() if schedule_only else _routing.subscribed(about, severity, target, team, is_change)
+    scheduled = _routing.of_schedule(about, trigger, team, chosen, is_change)
     # A pager resolves an information at once, which would hide the bad news that a schedule asked for.
     warned = scheduled if about.is_failure or (about.change and about.change["worse"]) else ()
     if incident and resolved:

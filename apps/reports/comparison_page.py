@@ -8,6 +8,7 @@ import numpy as np
 from apps import sites
 from apps.reports import contents, statistics, tasks
 from apps.reports.statistics import Difference, Latencies
+from apps.runs import _changes
 from apps.runs.metrics import target_print, target_version
 from apps.runs.models import Run
 from engine import text
@@ -162,10 +163,12 @@ def _pair(base: Compared, other: Compared) -> dict[str, object]:
     texts = [dump(side.run.version.document) for side in (base, other)]
     prints = [target_print(side.run.target_document) for side in (base, other)]
     targets = [dump(side.run.target_document) for side in (base, other)]
+    decision = _changes.decide(base.run, other.run)
     return {
         "other": other,
         "differences": rows,
-        "verdict": verdict(rows),
+        "decision": decision,
+        "verdict": decision.headline if decision else verdict(rows),
         "document": document_changes(*texts),
         "target": document_changes(*targets) if prints[0] != prints[1] else [],
     }

@@ -6,9 +6,12 @@ from apps.notifications._events import About, Change, Event
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
 from apps.runs import _changes
-from apps.runs.models import ASSESSMENT, Figures, Run
+from apps.runs.models import ASSESSMENT, Run
 from apps.targets.hidden import as_team_of
 from engine.json_object import Json
+from engine.judge._users import key_figures
+from engine.judge.headline import reasons
+from engine.judge.result import Result
 from engine.text import shown
 from engine.verdict import Verdict
 
@@ -24,12 +27,16 @@ def ended(run: Run, result: Json, *, schedule_only: bool = False) -> None:
     word = shown(verdict if ending == "finished" else ending or "unknown")
     title = f"{word if result.get('started', True) else 'Not started'}: {run.name}"
     with as_team_of(run.target):
-        lines = [run.veil.headline(result.get("headline", ""))]
-    if change := _change(run, verdict):
+        visible = Result.from_dict(run.veil.result(result))
+        headline = run.veil.headline(result.get("headline", ""))
+    lines = list(dict.fromkeys([headline, *reasons(visible)[:1], *key_figures(visible)]))
+    if change := _change(run):
         direction = "worse" if change["worse"] else "better"
         since = f" with version {change['version']}" if change["version"] else ""
         title += f" (got {direction})"
         lines.append(f"Got {direction}{since}: {change['text']}")
+    elif undecided := _changes.undecided(run):
+        lines.append(undecided)
     event = Event.RUN_PASSED if passed else Event.RUN_FAILED
     notify(
         Severity.INFO if passed else Severity.WARNING,
@@ -40,21 +47,19 @@ def ended(run: Run, result: Json, *, schedule_only: bool = False) -> None:
         about=About(event, run.name, run.pk, verdict, result.get("impact") or None, change),
         trigger=run.trigger,
         schedule_only=schedule_only,
+        has_new_verdict=_has_new_verdict(run, verdict),
     )
 
 
-def _change(run: Run, verdict: str) -> Change | None:
-    """A figure beyond its usual spread, or else another verdict than that of the last conclusive run."""
-    if verdict not in CONCLUSIVE:
-        return None
-    if found := _changes.of_run(run):
-        return Change(worse=found.worse, text=found.text, version=found.version or None)
+def _change(run: Run) -> Change | None:
+    found = _changes.of_run(run)
+    return Change(worse=found.worse, text=found.text, version=found.version or None) if found else None
+
+
+def _has_new_verdict(run: Run, verdict: str) -> bool:
+    """Whether the last conclusive run had the other one. That is no change in an experiment that often has both."""
     earlier = Run.objects.filter(
         version__experiment=run.version.experiment_id, pk__lt=run.pk, verdict__in=CONCLUSIVE
     )
     before = earlier.order_by("-pk").values_list("verdict", flat=True).first()
-    if before in (None, verdict):
-        return None
-    text = f"the verdict went from {shown(before)} to {shown(verdict)}"
-    version = Figures.objects.filter(run=run).values_list("target_version", flat=True).first()
-    return Change(worse=verdict == Verdict.VIOLATED, text=text, version=version or None)
+    return verdict in CONCLUSIVE and before not in (None, verdict)

@@ -16,6 +16,7 @@ from apps.runs._changes import Change, Changes
 from engine.text import count
 
 LABELS = {"worse": "Worse", "back": "Back again", "new": "New", "fixed": "Fixed", "better": "Better"}
+MAX_UNDECIDED = 3
 
 
 @dataclass(frozen=True)
@@ -99,8 +100,12 @@ def comparison(found: Changes) -> str:
     """Says what the list stands on, so that an empty one is not taken for good news."""
     sentences = []
     if found.compared:
-        result = "" if any(change.worse for change in found.changes) else ", and found none worse"
+        may_be_worse = found.undecided or any(change.worse for change in found.changes)
+        result = "" if may_be_worse else ", and found none worse"
         sentences.append(f"Compared {count(found.compared, 'experiment')} with earlier runs{result}.")
+    sentences += [f"{sentence}." for sentence in found.undecided[:MAX_UNDECIDED]]
+    if more := len(found.undecided[MAX_UNDECIDED:]):
+        sentences.append(f"{count(more, 'more experiment')} may be worse.")
     if found.without_history:
         verb = "has" if found.without_history == 1 else "have"
         sentences.append(f"{count(found.without_history, 'experiment')} {verb} no earlier run.")

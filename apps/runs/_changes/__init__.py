@@ -1,6 +1,18 @@
 """What got worse or better: each run against the earlier runs of its experiment."""
 
-from apps.runs._changes.reading import Change, Changes, between, of_run, standing
+from apps.runs._changes.pairs import decide
+from apps.runs._changes.reading import Change, Changes, between, of_run, standing, undecided
 from apps.runs._changes.storing import compare, compare_pending, forget
 
-__all__ = ["Change", "Changes", "between", "compare", "compare_pending", "forget", "of_run", "standing"]
+__all__ = [
+    "Change",
+    "Changes",
+    "between",
+    "compare",
+    "compare_pending",
+    "decide",
+    "forget",
+    "of_run",
+    "standing",
+    "undecided",
+]

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
@@ -11,7 +11,7 @@ from django.db.models import OuterRef, Q, Subquery
 
 from apps.accounts.visibility import everything
 from apps.experiments.models import Experiment
-from apps.runs._changes.figures import FIGURES
+from apps.runs._changes.figures import FIGURES, too_few_runs
 from apps.runs._changes.storing import CONCLUSIVE, Comparison, compare_pending
 from apps.runs.models import Figures, Run
 from apps.targets.models import Target
@@ -44,6 +44,7 @@ class Changes:
     compared: int
     without_history: int
     pending: int  # still to be compared, after an upgrade
+    undecided: list[str] = field(default_factory=list)  # a sentence for each compared one that may be worse
 
 
 def between(start: datetime, end: datetime) -> Changes:
@@ -55,13 +56,22 @@ def between(start: datetime, end: datetime) -> Changes:
         rows = [
             row for row in _rows(run__in=latest, at__gte=start) if row[COLUMNS.index("target")] in visible
         ]
-    recent = (_main(change for change in _changes(*row) if change.at >= start) for row in rows)
+    changes, undecided = [], []
+    for row in rows:
+        comparison, _, name, *_ = row
+        change = _main(change for change in _changes(*row) if change.at >= start)
+        if comparison and "suspected" in comparison and not (change and change.worse):
+            figure, before, after = comparison["suspected"]
+            undecided.append(too_few_runs(figure, before, after, name))
+        if change:
+            changes.append(change)
     earlier = [row[0]["earlier"] for row in rows if row[0]]
     return Changes(
-        sorted(filter(None, recent), key=_rank),
+        sorted(changes, key=_rank),
         compared=len(earlier) - earlier.count(0),
         without_history=earlier.count(0),
         pending=sum(row[0] is None for row in rows),
+        undecided=sorted(undecided),
     )
 
 
@@ -75,8 +85,19 @@ def _shown_by(run: Run) -> list[Change]:
 
 
 def of_run(run: Run) -> Change | None:
-    """Returns the change that this run brought."""
-    return _main(change for change in _shown_by(run) if change.found_in == run.pk)
+    """Returns the change that this run brought. Figures that changed in the same run are one change."""
+    together: dict[tuple[datetime, bool], Change] = {}
+    for change in sorted(_shown_by(run), key=_rank):
+        together.setdefault((change.at, change.worse), change)
+    return _main(change for change in together.values() if change.found_in == run.pk)
+
+
+def undecided(run: Run) -> str:
+    """Returns the sentence for a figure that rose in this run, where more runs must tell; "" if there is none."""
+    for comparison, *_ in _rows(run=run.pk):
+        if comparison and "suspected" in comparison:
+            return too_few_runs(*comparison["suspected"])
+    return ""
 
 
 def _rows(**conditions: object) -> list[tuple[Any, ...]]:

@@ -5,6 +5,7 @@ import time
 from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence
 from datetime import datetime
+from statistics import median
 from typing import NamedTuple, TypedDict
 
 from django.db import transaction
@@ -12,10 +13,10 @@ from django.db.models import Q
 
 from apps.accounts.visibility import everything
 from apps.experiments.models import ExperimentVersion
-from apps.runs._changes.figures import COLUMNS, FIGURES, Measured
+from apps.runs._changes.figures import COLUMNS, FIGURES, Measured, samples
 from apps.runs.models import Figures
 from engine.json_object import Json
-from engine.judge._shifts import WINDOW, Sample, Shift, advance
+from engine.judge._shifts import WINDOW, Sample, Shift, advance, suspect
 
 BATCH = 500  # runs of one experiment that are compared at once
 CONCLUSIVE = Q(verdict__in=("held", "violated"))
@@ -37,6 +38,7 @@ class Comparison(TypedDict, total=False):
 
     earlier: int
     figures: dict[str, Standing]
+    suspected: tuple[str, float, float]  # a figure that rose, before and after, where more runs must tell
 
 
 class Row(NamedTuple):
@@ -86,32 +88,42 @@ def _comparisons(rows: Sequence[Row], documents: dict[int, Json]) -> Iterator[tu
     by_run = {row.run: row for row in rows}
     series: dict[str, deque[Sample]] = defaultdict(lambda: deque(maxlen=WINDOW + 1))
     standing: dict[str, Standing] = {}
+    kept_down: deque[float] = deque(maxlen=WINDOW)
     previous: Json = {}
     for row in rows:
         document = documents.get(row.version, {})
-        for name in _outdated(previous, document):
+        if "recovery" in (names := outdated(previous, document)):
+            kept_down.clear()
+        for name in names:
             series.pop(name, None)
             standing.pop(name, None)
-        previous, values = document, row.measured.values()
-        for name, value in values.items():
-            error = row.measured.uncertainty if FIGURES[name].is_timed_by_checks else None
-            series[name].append(Sample(row.run, value, error or 0.0))
+        previous, values = document, samples(row.run, row.measured, median(kept_down) if kept_down else None)
+        if row.measured.kept_down is not None:
+            kept_down.append(row.measured.kept_down)
+        for name, sample in values.items():
+            series[name].append(sample)
         if row.comparison:
             standing = dict(row.comparison["figures"])
             continue
         for name in values:
             old = Shift(*standing[name]["shift"]) if name in standing else None
-            if (new := advance(old, series[name], FIGURES[name].floor)) is None:
+            if (new := advance(old, list(series[name]), FIGURES[name].floor)) is None:
                 standing.pop(name, None)
             elif new != old:
                 first = by_run[new.run]
                 standing[name] = Standing(
                     shift=new, found_in=row.run, at=first.at.isoformat(), version=first.target_version
                 )
-        yield row.run, Comparison(earlier=max(map(len, series.values())) - 1, figures=dict(standing))
+        comparison = Comparison(earlier=max(map(len, series.values())) - 1, figures=dict(standing))
+        worse = {name for name, found in standing.items() if Shift(*found["shift"]).worse}
+        for name in (name for name in FIGURES if name in values and name not in worse):
+            if rise := suspect(list(series[name]), FIGURES[name].floor):
+                comparison["suspected"] = name, rise.before, rise.after
+                break
+        yield row.run, comparison
 
 
-def _outdated(before: Json, after: Json) -> Sequence[str]:
+def outdated(before: Json, after: Json) -> Sequence[str]:
     """Returns the figures that an edit of the experiment makes incomparable."""
     edited = {key for key in {*before, *after} if before.get(key) != after.get(key)}
     if edited.difference(COSMETIC):

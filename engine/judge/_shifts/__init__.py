@@ -6,8 +6,11 @@ from statistics import median
 from typing import NamedTuple
 
 WINDOW = 60  # earlier runs that give the usual spread
-MIN_SHARE = 0.25  # of the lower value; a smaller difference is no change
+ENOUGH = 6  # earlier runs; of fewer, the spread is unknown
+MIN_SHARE = 0.25  # of the lower value; a smaller difference is no change, unless it is large
 MIN_SECONDS = 0.25  # the floor for recovery times
+LARGE = 24  # floors: 6 s for a recovery time
+MANIFOLD = 3.5  # times the lower value: a difference that a single pair of runs shows
 MAX_STREAK = 8  # runs that show a change together, where none shows it alone
 MAX_CHANCE = 0.0005  # that runs in random order would end in such a streak
 LASTING = 3  # runs after which a level is no outlier
@@ -55,25 +58,82 @@ def advance(shift: Shift | None, series: Sequence[Sample], floor: float) -> Shif
     return found or (None if is_back else shift)
 
 
+def differ(before: Sample, after: Sample, floor: float) -> bool:
+    """Whether the difference would matter, if more runs confirmed it."""
+    least = _least(min(before.value, after.value), floor)
+    return abs(after.value - before.value) > least + 2 * after.error
+
+
+def suspect(series: Sequence[Sample], floor: float) -> Shift | None:
+    """Returns the rise that the series ends in, if the runs before it can't show that it is usual."""
+    for start in range(max(len(series) - MAX_STREAK, 1), len(series)):
+        earlier, streak = _values(series[:start]), _values(series[start:])
+        usual = Sample(0, median(earlier))
+        is_risen = all(one.value > usual.value and differ(usual, one, floor) for one in series[start:])
+        if is_risen and (len(series) <= ENOUGH or min(streak) > max(earlier)):
+            return Shift(series[start].run, usual.value, median(streak), False)
+    return None
+
+
+def _values(series: Sequence[Sample]) -> list[float]:
+    return [sample.value for sample in series]
+
+
+def _least(level: float, floor: float) -> float:
+    return max(floor, min(MIN_SHARE * level, LARGE * floor))
+
+
 def _detect(series: Sequence[Sample], floor: float) -> Shift | None:
-    values = [sample.value for sample in series]
+    values = _values(series)
     for length in range(1, min(MAX_STREAK + 1, len(series))):
         earlier, streak = values[:-length], values[-length:]
         usual = median(earlier)
         sign = 1 if streak[-1] > usual else -1
-        distance = min(sign * (value - usual) for value in streak)
+        error = max(sample.error for sample in series[-length:])
+        distance = min(sign * (value - usual) for value in streak) - 2 * error
+        level = min(usual, *streak)
+        if distance <= _least(level, floor):
+            if len(series) > 2 * MAX_STREAK:  # no streak is long enough to have moved this median
+                break
+            continue
         caution = 1 + 3 / len(earlier)  # few runs say little about their spread
-        if distance <= caution * max(floor, MIN_SHARE * min(usual, *streak)) + 2 * series[-1].error:
-            return None
-        if _is_unusual([sign * (value - usual) for value in earlier], distance, length):
+        is_clear = distance > caution * _least(level, floor)
+        is_large = distance > LARGE * floor
+        if length == 1:
+            is_known = len(earlier) >= ENOUGH and distance * len(earlier) > 2 * LARGE * floor
+            needs_no_repeat = is_known or distance > MANIFOLD * level
+            is_found = is_clear and needs_no_repeat and distance > _outlier_bound(earlier, sign)
+        elif is_large and distance > 2 * max(_spread(earlier), _spread(streak)):
+            is_found = distance > MIN_SHARE * level or len(earlier) >= LASTING
+        else:
+            is_new_level = length >= LASTING and _are_apart(earlier, streak)
+            is_found = is_clear and (is_new_level or _is_rare(earlier, streak, sign))
+        if is_found:
             return Shift(series[-length].run, usual, median(streak), len(earlier) >= LASTING)
     return None
 
 
-def _is_unusual(deviations: Sequence[float], distance: float, length: int) -> bool:
-    """Whether `length` runs in a row, each at least `distance` from the median, are beyond the earlier spread."""
-    if length == 1:
-        spread = max(*deviations, 2 * median(map(abs, deviations)))
-        return distance > spread * (1.4 + 16 / len(deviations))  # set with bench/changes.py
-    as_far = sum(deviation >= distance for deviation in deviations)
-    return comb(as_far + length, length) / comb(len(deviations) + length, length) < MAX_CHANCE
+def _spread(values: Sequence[float]) -> float:
+    """Returns the largest deviation from the median. Two values can be close by chance, so theirs counts twice."""
+    usual = median(values)
+    return max(abs(value - usual) for value in values) * (2 if len(values) == 2 else 1)
+
+
+def _outlier_bound(earlier: Sequence[float], sign: int) -> float:
+    usual = median(earlier)
+    deviations = [sign * (value - usual) for value in earlier]
+    spread = max(*deviations, 2 * median(map(abs, deviations)))
+    return spread * (1.4 + 16 / len(earlier))  # set with bench/changes.py
+
+
+def _are_apart(earlier: Sequence[float], streak: Sequence[float]) -> bool:
+    """Whether the gap between the two groups is much wider than either of them."""
+    gap = max(min(streak) - max(earlier), min(earlier) - max(streak))
+    return gap > 2 * max(max(group) - min(group) for group in (earlier, streak))
+
+
+def _is_rare(earlier: Sequence[float], streak: Sequence[float], sign: int) -> bool:
+    """Whether runs in random order would hardly ever end in this streak."""
+    nearest, length = min(sign * value for value in streak), len(streak)
+    as_far = sum(sign * value >= nearest for value in earlier)
+    return comb(as_far + length, length) / comb(len(earlier) + length, length) < MAX_CHANCE

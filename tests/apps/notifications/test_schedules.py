@@ -65,7 +65,7 @@ def test_an_address_gets_one_message_with_the_facts_of_the_run(
     link, text = f"http://localhost:8000/runs/{run}/report/", body["change"]["text"]
     assert body == {
         "title": "Failed: one node pauses (got worse)",
-        "message": f"Users got errors\nGot worse with version 2.4: {text}\nService: orders\n{link}",
+        "message": f"Users got errors\nImpact on users: errors\nGot worse with version 2.4: {text}\nService: orders\n{link}",
         "severity": "warning",
         "resolved": False,
         "count": 1,

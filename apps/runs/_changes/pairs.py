@@ -1,0 +1,59 @@
+"""Two runs of one experiment, judged by the comparisons that the Overview and the notifications use."""
+
+from typing import NamedTuple
+
+from apps.runs._changes.figures import COLUMNS, FIGURES, Measured, samples, too_few_runs
+from apps.runs._changes.reading import MAX_DELAY
+from apps.runs._changes.storing import CONCLUSIVE, COUNTED, compare_pending, outdated
+from apps.runs.models import Figures, Run
+from engine.judge._shifts import ENOUGH, MAX_STREAK, Shift, differ
+
+
+class Decision(NamedTuple):
+    headline: str
+    worse: bool | None = None  # None without a change
+
+
+def decide(base: Run, other: Run) -> Decision | None:
+    """Says how `other` stands to `base`. Returns None if they share no history, as after an edit."""
+    pair = Figures.objects.filter(run__in=(base.pk, other.pk))
+    if unknown := pair.exclude(CONCLUSIVE).values_list("run", flat=True).first():
+        return Decision(f"Can't tell: run {unknown} is inconclusive")
+    measured = {run: Measured(*row) for run, *row in pair.filter(COUNTED).values_list("run", *COLUMNS)}
+    skipped = outdated(base.version.document, other.version.document)
+    if (
+        len(measured) < 2
+        or base.version.experiment_id != other.version.experiment_id
+        or "recovery" in skipped
+    ):
+        return None
+    compare_pending(MAX_DELAY)
+    first, last = sorted(measured)
+    following = Figures.objects.filter(COUNTED, experiment=base.version.experiment_id, run__gte=last)
+    stored = following.order_by("run_id").values_list("comparison", flat=True)[:MAX_STREAK]
+    comparisons = [comparison for comparison in stored if comparison]  # later runs may confirm a change
+    shifts = [(name, Shift(*one["shift"])) for found in comparisons for name, one in found["figures"].items()]
+    changed = {(name, shift.worse) for name, shift in shifts if first < shift.run <= last}
+
+    earlier = samples(first, measured[first], None)
+    later = samples(last, measured[last], measured[first].kept_down)
+    decisions, open_figures = [], []
+    for name, figure in FIGURES.items():
+        if name in skipped or name not in earlier or name not in later:
+            continue
+        if not differ(earlier[name], later[name], figure.floor):
+            continue
+        before, after = (measured[run.pk].values()[name] for run in (base, other))
+        if (name, later[name].value > earlier[name].value) in changed:
+            word = "Worse" if after > before else "Better"
+            decisions.append(Decision(f"{word}: {figure.sentence(before, after)}", after > before))
+        else:
+            open_figures.append((name, before, after))
+    if decisions:
+        return min(decisions, key=lambda decision: not decision.worse)
+    if not open_figures:
+        return Decision("No significant change")
+    name, before, after = open_figures[0]
+    if not comparisons or comparisons[-1]["earlier"] < ENOUGH or "suspected" in comparisons[-1]:
+        return Decision(too_few_runs(name, before, after))
+    return Decision(f"No lasting change: {FIGURES[name].pair(before, after)} ({FIGURES[name].name})")
