@@ -83,24 +83,24 @@ class Passes:
         if self._lasts and (login := self._login_for(journey := journeys.read(document))):
             logins.hand_over(journey, self.services, [login.user, self.reader])
 
-    async def one(self, document: Json, *, effects: bool = False) -> Played:
-        """A refusal with a good status fails it, too."""
+    async def one(self, document: Json, *, effects: bool = False, again: bool = False) -> Played:
+        """A refusal with a good status fails it, too. For `again`, see `perform`."""
         journey, failed = self._read(document if effects else document | {"effects": []}), self._failed
         may_keep = self._lasts or (failed is not None and not _may_use_up_token(journey))
         if may_keep and (login := self._login_for(journey)):
-            played = await self._play(journey, login)
+            played = await self._play(journey, login, again=again)
             at = played.seen.failed
             is_worse = not self._lasts and at is not None and at < (failed or 0)
             if not (is_worse or _lacks_login(played.seen)):
                 return played
             self._lasts = False
             self.trials.pop()
-        return await self._play(journey, None)
+        return await self._play(journey, None, again=again)
 
-    async def _play(self, journey: Journey, login: _Login | None) -> Played:
+    async def _play(self, journey: Journey, login: _Login | None, *, again: bool = False) -> Played:
         user, sent = login.user if login else User(0), list[Sent]()
-        trial = await perform(journey, self.services, listener=sent.append, user=user)
-        self._count(1, sent)
+        trial = await perform(journey, self.services, listener=sent.append, user=user, again=again)
+        self._count(trial.passes, sent)
         places = [i for i, request in enumerate(journey.requests) if sent and sent[-1].request is request]
         is_played = trial.ok or bool(trial.effects)
         seen = Seen.of_sent(journey, sent, None if is_played else next(iter(places), 0), trial.error)

@@ -340,7 +340,8 @@ class _Replay:
                     Problem("", "No effect was found. Add the database, or a request that lists the results.")
                 )
             return ""
-        trial = (await self._passes.one(document | {"effects": [*own, *self.found]}, effects=True)).trial
+        whole = document | {"effects": [*own, *self.found]}
+        trial = (await self._passes.one(whole, effects=True, again=not self._is_proposed)).trial
         errors = {seen.name: seen.error for seen in trial.effects if seen.error}
         doubtful = [effect["name"] for effect in (*own * self._is_proposed, *self.found)]
         if errors and errors.keys() <= {*doubtful} and len(errors) < len(trial.effects):

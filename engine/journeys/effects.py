@@ -161,7 +161,8 @@ class EffectReader:
         """One page, as the journey's first user. The answer is not checked yet. Raises Failure."""
         assert self.sender
         sender, user = self.sender, self._player.users[0]
-        await self._player.log_in(user)
+        if self._player.journey.setup:  # a login starts without the user's cookies
+            await self._player.log_in(user)
         logins = user.logins
         values = {"prefix": self._marks.prefix, "page": 1, "offset": 0, "next": "", **values, **user.values}
         try:

@@ -101,6 +101,7 @@ class Player:
             on_secret=on_secret,
             login_paths=login_paths(journey.setup),
             login_form=LoginForm(journey.setup),
+            has_setup=bool(journey.setup),
         )
         self.users = [User(number) for number in range(journey.users or max(USERS, len(service.nodes)))]
         self._turns = cycle(self.users)

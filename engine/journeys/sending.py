@@ -2,7 +2,7 @@
 
 import asyncio
 import secrets
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 from urllib.parse import unquote, urljoin
@@ -14,7 +14,7 @@ from engine._causes import Cause, Reason, reworded
 from engine._secrets import is_secret_field, is_secret_header
 from engine.clock import now_ns
 from engine.errors import Refused
-from engine.journeys import MARKS, Request, keeping, templates
+from engine.journeys import MARKS, Request, _typed_cookies, keeping, templates
 from engine.journeys._answers import refusals, signs
 from engine.journeys._content import file_bodies, html_pages
 from engine.journeys._login_form import LoginForm, sends_password
@@ -97,6 +97,7 @@ class Context:
     listener: Callable[[Sent], None] | None = None
     login_paths: frozenset[str] = frozenset()
     login_form: LoginForm = field(default_factory=LoginForm, kw_only=True)
+    has_setup: bool = field(default=False, kw_only=True)
     on_secret: Callable[[str, User], None] | None = (
         None  # is told of each token and cookie that a user obtains
     )
@@ -146,6 +147,7 @@ class Sender:
         self._boundary = f"chaosboard{secrets.token_hex(12)}"
         self._body = self._body_of(own.get("content-type", ""))
         self._host, self._cookie = (self._header(own.get(name)) for name in ("host", "cookie"))
+        self._cookie_yields = context.has_setup and "cookie" not in own  # the connection's, to the login's
         self._origin = own.get("origin", "").startswith("/")  # a path stands for a page of the node
         self._referer = self._header(own["referer"]) if own.get("referer", "").startswith("/") else None
         self._headers = self._header_lines()
@@ -259,7 +261,9 @@ class Sender:
                         method, body = "GET", b""
                     elif body and site is not before:
                         raise Failure(f"status {answer.status}: the body is not sent on to {site.name}")
-                    answers.append(answer := await self._exchange(site, method, path, body, user, values))
+                    answers.append(
+                        answer := await self._exchange(site, method, path, body, user, values, answers)
+                    )
         except TimeoutError:
             raise Failure(f"no answer within {timeout:g} s", Status.TIMEOUT) from None
         except WireError as error:
@@ -308,7 +312,14 @@ class Sender:
         return site, ascii_path(to).encode()
 
     async def _exchange(
-        self, site: Site, method: str, path: bytes, body: bytes, user: User, values: Values
+        self,
+        site: Site,
+        method: str,
+        path: bytes,
+        body: bytes,
+        user: User,
+        values: Values,
+        redirects: Sequence[Response] = (),
     ) -> Response:
         """Another node is tried only where nothing was sent. Only the request's own site gets its headers."""
         own = site is self._site
@@ -317,11 +328,13 @@ class Sender:
         trail: Trail | None = values.get(TRAIL)
         if trail and own and self.traces:
             rest += trail.traceparent()
-        cookies = user.cookie = _cookies_for(user, site, path) if user.cookies else ""
-        if cookies or (own and self._cookie):
-            given = self._cookie.render(values) if own and self._cookie else b""
-            both = (cookies.encode(errors="surrogateescape"), given)
-            rest += b"Cookie: %b\r\n" % b"; ".join(filter(None, both))
+        user.cookie = _cookies_for(user, site, path) if user.cookies else ""
+        cookies = user.cookie.encode(errors="surrogateescape")
+        if own and self._cookie:
+            typed = self._cookie.render(values)
+            cookies = _typed_cookies.merged(typed, cookies, redirects, yields=self._cookie_yields)
+        if cookies:
+            rest += b"Cookie: %b\r\n" % cookies
         if body or method in ("POST", "PUT", "PATCH"):
             rest += b"Content-Length: %d\r\n" % len(body)
         endpoints, tried, logins = site.endpoints, 0, user.logins

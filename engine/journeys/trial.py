@@ -63,6 +63,7 @@ class Trial(JsonObject):
     exchanges: tuple[Exchange, ...]
     effects: tuple[EffectTrial, ...] = ()
     error: Annotated[str, "the first one, after its request or effect; empty if all went well"] = ""
+    passes: Annotated[int, "2 where a second one showed whether passes overwrite each other"] = 1
 
     @property
     def ok(self) -> bool:
@@ -84,10 +85,12 @@ async def perform(
     wait: float = MAX_WAIT,
     listener: Callable[[Sent], None] | None = None,
     user: User | None = None,
+    again: bool = False,
 ) -> Trial:
     """Takes at most `Journey.longest_pass`, and `wait` seconds for the effects. Raises Refused as `Player` does.
 
     `listener` is told of each request of the pass, with its secrets. A `user` who is logged in skips the setup.
+    With `again`, the same user makes a second pass, which the effects must list beside the first. That takes as long again.
     """
     sent: list[Sent] = []
     pages: dict[int, Sent] = {}  # by the id of an effect's request
@@ -109,6 +112,11 @@ async def perform(
         outcome = await player.play(marks.mark(number), player.users[0])
         took, of_pass = (now_ns() - began) / NS, len(sent)
         seen = await asyncio.gather(*(_look_for(number, reader, wait) for reader in readers if outcome.ok))
+        if is_repeated := again and bool(seen) and not any(effect.error for effect in seen):
+            listener, second = None, marks.number(now_ns())
+            if (await player.play(marks.mark(second), player.users[0])).ok:
+                looks = (_beside(number, second, *pair, wait) for pair in zip(readers, seen, strict=True))
+                seen = await asyncio.gather(*looks)
     finally:
         await player.close()
     places = {
@@ -129,7 +137,7 @@ async def perform(
         why = reworded(outcome.error, outcome.error.removeprefix(f"{last.line}: "))
         exchanges[-1] = replace(last, kept=(), error=why)
     error = outcome.error or next((f"Effect {e.name}: {e.error}" for e in seen if e.error), "")
-    return Trial(marks.mark(number), round(took, 6), tuple(exchanges), tuple(seen), error)
+    return Trial(marks.mark(number), round(took, 6), tuple(exchanges), tuple(seen), error, 1 + is_repeated)
 
 
 async def _look_for(number: int, reader: EffectReader, wait: float) -> EffectTrial:
@@ -149,6 +157,24 @@ async def _look_for(number: int, reader: EffectReader, wait: float) -> EffectTri
             if await asyncio.wait_for(reader.turn_to_ids([number]), wait):
                 return await _look_for(number, reader, wait)
     return EffectTrial(effect.name, effect.line, found, error)
+
+
+async def _beside(
+    first: int, second: int, reader: EffectReader, seen: EffectTrial, wait: float
+) -> EffectTrial:
+    """Where two passes of one user share an entry, a run would count all but one as lost."""
+    if reader.effect.may_be_lost:
+        return seen
+    later = await _look_for(second, reader, wait)
+    if not later.found:
+        return replace(seen, error=f"a second pass of the same user was not listed: {later.error}")
+    reader.awaited = [first]
+    with suppress(Failure):
+        if first not in await reader.read():
+            return replace(
+                seen, error="a second pass of the same user overwrote the first; put {mark} into its key"
+            )
+    return seen
 
 
 def _secrets(player: Player, sent: Sequence[Sent]) -> set[str]:

@@ -8,6 +8,7 @@ from typing import Any
 import orjson
 
 from engine import _secrets
+from engine.wire import _error_pages
 
 MAX_LENGTH = 100  # characters
 MAX_READ = 16_384  # bytes of the answer
@@ -38,14 +39,15 @@ def excerpt(text: str, sent: Mapping[str, str], secrets: Iterable[str] = ()) -> 
 
 
 def error_of(body: bytes, sent: Mapping[str, str], secrets: Iterable[str] = ()) -> str:
-    """The message of a JSON error, the title of a page, or else the start of the text."""
+    """The message of a JSON error or of a page, or else the start of the text."""
     text = body[:MAX_READ].decode(errors="replace")
     try:
         text = message_in(orjson.loads(text)) or text
     except orjson.JSONDecodeError:
         if text.lstrip().startswith("<"):
-            title = re.search(r"<(?:title|h1)[^<>]*>([^<]+)", text, re.IGNORECASE)
-            text = html.unescape(title[1] if title else re.sub(r"<[^<>]*>", " ", _secrets.Masker()(text)))
+            text = _error_pages.message(text) or html.unescape(
+                re.sub(r"<[^<>]*>", " ", _secrets.Masker()(text))
+            )
     return excerpt(text, sent, secrets)
 
 

@@ -75,9 +75,17 @@ def _by_name(script: Script, seen: Seen) -> Iterator[Problem]:
                 continue
             if offer.expression.startswith("input:") and (i - 1 not in seen.replies or i - 1 in stale):
                 continue  # a page that the pass did not reach may have the field, too
+            if is_typed_in(seen.replies[drafts.index(source)], offer):
+                continue
             if _is_stale(value._replace(text=text), offer, draft, i == seen.failed):
                 stale.add(i)
                 yield take(script, i, value, drafts.index(source), offer)
+
+
+def is_typed_in(page: Reply, offer: Offer) -> bool:
+    """Whether a person fills in that field of the page. What the page puts there is only a suggestion."""
+    kinds = {field.kind for field in page.form_fields if offer.expression == f"input:{field.name}"}
+    return bool(kinds) and "hidden" not in kinds and not kept.CSRF.search(offer.name)
 
 
 def _in_link(script: Script, seen: Seen, position: int, value: Value, text: str) -> tuple[int, Offer] | None:
@@ -157,7 +165,8 @@ def _cookies(script: Script, seen: Seen) -> Iterator[Problem]:
     )
     for value in [v for v in draft.values() if (v.where, v.name.lower()) == ("header", "cookie")]:
         pairs = _revealed(value.text).split("; ")
-        if (rest := [pair for pair in pairs if pair.partition("=")[0] not in given]) != pairs:
+        rest = [pair for pair in pairs if pair.partition("=")[0] not in given or templates.names(pair)]
+        if rest != pairs:
             del draft.headers[value.name]
             draft.headers |= {value.name: "; ".join(rest)} if rest else {}
             yield Problem(draft.line, "Its pasted cookies yield to those that the service sets.")

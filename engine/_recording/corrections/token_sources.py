@@ -45,6 +45,7 @@ def choices(script: Script, seen: Seen) -> Iterator[Source]:
         if is_random(text) and not any(text in seen.replies[i].text for i in givers)
         for i in givers
         for offer in _alike(text, value.name, seen.replies[i])
+        if not stale.is_typed_in(seen.replies[i], offer)
     ]
     yield from sorted(found, key=_rank)[
         : 1 if logins.is_login(draft) else None

@@ -321,8 +321,11 @@ class _Linker:
         """With a login, the service sets them anew. Without one, those that no answer has set are the session."""
         given = {name for other in self.earlier if other.call.answer for name in other.call.answer.cookies}
         for name in [name for name in draft.headers if name.lower() == "cookie"]:
-            pairs = [pair for pair in draft.headers[name].split("; ") if pair.partition("=")[0] not in given]
-            if pairs and not self.login:
+            sent = draft.headers[name].split("; ")
+            pairs = [pair for pair in sent if pair.partition("=")[0] not in given]
+            if typed := [pair for pair in sent if any(f"{{{own}}}" in pair for own in BUILT_IN)]:
+                draft.headers[name] = "; ".join(typed if self.login else dict.fromkeys([*pairs, *typed]))
+            elif pairs and not self.login:
                 draft.headers[name] = "; ".join(pairs)
                 self.paste.note(
                     draft.call.place,

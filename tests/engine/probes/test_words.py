@@ -15,6 +15,17 @@ from engine.wire.words import error_of
         (b'{"id": 4711, "errors": [{"detail": "no database"}]}', "no database"),
         (b'{"status": "DOWN"}', '{"status": "DOWN"}'),
         (b"<html><body><h1>503 Service &amp; all</h1>No server</body></html>", "503 Service & all"),
+        (
+            b"<title>Boutique</title><h1>Uh, oh!</h1><p>It failed.</p><pre>rpc error: no cart</pre>",
+            "rpc error: no cart",
+        ),
+        (
+            b"<title>Shop</title><nav><p>Report an error</p></nav><p>We <b>could</b> not pay",
+            "We could not pay",
+        ),
+        (b"<title>Shop</title><h1>Shop</h1><p class='error' hidden>Oops</p><h2>Wartung</h2>", "Wartung"),
+        (b"<title>KeyError at /cart</title><pre>'item'</pre>", "KeyError at /cart"),
+        (b"<title>Wartung</title>", "Wartung"),
         (b"bad token s3cret-token in /a?api_key=abc&page=2", "bad token … in /a?api_key=…&page=2"),
         (b"can't reach postgres://app:pw@db/shop\r\n\x1b", "can't reach postgres://…@db/shop"),
         (b"x" * 500, "x" * 99 + "…"),
