@@ -2,7 +2,9 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from itertools import chain, count
 
+from engine import text
 from engine.document import Lines, check_depth
 from engine.errors import BadInput, Problem
 from engine.experiment import Expect, Experiment, dependents
@@ -81,6 +83,14 @@ def _paced(journey: Journey, experiment: Experiment, services: Sequence[Target])
     return replace(journey, rate=min(journey.rate, pace.max_rate or journey.rate))
 
 
+def _free_name(name: str, taken: set[str], experiment: Experiment) -> str:
+    """Beside a service `vote`, the journey `vote` is `Vote`. Assessments and abort conditions know it by a number."""
+    numbered = (f"{name[:50]} {number}" for number in count(2))
+    is_referred_to = experiment.pace or any(condition.of_journey for condition in experiment.abort_when)
+    alike = [text.capitalize(name)] if name in experiment.watched and not is_referred_to else []
+    return next(free for free in chain([name], alike, numbered) if free not in taken)
+
+
 def with_all_journeys(experiment: Experiment, services: Sequence[Target]) -> Experiment:
     """The experiment with every journey that its run performs, each with its service and a name of its own.
 
@@ -94,9 +104,7 @@ def with_all_journeys(experiment: Experiment, services: Sequence[Target]) -> Exp
     stored = [j for service in services if service.name in involved for j in of_service(service)]
     taken, journeys = {*experiment.watched, *(state.name for state in experiment.steady_state)}, []
     for journey in (*own, *(j for j in stored if (j.service, j.name) not in replaced)):
-        name, number = journey.name, 1
-        while name in taken:
-            name = f"{journey.name[:50]} {(number := number + 1)}"
+        name = _free_name(journey.name, taken, experiment)
         taken.add(name)
         journeys.append(_paced(replace(journey, name=name), experiment, services))
     known = {service.name for service in services}

@@ -6,11 +6,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 DEVIATIONS = 2.0  # by which the true share of losses may exceed the one that was seen
+MAX_SHARE = 0.5  # of losses before the faults; beyond it, writes most likely overwrite each other
 RARE = 0.01  # the probability below which a streak of losses is no chance
 
 
 def exceed(is_lost: NDArray[np.bool_], lost_before: int, written_before: int) -> bool:
     """Whether the other writes, in their order, have more losses or a longer streak than those before the faults explain."""
+    if lost_before > MAX_SHARE * written_before:
+        return False
     share = _highest_share(lost_before, written_before)
     mean = share * len(is_lost)
     are_many = is_lost.sum() > mean + 3 * math.sqrt(mean * (1 - share))

@@ -104,7 +104,7 @@ class Causes:
             by_fault = bool(len(others))  # the reset does not come again
         else:
             is_lost = np.isin(np.setdiff1d(acknowledged, gone), others)
-            by_fault = _chance_losses.exceed(is_lost, len(gone), int(were_due.sum()))
+            by_fault = not is_idle and _chance_losses.exceed(is_lost, len(gone), int(were_due.sum()))
         blames = np.array(faults, object)
         blames[is_gone | (not by_fault)] = self._no_fault
         return Losses(list(blames), len(gone), by_fault)

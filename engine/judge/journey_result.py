@@ -175,6 +175,15 @@ class Rejections(JsonObject):
 
 
 @dataclass(frozen=True)
+class RequestCost(JsonObject):
+    """One step of a journey, in its quickest pass before the baseline."""
+
+    line: Annotated[str, "as in `GET /names`"]
+    took: float
+    size: Annotated[int, "bytes of its answer"]
+
+
+@dataclass(frozen=True)
 class OwnLoad(JsonObject):
     """How the application took the passes and checks of a run with `pace`."""
 
@@ -193,6 +202,7 @@ class OwnLoad(JsonObject):
     refused_login: Annotated[str, "the error of a login that was refused at the start, or until the end"] = ""
     reset: Annotated[tuple[str, ...], "services whose connections chaosboard reset before the baseline"] = ()
     failed_after_reset: Annotated[int, "passes, until the application had replaced these connections"] = 0
+    requests: Annotated[tuple[RequestCost, ...], "the steps of all journeys, if each had a good pass"] = ()
 
 
 def marks_title(marks: Iterable[WrongMark]) -> str:

@@ -3,6 +3,7 @@
 import asyncio
 import math
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from engine.clock import now_ns
@@ -13,6 +14,7 @@ from engine.journeys.marks import Marks
 from engine.journeys.player import Player
 from engine.journeys.recorded import JourneyState, Numbers
 from engine.journeys.sending import User
+from engine.judge.journey_result import RequestCost
 from engine.run.effect_watch import EffectWatch
 from engine.target import Target
 
@@ -49,16 +51,34 @@ class Track:
             if others:
                 effect.state["requires"] = others
         self.quickest = math.inf  # seconds, of its good passes before the schedule
+        self.costs: list[RequestCost] = []  # of the steps of that pass
         self._latest = 0
+        self._directory = directory
+        self._following: list[asyncio.Task[None]] = []
 
     def unique_now(self) -> int:
         """The time for a first pass: two in one microsecond would have the same mark."""
         self._latest = max(now_ns(), self._latest + 1000)
         return self._latest
 
+    def follow_effects(self) -> None:
+        """Leaves out an effect with a page for each pass: each of its readings would send more requests than the last."""
+        journey = self.player.journey
+        self._following = [
+            asyncio.create_task(watch.follow())
+            for effect, watch in zip(journey.effects, self.effects, strict=True)
+            if not journey.has_own_pages(effect)
+        ]
+
     async def read_effects(self, acknowledged: Numbers, rolled_back: int) -> None:
         """After the last pass. One more, which is not recorded, tells a capped list from a store that lost its data."""
+        for task in self._following:
+            task.cancel()
         await asyncio.gather(*(effect.read_at_end(acknowledged, rolled_back) for effect in self.effects))
+        for i, effect in enumerate(self.effects):
+            if effect.arrivals:
+                with suppress(OSError):  # the report then has no delay
+                    effect.arrivals.save(recorded.arrivals_file(self._directory, self.number, i))
         if doubtful := [effect for effect in self.effects if effect.may_be_capped(acknowledged)]:
             number = self.marks.number(self.unique_now())
             await self.player.play(self.marks.mark(number))

@@ -1,4 +1,4 @@
-"""When an effect is read in a run: before the baseline to prove that it works, and after the last pass."""
+"""When an effect is read in a run: to prove that it works, before the first fault, throughout, and after the last pass."""
 
 import asyncio
 from collections.abc import Sequence
@@ -14,13 +14,17 @@ from engine.journeys import WITHIN, recorded
 from engine.journeys.effects import EffectReader
 from engine.journeys.recorded import EffectState, Numbers
 from engine.journeys.sending import Failure
+from engine.run._arrivals import Arrivals
 from engine.samples import Status
 
 MIN_PAUSE = 0.5  # seconds between two readings; after a slow one, as long as it took
 MAX_FAILURES = 3  # of readings before the baseline
 LATE_READINGS = 3  # when the time is over, while they fail or differ
-MAX_DRAINING = 120.0  # seconds for which marks that keep arriving are awaited, without a `within`
-EARLY_TIMEOUT = 1.0  # seconds for the reading before the first fault
+MAX_DRAINING = 300.0  # seconds for which marks that keep arriving are awaited, without a `within`
+EARLY_TIMEOUT = 5.0  # seconds for each reading before the first fault
+FOLLOW_INTERVAL = 0.4  # seconds between two readings while passes are sent
+FOLLOW_TIMEOUT = 2.0  # seconds for each of these; a longer one can't time an arrival
+FOLLOW_REST = 3  # times as long as such a reading took, before the next one
 STILL_ARRIVING = 3.0  # seconds before the end of a `within` in which a new mark shows a backlog
 
 
@@ -31,23 +35,30 @@ class EffectWatch:
         self._file = file
         self._kept: Numbers = np.zeros(0, np.int64)  # what the file has
         self._took = 0.0  # seconds, of the latest reading
+        self._turn = asyncio.Lock()  # a reader has one reading at a time
+        self.arrivals: Arrivals | None = None  # see `follow`
         self.state = EffectState()
         self.redelivery = 0.0  # see `Recovery`
         self.ignored: set[int] = set()  # passes that are judged elsewhere
 
     async def _read(self) -> Numbers:
-        began = now_ns()
-        found = await self._reader.read()
+        async with self._turn:
+            began = now_ns()
+            listed = await self._reader.read()
         self._took = (now_ns() - began) / NS
-        return np.sort(
-            np.array([n for n in found if n not in self.ignored] if self.ignored else found, "<i8")
+        found: Numbers = np.sort(
+            np.array([n for n in listed if n not in self.ignored] if self.ignored else listed, "<i8")
         )
+        if self.arrivals:
+            self.arrivals.note(found, began, now_ns())
+        return found
 
     async def prove(self, numbers: Sequence[int], journey: str) -> None:
         """Raises EngineError unless the effect lists each of these passes in time, and as often as it should."""
         effect, failures = self._effect, 0
         self._reader.awaited = numbers
-        subject, end = f"Effect {effect.name} of {journey}", now_ns() + int(effect.patience * NS)
+        patience = max(effect.patience, min(self.redelivery, MAX_DRAINING))  # earlier jobs may come first
+        subject, end = f"Effect {effect.name} of {journey}", now_ns() + int(patience * NS)
         while True:
             began = now_ns()
             try:
@@ -71,18 +82,40 @@ class EffectWatch:
                 if began >= end:
                     missing = f"{counts.count(0)} of {len(counts)} marks" if any(counts) else "every mark"
                     raise EngineError(
-                        f"{subject} lacks {missing} after {text.limit(effect.patience, 'duration')}.",
+                        f"{subject} lacks {missing} after {text.limit(patience, 'duration')}.",
                         "Check what it reads and its paging, or raise `within`.",
                     )
             await _pause_after(began)
 
-    async def read_early(self, file: Path) -> None:
-        """Saves what the effect lists before the first fault. A slow reading would disturb the baseline, and is left out."""
-        if self._took < EARLY_TIMEOUT:
+    async def follow(self) -> None:
+        """Reads until it is canceled, so that each arrival has a time. Reading takes at most a quarter of the time."""
+        self.arrivals = Arrivals()
+        while True:
+            began = now_ns()
+            with suppress(Failure, TimeoutError):
+                await asyncio.wait_for(self._read(), FOLLOW_TIMEOUT)
+            rest = FOLLOW_REST * (now_ns() - began) / NS
+            await asyncio.sleep(max(FOLLOW_INTERVAL, rest))  # nothing announces an effect
+
+    async def read_early(self, file: Path, awaited: Sequence[int] = ()) -> None:
+        """Saves what the effect lists before the first fault, once the `awaited` passes have arrived or are overdue.
+
+        A slow reading would disturb the baseline, and is left out.
+        """
+        first, end = None, now_ns() + int(self._effect.patience * NS)
+        self._reader.awaited = awaited = () if self._effect.may_be_lost else awaited
+        while self._took < EARLY_TIMEOUT:
             began = now_ns()
             with suppress(Failure, OSError):
-                (await asyncio.wait_for(self._read(), EARLY_TIMEOUT)).tofile(file)
+                (found := await asyncio.wait_for(self._read(), EARLY_TIMEOUT)).tofile(file)
                 self.state["early_at"] = began
+                if np.isin(awaited, found).all():
+                    return
+                first = found if first is None else first
+                self.state["idle"] = began >= end and bool(np.isin(found, first).all())
+            if began >= end or not awaited:
+                return
+            await _pause_after(began)
 
     async def read_at_end(self, acknowledged: Numbers, rolled_back: int) -> None:
         """Reads until nothing is missing and two readings agree, or the time is over.

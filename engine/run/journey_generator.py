@@ -22,7 +22,7 @@ import orjson
 from engine import samples
 from engine import state as files
 from engine.clock import NS, now_ns
-from engine.errors import EngineError
+from engine.errors import EngineError, _TimedOut
 from engine.experiment import Pace
 from engine.experiment import journeys as documents
 from engine.garbage import keep_pauses_short
@@ -32,12 +32,13 @@ from engine.journeys.player import Pass, Progress
 from engine.journeys.recorded import ACKNOWLEDGED, UNMEASURED
 from engine.journeys.sending import User
 from engine.json_object import Json
+from engine.judge.journey_result import RequestCost
 from engine.proxy import file_limit
 from engine.run import _own_resets
 from engine.run._resend import Resender
 from engine.run._track import Track
 from engine.run.observer_specs import JourneysSpec
-from engine.run.parent_pipe import ParentPipe, say
+from engine.run.parent_pipe import ParentPipe, give_up, say
 from engine.run.ticker import LEAD_IN_NS, Ticker
 from engine.samples import Status, Writer
 from engine.target import Target
@@ -49,6 +50,7 @@ if TYPE_CHECKING:
 FLUSH_INTERVAL = 0.05  # seconds
 MAX_STALL_NS = NS // 4  # without running, after which a pass says more of this machine than of the service
 MAX_TURNS_NS = NS // 2  # within which each journey begins its first pass
+JUST_SENT_NS = NS  # the first fault does not wait for the effects of passes that ended so recently
 TRIES = 3  # of each user's first pass, and its logins while a pool heals; more could lock its account
 LOGIN_TRIES = 2  # of a login that is refused
 RETRY_INTERVAL = 1.0  # seconds
@@ -102,6 +104,10 @@ class JourneyGenerator:
         self._sweep: Sweep | None = None
         self._sweeping: asyncio.Task[None] | None = None
 
+    def await_redelivery(self, seconds: float) -> None:
+        for effect in (effect for track in self._tracks for effect in track.effects):
+            effect.redelivery = seconds
+
     def prepare_sweep(self, state: Path) -> None:
         """Loads the drivers, which only a run that fails each call needs here."""
         from engine.run._each_call.sweep import Sweep
@@ -113,12 +119,14 @@ class JourneyGenerator:
         """The parent tells where nodes are now, when faults changed, that the run is over, how long to wait, or the rates."""
         if "rolled_back" in message:
             self._rolled_back = message["rolled_back"]
-            for effect in (effect for track in self._tracks for effect in track.effects):
-                effect.redelivery = message.get("redelivery", 0.0)
+            self.await_redelivery(message.get("redelivery", 0.0))
         elif "hurry" in message:
             self._hurry = True
         elif "read_early" in message:
             self._early = self._loop.create_task(self._read_early())
+        elif "follow_effects" in message:
+            for track in self._tracks:
+                track.follow_effects()
         elif "each_call" in message:
             self._sweeping = self._loop.create_task(self._each_call(message["each_call"]))
         elif "rate_factor" in message:
@@ -166,8 +174,13 @@ class JourneyGenerator:
         self._save_logins()  # with the cookies that the application has renewed
 
     async def _read_early(self) -> None:
+        passes = samples.load(self._directory / recorded.PASSES)
+        passes = passes[passes["scheduled"] + passes["latency"] < now_ns() - JUST_SENT_NS]
         readings = (
-            effect.read_early(recorded.early_file(self._directory, track.number, i))
+            effect.read_early(
+                recorded.early_file(self._directory, track.number, i),
+                recorded.acknowledged(passes, track.number, track.marks).tolist(),
+            )
             for track in self._tracks
             for i, effect in enumerate(track.effects)
         )
@@ -287,18 +300,25 @@ class JourneyGenerator:
         if reset:
             since = f"After chaosboard reset the connections to {join(reset)}"
             return EngineError(f"{since}, journey {journey.name} fails at {error}.", _own_resets.REMEDY)
-        slow = ", or raise its timeout" if first.status is Status.TIMEOUT else ""
-        return EngineError(
-            f"Journey {journey.name} fails at {error}.", f"Fix the service or the journey{slow}."
-        )
+        why = f"Journey {journey.name} fails at {error}."
+        if first.status is Status.TIMEOUT:
+            return _TimedOut(why, "Fix the service or the journey, or raise its timeout.")
+        return EngineError(why, "Fix the service or the journey.")
 
     async def _unscheduled(self, track: Track, user: User | None = None) -> tuple[int, Pass]:
         """Performs a pass that counts only for the effects. Returns its number and its outcome."""
         due = track.unique_now()
-        outcome = await track.player.play(track.marks.mark(track.marks.number(due)), user)
+        mark = track.marks.mark(track.marks.number(due))
+        trail = trails.Trail(trails.trace_id_of(mark), steps=[])
+        outcome = await track.player.play(mark, user, trail)
         self._record(track, due, took := now_ns() - due, outcome, UNMEASURED)
-        if outcome.ok:
-            track.quickest = min(track.quickest, took / NS)
+        if outcome.ok and took / NS < track.quickest:
+            track.quickest = took / NS
+            track.costs = [
+                RequestCost(step.line, round(sent.answer.took / NS, 6), len(sent.answer.body))
+                for step, sent in zip(track.player.journey.steps, trail.steps or (), strict=False)
+                if sent.answer
+            ]
         return track.marks.number(due), outcome
 
     def _blocked(self, journey: Journey, rejected: Pass) -> EngineError:
@@ -330,6 +350,8 @@ class JourneyGenerator:
     def _save_own_load(self, **more: object) -> None:
         if reset := self._healing.reset:
             more |= {"reset": reset, "failed_after_reset": self._healing.failed}
+        if all(track.costs for track in self._tracks):
+            more["requests"] = [cost.to_dict() for track in self._tracks for cost in track.costs]
         if self._pace or reset:
             self._own_load |= {**more, "retry_after": max(track.player.retry_after for track in self._tracks)}
             files.write_quickly(self._directory / recorded.START, orjson.dumps(self._own_load).decode())
@@ -443,11 +465,15 @@ async def main(pipe: ParentPipe, spec: JourneysSpec) -> None:
         state=Path(kept_in) if (kept_in := spec.get("logins")) else None,
         reset=spec.get("reset", ()),
     )
+    generator.await_redelivery(spec.get("redelivery", 0.0))
     if state := spec.get("each_call"):
         generator.prepare_sweep(Path(state))
     pipe.ending(generator.follow).add_done_callback(lambda _: os._exit(0))
     try:
         await generator.run()
+    except _TimedOut as error:  # as `give_up` tells it
+        print(f"journey generator: {error.message}\n{error.remedy}", file=sys.stderr, flush=True)
+        os._exit(os.EX_TEMPFAIL)
     except EngineError as error:
         print(f"journey generator: {error}", file=sys.stderr, flush=True)
         os._exit(1)  # before other journeys try again
@@ -462,4 +488,4 @@ if __name__ == "__main__":
         pipe = ParentPipe()
         uvloop.run(main(pipe, pipe.read_spec()))
     except EngineError as error:
-        sys.exit(f"journey generator: {error}")
+        give_up("journey generator", error)

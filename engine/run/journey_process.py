@@ -11,13 +11,20 @@ from engine.experiment._timeouts import patient_faults
 from engine.journeys._passes import obtained_secrets
 from engine.journeys.effects import READ_TIMEOUT
 from engine.json_object import Json
-from engine.run.effect_watch import LATE_READINGS
+from engine.run.effect_watch import LATE_READINGS, MAX_DRAINING
 from engine.run.observer_specs import JourneysSpec
 from engine.run.observers import START_TIMEOUT, Child
 from engine.run.window import FaultWindow
-from engine.target import Target
+from engine.target import WORKER, Target
 
 FIRST_PASSES = 10  # in a row, for which the start leaves time
+
+
+def _follows_effects(experiment: Experiment, services: Sequence[Target]) -> bool:
+    """Whether the run times the effects: behind a worker they can be late. Where calls are counted, readings would add some."""
+    limits = experiment.expect.calls_per_pass, experiment.expect.call_factor
+    counts_calls = experiment.pace or experiment.fails_each_call or any(limits)
+    return not counts_calls and any(service.kind == WORKER for service in services)
 
 
 class JourneyProcess:
@@ -30,6 +37,7 @@ class JourneyProcess:
         self._redelivery = experiment.recovery.redelivery
         self._fails_each_call = experiment.fails_each_call
         self._services = services
+        self._follows_effects = _follows_effects(experiment, services)
         self._directory = directory
         self._child: Child | None = None
         self.secrets = obtained_secrets.ObtainedSecrets()
@@ -54,6 +62,7 @@ class JourneyProcess:
                 "pace": asdict(self._pace) if self._pace else None,
                 "logins": str(state) if self._pace else "",
                 "reset": list(reset),
+                "redelivery": self._redelivery,
                 "each_call": str(state) if self._fails_each_call else "",
             }
             pipe = spec["secrets_pipe"] = self.secrets.open()
@@ -68,6 +77,8 @@ class JourneyProcess:
         if self._child and not self._ready:
             self._child.wait_for("ready", self._patience(FIRST_PASSES), meanwhile)
             self._ready = True
+            if self._follows_effects:
+                self._child.tell({"follow_effects": True})
 
     def read_early(self, meanwhile: Callable[[], None]) -> None:
         """Reads the effects before the first fault, so that no fault is blamed for what is wrong already."""
@@ -154,7 +165,7 @@ class JourneyProcess:
 
         try:
             if self._ready:
-                child.wait_for("done", self._patience(1) + self._redelivery, pass_on_hurry)
+                child.wait_for("done", self._patience(1) + self._redelivery + MAX_DRAINING, pass_on_hurry)
         except EngineError as error:
             return [str(error)]
         finally:

@@ -111,3 +111,26 @@ async def test_the_reading_before_the_first_fault_is_kept(
     await track.effects[0].read_early(file := recorded.early_file(tmp_path, 0, 0))
 
     assert (np.fromfile(file, "<i8").tolist(), "early_at" in track.effects[0].state) == ([7, 7], True)
+
+
+@pytest.mark.parametrize(("arrives", "is_idle"), [(True, False), (False, True)])
+async def test_the_first_fault_waits_for_the_writes_of_the_baseline(
+    app: Application,
+    track: Track,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    arrives: bool,
+    is_idle: bool,
+) -> None:
+    readings = count()
+
+    def through_a_worker(asked: Asked) -> Answer:
+        app.orders = [track.marks.mark(7)] * (arrives and next(readings) >= 3)
+        return app.shop(asked)
+
+    monkeypatch.setattr(effect_watch, "EARLY_TIMEOUT", 60.0)
+    monkeypatch.setattr(model, "WITHIN", DEADLINE if arrives else 0.0)
+    app.routes["GET /orders"] = through_a_worker
+    await track.effects[0].read_early(file := recorded.early_file(tmp_path, 0, 0), [7])
+
+    assert (np.fromfile(file, "<i8").tolist(), track.effects[0].state["idle"]) == ([7] * arrives, is_idle)

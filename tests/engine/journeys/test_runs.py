@@ -1,6 +1,7 @@
 """Whole runs with journeys. The faults are simulated: each test breaks the application itself, behind its health page."""
 
 import json
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -9,6 +10,7 @@ import pytest
 
 from engine import events, judge
 from engine.experiment import Experiment
+from engine.journeys import recorded
 from engine.json_object import Json
 from engine.judge.result import Result
 from engine.run import runner
@@ -220,3 +222,35 @@ def test_an_abort_ends_the_wait_for_effects_and_calls_no_mark_lost(folder: Path,
     (effect,) = result.journeys[0].effects
     assert (result.verdict, effect.lost, effect.marks) == ("unknown", None, ())
     assert effect.headline == "Orders could not be counted: the run ended early"
+
+
+def test_a_run_on_a_worker_times_the_writes_that_waited_for_it(folder: Path, app: Application) -> None:
+    held: dict[str, float] = {}  # with the time of its acknowledgment
+    waits: list[float] = []
+
+    def enqueue(asked: Asked) -> Answer:
+        with app.lock:
+            answer = app.shop(asked)
+            if not waits:
+                held[app.orders.pop()] = time.monotonic()
+            return answer
+
+    def resume() -> None:
+        with app.lock:
+            waits.extend(time.monotonic() - since for since in held.values())
+            app.orders += held
+
+    worker = app.service("worker", kind="worker", driver={"memory": {}}).to_dict()
+    result = perform(
+        folder,
+        app,
+        {"active": lambda: app.routes.update({"POST /orders": enqueue}), "clean": resume},
+        target="worker",
+        targets=[worker, app.service(journeys=[ORDER]).to_dict()],
+        watch=["shop"],
+        faults=[{"for": "3s", "pause": {"nodes": "all"}}],
+    )
+
+    (effect,) = result.journeys[0].effects
+    assert (effect.lost, len(recorded.arrivals(folder / "run", 0, 0))) == (0, len(app.orders))
+    assert effect.delay is None or effect.delay == pytest.approx(max(waits), abs=1)  # None on a busy machine

@@ -1,0 +1,113 @@
+"""What a report may say of missing and late writes. Faults are active from 5 to 10 s, and from 20 to 25 s."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from engine.journeys import recorded
+from engine.json_object import Json
+from engine.judge.journey_result import EffectResult
+from engine.judge.journey_words import Fate, described, worst
+from engine.verdict import Verdict
+from tests.engine.journeys.test_judging import BASELINE, EVERY, S, judged
+
+VOTES = {"journey": {"name": "vote"}, "effect": {"name": "stored"}}
+
+
+def without(lost: Sequence[float], among: Sequence[float] = EVERY) -> list[float]:
+    return [at for at in among if at not in lost]
+
+
+@pytest.mark.parametrize(
+    ("lost", "verdict", "count", "sentence"),
+    [
+        ([6.0], "violated", 1, "1 of 400 votes was lost"),
+        (EVERY[5::10], "unknown", None, "Votes were lost without any fault"),
+        (without([*EVERY[46:50], *EVERY[-4:]]), "unknown", None, "Votes were lost without any fault"),
+        ([2.0, 6.0], "unknown", None, "Votes were lost without any fault"),
+        ([2.0, *EVERY[50:60]], "violated", 11, "11 of 400 votes were lost, at least 1 without any fault"),
+        (
+            [2.0, *EVERY[50:390:2]],
+            "violated",
+            171,
+            "171 of 400 votes were lost, at least 1 without any fault",
+        ),
+        (EVERY[50:], "violated", None, "350 of 400 votes were lost or still queued"),
+        ([6.0, *EVERY[200:]], "violated", 1, "1 of 400 votes was lost, and 200 more may still be queued"),
+    ],
+)
+def test_a_fault_has_lost_only_what_the_baseline_does_not_explain(
+    tmp_path: Path, lost: list[float], verdict: str, count: int | None, sentence: str
+) -> None:
+    result = judged(tmp_path, listed=without(lost), early=without(lost, BASELINE), **VOTES)
+
+    writes, (journey,) = worst(result.journeys), result.journeys
+    assert writes
+    assert (result.verdict, writes.lost, writes.sentence) == (verdict, count, sentence)
+    assert journey.effects[0].missing == len(lost)
+    assert any(fault.lost for fault in journey.faults) is (verdict == "violated")
+
+
+@pytest.mark.parametrize(("is_idle", "verdict"), [(True, "unknown"), (False, "violated")])
+def test_writes_that_stopped_arriving_before_the_fault_are_not_its_loss(
+    tmp_path: Path, is_idle: bool, verdict: str
+) -> None:
+    effect, first = {"name": "stored", "within": "2s"}, EVERY[:4]
+    assert (
+        judged(tmp_path, listed=first, early=first, state={"idle": is_idle}, effect=effect).verdict == verdict
+    )
+
+
+@pytest.mark.parametrize(
+    ("in_time", "within", "verdict", "sentence"),
+    [
+        (False, {}, "unknown", "9 of 400 orders were still queued"),
+        (True, {"within": "5s"}, "violated", "9 of 400 orders were not charged within 5 s"),
+    ],
+)
+def test_a_backlog_is_no_loss(
+    tmp_path: Path, in_time: bool, within: Json, verdict: str, sentence: str
+) -> None:
+    state = {"arriving": True, "in_time": in_time}
+    (journey,) = judged(tmp_path, listed=EVERY[:-9], state=state, effect=within).journeys
+    (effect,) = journey.effects
+    assert (effect.verdict, effect.headline, effect.lost, effect.marks) == (verdict, sentence, None, ())
+
+
+@pytest.mark.parametrize(
+    ("back_at", "every", "sentence"),
+    [
+        (19.2, 0.5, "Votes were stored up to 14 s late, and none was lost"),
+        (5.0, 0.5, "400 of 400 votes were stored once"),
+        (19.2, 4.0, "400 of 400 votes were stored once"),
+    ],
+)
+def test_a_delay_needs_readings_that_are_close_together(
+    tmp_path: Path, back_at: float, every: float, sentence: str
+) -> None:
+    def arrival(at: float) -> tuple[int, int, int]:
+        before = (max(at, back_at) if at >= 5 else at) // every * every
+        return round(at * 1e6), S + round(before * S), S + round((before + every) * S)
+
+    np.array([*map(arrival, EVERY)], recorded.ARRIVAL).tofile(recorded.arrivals_file(tmp_path, 0, 0))
+    (effect,) = judged(tmp_path, **VOTES).journeys[0].effects
+    assert (effect.headline, effect.delay is None) == (sentence, every > 1)
+
+
+@pytest.mark.parametrize(
+    ("journey", "effect", "sentence"),
+    [
+        ("vote 2", "stored", "1 of 125 votes was lost"),
+        ("Orders", "stored in db", "1 of 125 orders was lost"),
+        ("place an order", "mailed", "1 of 125 orders was never mailed"),
+        ("POST /comments", "ledger", "1 of 125 comments was not in ledger"),
+        ("buy", "tickets", "1 of 125 tickets was lost"),
+        ("main flow", "stored", "1 of 125 writes was lost"),
+        ("address", "stored", "1 of 125 writes was lost"),
+    ],
+)
+def test_the_noun_comes_from_the_names(journey: str, effect: str, sentence: str) -> None:
+    writes = described(journey, EffectResult(effect, "once", Verdict.VIOLATED, "", 125, lost=1))
+    assert (writes.fate, writes.sentence) == (Fate.LOST, sentence)
