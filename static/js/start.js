@@ -7,7 +7,7 @@ const form = document.getElementById('start')
 const part = (id) => document.getElementById(id)
 let pending = new AbortController()
 let isTargetNew = false // then the defaults of the other fields change too
-let isImpactChosen = false
+let isImpactChosen = 'impactChosen' in part('choices').dataset // until then, the server proposes one
 
 function setBusy(isBusy) {
   form.setAttribute('aria-busy', isBusy)
@@ -21,8 +21,10 @@ function show(answer) {
   const focused = document.activeElement.id
   history.replaceState(null, '', answer.getElementById('choices').dataset.address)
   if (answer.querySelector('#request[open]')) part('request')?.setAttribute('open', '')
+  const allowed = answer.querySelector('[name=allowed]:checked')?.value
   const changed = isTargetNew ? ['hint', 'picker', 'settings', 'impact', 'buttons'] : ['measured']
   for (const id of [...changed, 'summary']) part(id).replaceWith(answer.getElementById(id))
+  if (allowed) form.elements.allowed.value = allowed
   isTargetNew = false
   drawPicker(part('picker'))
   if (focused) part(focused)?.focus({ preventScroll: true })
@@ -35,7 +37,8 @@ async function update(pause = 0) {
   setBusy(true)
   await new Promise((resolve) => setTimeout(resolve, pause))
   const body = new FormData(form)
-  if (isTargetNew) for (const name of ['nodes', 'workload', ...(isImpactChosen ? [] : ['allowed'])]) body.delete(name)
+  if (isTargetNew) for (const name of ['nodes', 'workload', 'fault']) body.delete(name)
+  if (!isImpactChosen) body.delete('allowed')
   try {
     const response = await fetch(form.dataset.summary, { method: 'POST', body, signal, redirect: 'error' })
     if (!response.ok) throw new Error(response.statusText)

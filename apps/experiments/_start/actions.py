@@ -17,7 +17,11 @@ KILL = Action("kill", "Kill", "End a process or a container.", "Select the servi
 SLOW = Action("slow", "Slow down", "Add latency to calls.", _SERVICE_OR_CALLS, "slower", takes_calls=True)
 CUT = Action("cut", "Cut off", "Partition the network.", _SERVICE_OR_CALLS, "outage", takes_calls=True)
 DATA = Action(
-    "data", "Check data", "Find lost writes or stale reads.", "Select a database, cache or queue.", "errors"
+    "data",
+    "Check data",
+    "Find lost writes or stale reads.",
+    "Select a database, cache, queue or worker.",
+    "errors",
 )
 ASSESS = Action("assess", "Assess", "Let chaosboard try all faults.", "Select the service that users call.")
 ACTIONS = {action.key: action for action in (KILL, SLOW, CUT, DATA, ASSESS)}

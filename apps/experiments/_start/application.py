@@ -2,9 +2,12 @@
 
 from collections.abc import Iterable
 
+from apps.journeys.services import with_journeys
 from apps.targets._applications import ServiceMap
 from apps.targets.dependencies import complete, dependent_keys, needed_by
 from apps.targets.models import Target
+from engine.experiment import journeys
+from engine.target import WORKER
 
 MAX_SERVICES = 24  # on the map
 
@@ -24,6 +27,7 @@ class Application:
         if self.is_partial:
             keys = self._nearest([key for key in wanted if key in self.names] or keys[:1])
         self.services = {row.pk: row for row in complete().filter(pk__in=keys)}
+        self._producers: dict[int, list[Target]] = {}
 
     def _nearest(self, keys: list[int]) -> list[int]:
         """Dependents come first, since users call one of them."""
@@ -46,6 +50,40 @@ class Application:
     def dependencies(self, service: Target) -> list[Target]:
         return self._rows(needed.pk for needed in service.depends_on.all())
 
+    def feeders(self, service: Target) -> list[Target]:
+        """The services that can give work to the service or its dependents, where these are workers."""
+        workers = [row for row in (service, *self.dependents(service)) if row.kind == WORKER]
+        found: list[Target] = []
+        for worker in workers:  # it grows: one worker may fill the queue of another
+            for shared in self.dependencies(worker):
+                for row in (shared, *self.dependents(shared)):
+                    known = workers if row.kind == WORKER else found
+                    if row not in known and row.environment_id == service.environment_id:
+                        known.append(row)
+        return found
+
+    def producers(self, service: Target) -> list[Target]:
+        """The `feeders` that have a journey with an effect."""
+        if service.pk not in self._producers:
+            rows = self.feeders(service)
+            stored = with_journeys(row.to_engine() for row in rows) if rows else []
+            self._producers[service.pk] = [
+                row
+                for row, own in zip(rows, stored, strict=True)
+                if any(journey.effects for journey in journeys.of_service(own))
+            ]
+        return self._producers[service.pk]
+
     def entry(self, service: Target) -> Target:
+        """Where users reach the service. They reach a worker by its jobs, and only a journey can show that."""
+        entry = self._outermost(service)
+        return next(iter(self.producers(service)), entry) if entry.kind == WORKER else entry
+
+    def front(self, service: Target) -> Target | None:
+        """The web service at which a new journey would most likely give work to the worker."""
+        entries = [self._outermost(row) for row in self.feeders(service)]
+        return next((row for row in entries if row.kind == "http"), None)
+
+    def _outermost(self, service: Target) -> Target:
         kinds = {key: row.kind for key, row in self.services.items()}
         return self.services[ServiceMap(kinds, self._callers).entry(service.pk)]

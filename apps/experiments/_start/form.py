@@ -7,16 +7,18 @@ from typing import Any
 from django import forms
 
 from apps.experiments._risk import is_store
+from apps.experiments._start import outages
 from apps.experiments._start.actions import ACTIONS, DATA, KILL
 from apps.experiments._start.application import Application
 from apps.targets.models import Target
 from engine import kinds, units
 from engine.experiment.compatibility import why_not_compatible
-from engine.target import blast_radius
+from engine.target import WORKER, blast_radius
 from engine.text import limit
 
 DEFAULTS = {"duration": "10 s", "delay": "500 ms", "slower": "2 s", "outage": "5 s"}
 STALE_READS = "register"  # the workload that finds them
+JOURNEYS = "journeys"  # in place of a workload: their effects show what a worker loses
 
 
 class DurationField(forms.Field):
@@ -50,7 +52,10 @@ class PathField(forms.RegexField):
 
 
 class StartForm(forms.Form):
-    """`target` is the key of a service, or `caller-called` for the calls between two."""
+    """`target` is the key of a service, or `caller-called` for the calls between two.
+
+    With `look`, it asks the drivers what would restart the service, and proposes a limit that fits.
+    """
 
     nodes = forms.ChoiceField(label="Nodes", widget=forms.Select({"aria-label": "Nodes"}))
     workload = forms.ChoiceField(label="Look for", widget=forms.Select({"aria-label": "Look for"}))
@@ -67,15 +72,24 @@ class StartForm(forms.Form):
     path = PathField()  # as a person entered it
     found = PathField()  # as the summary showed it
 
-    def __init__(self, given: Mapping[str, Any]) -> None:
+    def __init__(self, given: Mapping[str, Any], *, look: bool = False) -> None:
         self.action = ACTIONS.get(given.get("action", ""), KILL)
         keys = [int(key) for key in re.findall(r"[0-9]{1,18}", given.get("target", ""))[:2]]
         self.application = Application(keys)
         self.service, self.called = self._selected(keys)
-        super().__init__({**DEFAULTS, "fault": "kill", "allowed": self.action.allowed, **given})
+        super().__init__({**DEFAULTS, "fault": "kill", **given})
+        self.why_outage_lasts = ""
         if self.service:
             self._offer("nodes", self._nodes(self.service))
             self._offer("workload", workloads(self.service))
+            if self.service.kind == WORKER:  # no call goes to it that could be cut off
+                self._offer("fault", {"kill": "killed"})
+            if look:
+                self.why_outage_lasts = outages.why_lasting(
+                    self.action, self.application, self.service, self.called, self.data["nodes"]
+                )
+        self.is_impact_chosen = "allowed" in given
+        self.data = {"allowed": "errors" if self.why_outage_lasts else self.action.allowed, **self.data}
         unused = {"slower", "outage"} - {self.data["allowed"]}
         unused |= {"workload", "fault"} if self.action != DATA else set()
         self._unused = unused | ({"delay"} if self.action.key != "slow" else set())
@@ -120,6 +134,8 @@ class StartForm(forms.Form):
 
 def workloads(service: Target) -> dict[str, str]:
     """Returns what each workload that runs on the service looks for."""
+    if service.kind == WORKER:
+        return {JOURNEYS: "lost writes"}
     named = {kinds.of(service.kind).workload: "lost writes", STALE_READS: "stale reads"}
     fitting = {name: title for name, title in named.items() if not why_not_compatible(name, service.kind)}
     return fitting if is_store(service.to_engine()) else {}

@@ -4,18 +4,19 @@ from dataclasses import dataclass
 
 from apps.experiments._start.actions import DATA, KILL, SLOW, Action
 from apps.experiments._start.application import Application
-from apps.experiments._start.form import STALE_READS, StartForm
+from apps.experiments._start.form import JOURNEYS, STALE_READS, StartForm
 from apps.targets.models import Target
-from engine import units
+from engine import kinds, units
 from engine.experiment import DEPENDENTS, templates
 from engine.journeys import TIMEOUT
 from engine.json_object import Json
 from engine.probes import usual_for
+from engine.target import WORKER
 from engine.text import shorten
 
 AFTER_ROLLBACK = 5.0  # seconds in which users must recover where errors are allowed
 ROUND_TRIPS = 10  # that a delayed request may need before it counts as failed
-SLOW_CHECKS = "500ms"  # between checks: at the usual rate, delayed checks would occupy the service's workers
+RESUMING = 30.0  # seconds after the rollback in which a worker may start and get its jobs again
 MAX_TIMEOUT = 60.0  # seconds
 
 
@@ -38,6 +39,19 @@ class Recipe:
     @property
     def kills(self) -> bool:
         return self.action == KILL or (self.action == DATA and self.values["fault"] == "kill")
+
+    @property
+    def producers(self) -> list[Target]:
+        """The services whose journeys have effects that may need a worker which the fault affects."""
+        return self.application.producers(self.service)
+
+    @property
+    def has_users(self) -> bool:
+        return self.application.entry(self.service).kind != WORKER
+
+    @property
+    def has_workload(self) -> bool:
+        return self.action == DATA and self.values["workload"] != JOURNEYS
 
     @property
     def name(self) -> str:
@@ -63,12 +77,14 @@ class Recipe:
             "watch": [DEPENDENTS, *(row.name for row in beside)],
             "baseline": templates.BASELINE,
             "faults": [{"at": "0s", "for": _time(self.values["duration"]), **self.fault()}],
-            "recovery": templates.RECOVERY,
+            "recovery": self._recovery(),
             "expect": self._limits(),
         }
         if path:
             document["journeys"] = [self._journey(path)]
-        if self.action == DATA:
+        if self.service.kind == WORKER and self.producers:
+            document["expect"] |= {"lost_writes": 0}
+        if self.has_workload:
             document["workload"] = {self.values["workload"]: {"clients": 4, "rate": "100/s"}}
             document["expect"] |= {"linearizable": True} if self._seeks_stale_reads else {"lost_writes": 0}
         return document
@@ -82,7 +98,15 @@ class Recipe:
             return {"latency": {**where, "delay": _time(self.values["delay"]), "direction": direction}}
         return {"partition": where}
 
+    def _recovery(self) -> Json:
+        if not self.producers:
+            return templates.RECOVERY
+        brokers = (kinds.of(row.kind).redelivery for row in self.application.feeders(self.service))
+        return {**templates.RECOVERY, "redelivery": _time(max(RESUMING, *brokers))}
+
     def _limits(self) -> Json:
+        if not self.has_users:
+            return {"recover_within": _time(self.values["duration"] + AFTER_ROLLBACK)}
         match self.values["allowed"]:
             case "none":
                 return {"impact": "unaffected"}
@@ -93,17 +117,20 @@ class Recipe:
         return {"users_recover_after_rollback": _time(AFTER_ROLLBACK)}
 
     def _beside(self) -> list[Target]:
-        """The application's other healthy services. One without a driver may be a third party's, and gets no checks."""
+        """The `producers`, and the application's other healthy services.
+
+        One without a driver may be a third party's, and gets no checks.
+        """
         affected = [self.service, *self.application.dependents(self.service)]
         others = dict.fromkeys(row for each in affected for row in self.application.dependencies(each))
-        return [
+        healthy = (
             row
             for row in others
-            if row not in affected
-            and row.state == "ok"
+            if row.state == "ok"
             and row.environment == self.service.environment
             and all(node.control for node in row.nodes.all())
-        ]
+        )
+        return [row for row in dict.fromkeys([*self.producers, *healthy]) if row not in affected]
 
     @property
     def _timeout(self) -> float:
@@ -116,8 +143,9 @@ class Recipe:
         check: Json = {"probe": {usual_for(row.to_engine().checked_as): {}}, **templates.STEADY_STATE}
         if self.action == SLOW or self.values["allowed"] == "slower":
             check["timeout"] = _time(self._timeout)
-        if self.action == SLOW:
-            check["every"] = SLOW_CHECKS
+        # At the full rate, delayed checks would occupy the service's workers.
+        if self.action == SLOW or row not in (self.service, self.application.entry(self.service)):
+            check["every"] = templates.LOW_RATE
         return check if row == self.service else {"service": row.name, **check}
 
     def _journey(self, path: str) -> Json:

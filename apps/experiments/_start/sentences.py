@@ -5,9 +5,10 @@ from collections.abc import Iterator
 from django.utils.html import format_html
 from django.utils.safestring import SafeString
 
-from apps.experiments._start.actions import DATA, SLOW
+from apps.experiments._start.actions import SLOW
 from apps.experiments._start.recipe import Recipe
 from engine import drivers
+from engine.target import WORKER
 from engine.text import join, limit
 
 MAX_NAMES = 6
@@ -16,7 +17,7 @@ MAX_NAMES = 6
 def describe(recipe: Recipe) -> Iterator[str]:
     """Yields what happens, and to which nodes."""
     subject, lasts = _subject(recipe), limit(recipe.values["duration"], "duration")
-    if recipe.action == DATA:
+    if recipe.has_workload:
         yield format_html("Writes test data to <b>{}</b>, reads it back and removes it.", recipe.service.name)
         if recipe.service.leader and len(recipe.service.nodes.all()) > 1:
             yield "All reads go to the leader."
@@ -35,6 +36,8 @@ def describe(recipe: Recipe) -> Iterator[str]:
         spared := [n.name for n in recipe.service.nodes.all() if n.name not in hit]
     ):
         yield f"{_listed(spared)} {'gets' if len(spared) == 1 else 'get'} no fault."
+    if recipe.service.kind == WORKER and recipe.producers:
+        yield "The report says whether the writes of the journeys were late, lost or repeated."
 
 
 def data_outside_stores(recipe: Recipe) -> str:
@@ -46,13 +49,20 @@ def data_outside_stores(recipe: Recipe) -> str:
     return "No process is stopped, and no stored data is at risk."
 
 
-def warning(recipe: Recipe) -> str:
+def warning(recipe: Recipe, why_outage_lasts: str) -> str:
+    """What the limit means for a fault of this length."""
     values = recipe.values
+    if not recipe.has_users:
+        return why_outage_lasts
     if values["allowed"] == "outage" and values["outage"] >= values["duration"]:
         return (
             "The allowed outage is no shorter than the fault, so the run can pass with users down throughout."
         )
-    return ""
+    if not why_outage_lasts or recipe.service.kind == WORKER:
+        return why_outage_lasts
+    if values["allowed"] == "errors":
+        return f"{why_outage_lasts} So the limit starts after the fault."
+    return f"{why_outage_lasts} If users notice that, the run fails with this limit."
 
 
 def _hit(recipe: Recipe) -> list[str]:

@@ -43,12 +43,13 @@ class Users:
 def find(application: Application, service: Target, called: Target | None, path: str) -> Users:
     """Sends a few requests, to see which of them reach the fault."""
     entry, behind = application.entry(service), called or service
-    involved = with_journeys(row.to_engine() for row in (service, *application.dependents(service)))
+    rows = dict.fromkeys([service, *application.dependents(service), *application.producers(service)])
+    involved = with_journeys(row.to_engine() for row in rows)
     stored = [journey for each in involved for journey in journeys.of_service(each)]
     callers = [service] if called else [row for row in application.callers(service) if row.kind != WORKER]
 
     def search() -> Found:
-        if WORKER in (entry.kind, behind.kind) or not calls._watchable(entry).nodes:
+        if WORKER in (entry.kind, service.kind, behind.kind) or not calls._watchable(entry).nodes:
             return Found(path, Reach.UNKNOWN)
         watched = [calls._watchable(row) for row in callers if entry != behind]
         route = _reach.Route(entry.to_engine(), watched, calls._watchable(behind))

@@ -11,28 +11,35 @@ from django.views.decorators.http import require_http_methods, require_POST
 from apps.experiments import _risk, outgoing, services
 from apps.experiments._start import sentences, users
 from apps.experiments._start.actions import ACTIONS, DATA
+from apps.experiments._start.application import Application
 from apps.experiments._start.form import DEFAULTS, StartForm
 from apps.experiments._start.recipe import AFTER_ROLLBACK, Recipe
 from apps.experiments.models import Experiment
 from apps.experiments.views import open_editor
 from apps.rights import By
 from apps.targets import calls
+from apps.targets.models import Target
 from apps.targets.services import remembered
 from engine.errors import BadInput, EngineError, Refused
 from engine.experiment import Experiment as Definition
 from engine.experiment import _obstacles
 from engine.json_object import Json
+from engine.target import WORKER
 from engine.text import limit
 
 IN_ADDRESS = ("action", "target", "nodes", "workload", "fault", "allowed", *DEFAULTS)  # a path may be secret
 OVERHEAD = 5.0  # seconds that a run takes to begin and to be analyzed
 
 
+class _NeedsJourney(Refused):
+    """Only the effect of a journey shows what a worker does with its jobs."""
+
+
 @require_http_methods(["GET", "HEAD", "POST"])
 @remembered()
 def page(request: HttpRequest) -> HttpResponse:
     """A GET sends nothing to any service: the page asks for its summary once it is shown."""
-    form = StartForm((request.POST or request.GET).dict())
+    form = StartForm((request.POST or request.GET).dict(), look=request.method == "POST")
     if request.method != "POST":
         return render(request, "experiments/start/page.html", _context(form))
     recipe = Recipe.of(form)
@@ -52,7 +59,7 @@ def page(request: HttpRequest) -> HttpResponse:
 @require_POST
 @remembered()
 def summary(request: HttpRequest) -> HttpResponse:
-    form = StartForm(request.POST.dict())
+    form = StartForm(request.POST.dict(), look=True)
     return render(request, "experiments/start/choices.html", _context(form) | _summary(form, request.user))
 
 
@@ -86,7 +93,11 @@ def _saved(definition: Definition, by: By) -> Experiment:
 def _rehearsed(recipe: Recipe, document: Json, by: By) -> Definition:
     """Raises the EngineError with which the run would refuse to start."""
     service = recipe.service
-    if recipe.action == DATA and service.connection.get("port_only"):
+    if recipe.action == DATA and not (recipe.has_workload or recipe.producers):
+        raise _NeedsJourney(
+            f"Can't check the data of {service.name}: no journey has an effect that may need it.", "Add one."
+        )
+    if recipe.has_workload and service.connection.get("port_only"):
         raise Refused(f"Can't write to {service.name} without a login.", "Add one to the service.")
     if (target := calls._watchable(service)).nodes or not service.nodes.all():
         ((fault, parameters),) = recipe.fault().items()
@@ -112,7 +123,7 @@ def _summary(form: StartForm, by: By) -> dict[str, object]:
         "recipe": recipe,
         "sentences": list(sentences.describe(recipe)),
         "data": sentences.data_outside_stores(recipe),
-        "warning": sentences.warning(recipe),
+        "warning": sentences.warning(recipe, form.why_outage_lasts),
         "risks": _risk.risks(definition, recipe.service),
         "users": found,
         "takes": limit(round(takes), "duration"),
@@ -126,10 +137,17 @@ def _refusal(form: StartForm, error: EngineError) -> dict[str, object]:
     if fix and fix.kind == "calls":
         chosen = {"action": form.action.key, "target": f"{keys[fix.service]}-{keys[fix.to]}"}
         button = "Select these calls", reverse("experiments:start", query=chosen)
+    elif form.service and isinstance(error, _NeedsJourney):
+        button = "Add journey", _new_journey(form.application, form.service)
     elif form.service and not (fix and fix.command):
         button = f"Edit {form.service.name}", reverse("targets:edit", args=[form.service.pk])
     message = error.problems[0].message if isinstance(error, BadInput) else str(error)
     return {"checked": True, "refusal": message, "fix": fix, "button": button}
+
+
+def _new_journey(application: Application, worker: Target) -> str:
+    front = application.front(worker)
+    return reverse("journeys:add", query={"service": front.pk} if front else None)
 
 
 def _address(form: StartForm) -> str:
@@ -137,13 +155,15 @@ def _address(form: StartForm) -> str:
         name: form.data[name]
         for name in IN_ADDRESS
         if form.data.get(name) not in (None, "", DEFAULTS.get(name))
+        and (name != "allowed" or form.is_impact_chosen)
     }
     return f"{reverse('experiments:start')}?{urlencode(chosen)}"
 
 
 def _context(form: StartForm) -> dict[str, object]:
     application = form.application
-    rows = application.services.values()
+    rows, service = application.services.values(), form.service
+    lacks_journey = service and service.kind == WORKER and not application.producers(service)
     return {
         "form": form,
         "actions": ACTIONS.values(),
@@ -151,6 +171,7 @@ def _context(form: StartForm) -> dict[str, object]:
         "calls": [(row, to, f"{row.pk}-{to.pk}") for row in rows for to in application.dependencies(row)],
         "has_target": any(map(form.accepts, rows)),
         "entry": form.service and application.entry(form.service),
+        "new_journey": _new_journey(application, service) if service and lacks_journey else "",
         "after_rollback": limit(AFTER_ROLLBACK, "duration"),
         "address": _address(form),
     }

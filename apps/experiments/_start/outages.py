@@ -1,0 +1,26 @@
+"""Whether a service is gone for the whole fault, so that users can only recover after it."""
+
+from apps.experiments._start.actions import CUT, KILL, Action
+from apps.experiments._start.application import Application
+from apps.targets import calls
+from apps.targets.models import Target
+from engine.drivers._local import restarters
+
+
+def why_lasting(
+    action: Action, application: Application, service: Target, called: Target | None, nodes: str
+) -> str:
+    """In a sentence; "" where the outage may be shorter, or where that can't be told."""
+    total, gone = len(service.nodes.all()), called or service
+    callers = [service] if called else application.callers(service)
+    is_optional = bool(callers) and all(gone.pk in caller.optional for caller in callers)
+    if is_optional or (total > 1 and nodes != "all"):
+        return ""
+    if action == CUT and called:
+        return f"{service.name} can't reach {called.name} until the fault ends."
+    if action == CUT:
+        return f"No other node takes over, so {gone.name} is out of reach until the fault ends."
+    if action == KILL and (watchable := calls._watchable(service).nodes):
+        if all(reasons := [restarters.why_left_down(node) for node in watchable]):
+            return f"Nothing is known to restart {service.name} before chaosboard does: {reasons[0]}."
+    return ""
