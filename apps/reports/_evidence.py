@@ -1,12 +1,16 @@
 """What the services themselves showed in a run: exits, failed requests, stacks and new log patterns. Pure."""
 
 from collections.abc import Callable, Hashable, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from apps.runs._access import log_patterns
 from engine import _frames, text
 from engine._traces import tracing
+from engine.assessment import Plan, _quotes
+from engine.assessment._runs import RunRecord
+from engine.assessment.plan_parts import Service
+from engine.assessment.questions import Trait
 from engine.json_object import Json
 from engine.judge.result import Result
 
@@ -75,6 +79,25 @@ def evidence(result: Result) -> Evidence:
     elif not any(row.get("new") for row in logs) and (not logs or any("count" in row for row in logs)):
         absent.append("No new log patterns.")
     return Evidence(groups, absent, [*_gaps("logs", logs), *_gaps("stacks", stacks)])
+
+
+def excerpt(result: Result, record: RunRecord | None) -> Entry | None:
+    """For the first screen: where threads waited, or the one log line that may be quoted. A location comes first."""
+    stacks = _stacks(log_patterns.rows_of(result.measurements, "stacks"))
+    return min([*stacks, *_quoted(result, record)], key=lambda entry: not entry.location, default=None)
+
+
+def _quoted(result: Result, record: RunRecord | None) -> Iterator[Entry]:
+    """Only `result` gives the text, since `record` also has the logs that this reader may not see."""
+    known = record.services if record else ()
+    services = (
+        Service(each.name, each.kind, len(each.nodes), each.depends_on, each.optional) for each in known
+    )
+    waits = [each.fault.id for each in (record.observations if record else ()) if each.has(Trait.WAITS)]
+    rows = log_patterns.rows_of(result.measurements, "logs")
+    if log := _quotes.of_run(result, rows, Plan(result.target, (), services=tuple(services)), waits):
+        entry, line = next(_patterns([log.row])), _source_line(log.row, log.trace)
+        yield replace(entry, title=log.quote, location=log.location, source_line=line)
 
 
 def log_marks(result: Result) -> list[Json]:

@@ -4,13 +4,14 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from engine import text
+from engine import _frames, text
 from engine.assessment import (
     _key_ends,
     _lasting_errors,
     _libraries,
     _liveness,
     _logged,
+    _quotes,
     kinds,
     paths,
     rules,
@@ -27,7 +28,6 @@ from engine.json_object import Json
 from engine.target import WORKER
 
 MAX_EXCERPTS = 3  # of each type
-MAX_ERROR = 160  # characters of a logged error in `cause`
 FAILURES = ("Killing", "Evicted", "FailedPreStopHook", "Unhealthy", "BackOff")  # reasons of events
 STOPPING = ("Stopping container", "PreStopHook")  # how the events of a deleted pod begin
 _SERVER = re.compile(  # the frames that call a request handler
@@ -49,14 +49,11 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     responses = list(_responses(finding, observation))
     if finding.is_risk:
         return replace(finding, evidence=tuple(responses))
-    logs, stacks = _logged.logs(observation, finding.service), _stacks(observation, finding.service)
-    # The banner of its restart explains nothing.
-    if finding.service == finding.dependency or observation.has(Trait.INTERRUPTS_JOBS):
-        logs = [log for log in logs if log.trace or log.row["level"] != "info"]
-    telling = _telling(finding, observation, exits, stacks, logs)
+    stacks = _stacks(observation, finding.service)
+    telling = _telling(finding, observation, exits, stacks)
     source = next((each for each in telling if each.location), telling[0] if telling else None)
-    logs += [each for each in telling if each.type == "log" and each not in logs]
-    sources = sorted([*stacks, *logs], key=lambda each: (each is not source, each not in telling))
+    logs = [each for each in telling if each.type == "log"]
+    sources = sorted([*stacks, *logs], key=lambda each: each is not source)
     events = _events(observation, finding.service)
     evidence = _limited([*events, *map(_exit, exits), *map(_excerpt, sources), *responses])
     if finding.kind == "liveness-restart":  # its cause is in the health check
@@ -99,25 +96,32 @@ def _exits(observation: Observation, service: str) -> list[Json]:
     return exits
 
 
+def _subject(finding: Finding, observation: Observation) -> _quotes.Subject:
+    """The errors of one dependency can empty the pool of another, and a service's shutdown can fail any call."""
+    plan, service, dependencies = observation.plan, finding.service, [finding.dependency]
+    if finding.kind == "leak" or observation.has(Trait.DEPLOYS):
+        dependencies += paths.service(plan, service).depends_on
+    is_wait = observation.has(Trait.WAITS) and rules.named(finding.kind).category != rules.RECOVERY
+    return _quotes.Subject.of(plan, service, *dependencies, is_wait=is_wait)
+
+
 def _telling(
-    finding: Finding, observation: Observation, exits: list[Json], stacks: list[Source], logs: list[Source]
+    finding: Finding, observation: Observation, exits: list[Json], stacks: list[Source]
 ) -> list[Source]:
     """Returns the stacks and log patterns that may give the cause and the location, the best first."""
     is_recovery = rules.named(finding.kind).category == rules.RECOVERY
+    subject, logged = _subject(finding, observation), _logged.logs(observation, finding.service)
     if finding.kind == kinds.BACKGROUND_STOPPED:  # the errors of request handlers did not end the thread
-        return _logged.ended_threads(observation, finding.service)[:1]
+        return _quotes.fatal(_logged.ended_threads(observation, finding.service)[:1], subject)
     if is_recovery and exits:
-        suffix = _key_ends.suffix(finding.key)
-        own = [log for log in logs if suffix and _key_ends.suffix_for(log.trace) == suffix]
-        return [log for exit in exits for log in _logged.last_words(own, exit)][:1] or _logged.last_words(
-            logs, exits[0]
-        )
+        return _last_words(finding, exits, _quotes.fatal(logged, subject))
     if observation.has(Trait.INTERRUPTS_JOBS):
         return []
+    logs = _quotes.quotable(logged, subject)
     if observation.has(Trait.STARTS_CALLER):
         return sorted(logs, key=lambda log: (not log.trace, log.row["count"], log.row["at"]))
     if observation.has(Trait.DEPLOYS):
-        return [log for log in logs if log.trace]
+        return [log for log in logs if log.row["level"] == "error" and not _is_after_restart(log, exits)]
     if is_recovery and (
         observation.has(Trait.MOVES) or (observation.has(Trait.DEMOTES) and observation.has_recovered)
     ):
@@ -125,14 +129,38 @@ def _telling(
             logs, key=lambda log: (not log.trace, -log.row["count"])
         )  # these errors end with the fault
     if is_recovery:
-        if (lasting := _logged.lasting(observation, logs)) or not observation.has_recovered:
+        # A breaker says once that it has opened, and may then fail requests without a word.
+        lasting = _logged.lasting(observation, logs) or list(filter(_quotes.says_breaker_opened, logs))
+        if lasting or not observation.has_recovered:
             return lasting
         serves_again = finding.effect and not paths.in_background(observation.plan, finding.service)
         return _outside_requests(logs) if serves_again else logs
     # A single warning may have come by chance.
     logs = [log for log in logs if log.trace or log.row["level"] == "error" or log.row["count"] > 1]
+    if not finding.effect:  # the one error that ended a thread did not fail the requests
+        logs = [log for log in logs if log.row["count"] > 1 or not _is_of_other_thread(log)]
     is_own = finding.service == finding.dependency and not observation.has(Trait.FILLS_DISK)
     return [] if is_own else [*stacks, *logs]
+
+
+def _last_words(finding: Finding, exits: list[Json], logs: list[Source]) -> list[Source]:
+    """Returns at most one entry, if possible the traceback after which the finding's key is named."""
+    logs = [log for log in logs if not _is_of_other_thread(log)]
+    suffix = _key_ends.suffix(finding.key)
+    own = [log for log in logs if suffix and _key_ends.suffix_for(log.trace) == suffix]
+    named = [log for exit in exits for log in _logged.last_words(own, exit)]
+    return named[:1] or _logged.last_words(logs, exits[0])
+
+
+def _is_after_restart(log: Source, exits: list[Json]) -> bool:
+    """The errors of the new process say nothing about the shutdown of the old one."""
+    ends = [row["at"] for row in exits if row["node"] == log.row["node"]]
+    return bool(ends) and log.row["at"] > max(ends) + _logged.READ_AFTER
+
+
+def _is_of_other_thread(log: Source) -> bool:
+    """Whether the error ended a thread or a task, which the process survives."""
+    return _frames.ended_thread(log.row["text"]) not in (None, ("thread", "main"))
 
 
 def _outside_requests(logs: list[Source]) -> list[Source]:
@@ -236,13 +264,12 @@ def _cause(source: Source, logs: Sequence[Source]) -> str:
         )
     if trace and trace.is_wait:
         return f"{text.count(row['count'], 'request')} in the slow log waited{place}." if place else ""
-    if not trace and row["level"] == "info":
+    if not source.quote:
         return ""
-    error = text.shorten((trace and trace.error) or row["text"].partition("\n")[0], MAX_ERROR)
     others = (log.row for log in logs if log.row["node"] != row["node"] and log.location == source.location)
     count = row["count"] + sum(other["count"] for other in others if other["pattern"] == row["pattern"])
     times = f" {count:,} times" if count > 1 else ""
-    return f"{row['service']} logged “{error}”{times}{place}."
+    return f"{row['service']} logged “{source.quote}”{times}{place}."
 
 
 def _missing(finding: Finding, observation: Observation, source: Source | None) -> str:

@@ -16,6 +16,7 @@ STILL_FAILING = (
 )
 LEVELS = ("error", "warning", "info")
 LAST_WORDS = 4.0  # seconds between an exit and the time at which its last log lines were read
+READ_AFTER = 1.0  # seconds within which a line is usually read
 _FATAL = re.compile(r"\b(CRIT(ICAL)?|FATAL|PANIC|EMERG)\b")
 
 
@@ -25,6 +26,7 @@ class Source(NamedTuple):
     type: str
     row: Json
     trace: _frames.Trace | None
+    quote: str = ""  # the line that says what failed, once `_quotes` has allowed it
 
     @property
     def location(self) -> str | None:
@@ -50,10 +52,10 @@ def rows(observation: Observation, collector: str, service: str) -> list[Json]:
 def new(observation: Observation, type: str, service: str) -> Iterator[Source]:
     for row in rows(observation, f"{type}s", service):
         if row.get("new") and row.get("fault") == observation.fault.id and row.get("text"):
-            yield _source(type, row)
+            yield source(type, row)
 
 
-def _source(type: str, row: Json) -> Source:
+def source(type: str, row: Json) -> Source:
     read = _frames.read_stack if type == "stack" else _frames.read
     return Source(type, row, read(row["text"], row.get("root") or "", row.get("own", ())))
 
@@ -98,7 +100,7 @@ def ended_threads(observation: Observation, service: str) -> list[Source]:
     may have been accepted under the fault before, so the later faults of the run count too.
     """
     reports = [
-        _source("log", row)
+        source("log", row)
         for row in rows(observation, "logs", service)
         if row.get("new") and row["at"] >= observation.fault.injected_at
         if _frames.ended_thread(row.get("text", ""))

@@ -15,7 +15,7 @@ _FAILURE = re.compile(
     r"|\bout of memory|\beconn[a-z]+)\b(?!\"?[=:] ?(?:0\b|null|none|false|<nil>|\"\"))"
 )
 _TROUBLE = re.compile(
-    r"warning\b|\b(?:timed out|timeout(?![=:])|refused|reset by|broken pipe|unavailable|unreachable|retrying"
+    r"warning\b|\b(?:warn|offline|timed out|timeout(?![=:])|refused|reset by|broken pipe|unavailable|unreachable|retrying"
     r"|reconnecting|lost|cannot|can't|could not|unable to|deadline exceeded)\b"
 )
 STATUS = re.compile(r"(?:\" |status(?:_?[cC]ode)?\"?[=:] ?)([1-5]\d\d)\b")  # of an HTTP response

@@ -162,9 +162,12 @@ def test_a_baseline_with_no_reconnect_knows_the_thread_and_both_close() -> None:
     assert [f.kind for f in baseline.compared(fixed, now).fixed] == ["background-stopped"]
 
 
-def after_slow_start(error: str, answers_at: float = 29.0) -> Report:
+def after_slow_start(error: str, answers_at: float = 29.0, kind: str = "postgres") -> Report:
     """The process of db starts at 9.1 s, and the run ends at 69.1 s."""
     plan = shop_plan()
+    plan = replace(
+        plan, services=tuple(replace(s, kind=kind) if s.name == "db" else s for s in plan.services)
+    )
     run = tried(plan, "db", {"db": STUCK}, "1")
     probe = Recovery("db", "db", outages=(Outage(3.0, answers_at, answers_at - 3, 0.2),))
     logs = [
@@ -188,7 +191,7 @@ def after_slow_start(error: str, answers_at: float = 29.0) -> Report:
     ],
 )
 def test_the_error_that_lasts_after_the_first_answer_gives_line_and_fix(error: str, advice: str) -> None:
-    (found,) = after_slow_start(error).defects
+    (found,) = after_slow_start(error, kind="redis" if error.startswith("redis") else "postgres").defects
     assert found.text.endswith("still failed 40.1 s after db was back.")
     assert (found.location, error in found.cause, advice in found.fix) == ("app.py:33", True, True)
 

@@ -41,7 +41,7 @@ def stored(*findings):
 @pytest.mark.parametrize(("first", "second"), [(CHARGE, REFUND), (EVENT, REJECTION)])
 def test_two_crashes_are_two_findings_and_the_first_closes(first, second):
     weak = assessed(first, second).defects
-    assert {finding.evidence[2].text for finding in weak} == {first.strip(), second.strip()}
+    assert {finding.evidence[1].text for finding in weak} == {first.strip(), second.strip()}
     (gone,) = assessed(first).defects
     compared = baseline.compared(assessed(second), stored(*(finding.to_dict() for finding in weak)))
     assert [finding.key for finding in compared.fixed] == [gone.key]

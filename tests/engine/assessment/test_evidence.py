@@ -27,6 +27,10 @@ def traceback(line, error="requests.exceptions.ConnectionError: reset"):
     )
 
 
+def in_psycopg(line, error="psycopg.OperationalError: connection refused"):
+    return traceback(line, error).replace("requests/api.py", "psycopg/connection.py")
+
+
 def row(text, **more):
     usual = {"service": "api", "node": "n1", "fault": "f0", "at": 4.0, "last_at": 5.0, "count": 1}
     return {**usual, "total": 9, "new": True, "level": "error", "root": "/srv", "text": text, **more}
@@ -78,7 +82,7 @@ def test_an_unknown_native_program_is_not_asked_for_a_stack():
 
 
 def test_a_service_that_stays_broken_is_located_by_the_error_that_outlasts_the_fault():
-    logs = [row(traceback(3), count=500), row(traceback(9, "OSError: closed"), count=40, last_at=60.0)]
+    logs = [row(in_psycopg(3), count=500), row(in_psycopg(9, "OSError: closed"), count=40, last_at=60.0)]
     assert finding_of(DOWN, logs=logs).cause.startswith(
         "api logged “OSError: closed” 40 times at shop/prices.py:9"
     )
@@ -86,10 +90,10 @@ def test_a_service_that_stays_broken_is_located_by_the_error_that_outlasts_the_f
 
 def test_an_exit_is_located_by_its_last_traceback_and_not_by_errors_that_the_process_survived():
     exits = [{"service": "api", "node": "n1", "at": 5.1, "back_at": None, "how": "exited with status 1"}]
-    survived = row(traceback(3), count=30)
-    found = finding_of(DOWN, exits=exits, logs=[survived, row(traceback(9), at=5.2, last_at=5.2)])
+    survived = row(in_psycopg(3), count=30)
+    found = finding_of(DOWN, exits=exits, logs=[survived, row(in_psycopg(9), at=5.2, last_at=5.2)])
     assert (found.location, found.evidence[0].text) == ("shop/prices.py:9", "n1 exited with status 1")
-    foreign = traceback(9).replace("/srv/shop", "/usr/lib/python3.11")
+    foreign = in_psycopg(9).replace("/srv/shop", "/usr/lib/python3.11")
     found = finding_of(DOWN, exits=exits, logs=[survived, row(foreign, at=5.2, last_at=5.2)])
     assert (found.location, found.missing) == (None, "")
 

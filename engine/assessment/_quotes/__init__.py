@@ -1,0 +1,10 @@
+"""Decides which log line a finding or a report may quote. Pure.
+
+It must be new, be an error, concern the dependency of the fault, and not follow from a client that hung up.
+Where the text can't tell, nothing is quoted.
+"""
+
+from engine.assessment._quotes.choice import fatal, of_run, quotable, says_breaker_opened
+from engine.assessment._quotes.subject import Subject
+
+__all__ = ["Subject", "fatal", "of_run", "quotable", "says_breaker_opened"]
