@@ -4,8 +4,7 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_http_methods, require_POST, require_safe
 
-from apps import paging
-from apps.targets import _health, _ownership, discovery, node_map, services
+from apps.targets import _grouped, _health, _ownership, discovery, node_map, services
 from apps.targets.forms import TargetForm
 from apps.targets.models import Target
 from engine.errors import BadInput, EngineError, Refused
@@ -19,10 +18,7 @@ def _targets() -> QuerySet[Target]:
 
 @require_safe
 def index(request: HttpRequest) -> HttpResponse:
-    columns = ("name", "kind", "description", "environment__name", "nodes__name")
-    rows = Target.objects.select_related("environment").prefetch_related("nodes")
-    listing = paging.listing(rows.distinct() if request.GET.get("q") else rows, request.GET, *columns)
-    return render(request, "targets/list.html", {"listing": listing, "targets": list(listing.rows)})
+    return render(request, "targets/list.html", _grouped.context(request.GET))
 
 
 @require_safe

@@ -1,6 +1,6 @@
 """The Overview: one content for the page, the weekly mail, shared links, the PDF and the API."""
 
-from apps.dashboard._overview import sharing, snapshots, views
+from apps.dashboard._overview import health, sharing, snapshots, views
 from apps.dashboard._overview.applications import ApplicationRow
 from apps.dashboard._overview.changes import ChangeRow
 from apps.dashboard._overview.content import IncidentRow, Overview, UpcomingRun, of_page, period_of
@@ -15,6 +15,7 @@ __all__ = [
     "KeyFigures",
     "Overview",
     "UpcomingRun",
+    "health",
     "of_page",
     "period_of",
     "sharing",

@@ -2,10 +2,9 @@
 
 import math
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cached_property
-from typing import NamedTuple
 
 from django.urls import reverse
 
@@ -15,8 +14,7 @@ from apps.dashboard._overview.services import Service
 from apps.dashboard._overview.snapshots import Snapshots, Standing
 from apps.dashboard.attention import failing_under_test
 from apps.monitors.uptime import bars_in_words
-from apps.targets._applications import ServiceMap
-from apps.targets.dependencies import needed_by
+from apps.targets._applications import Application, applications
 from engine.text import count, join
 
 MAX_NOTABLE = 8  # services of one application that get a row
@@ -25,10 +23,14 @@ MAX_NAMED = 5  # services in the line below these
 
 @dataclass(frozen=True)
 class ServiceRow:
-    """`status` is empty while all nodes are up. `health` has a state for each two minutes of the last hour."""
+    """`label` is the name that pages show. `status` is empty while all nodes are up.
+
+    `health` has a state for each two minutes of the last hour.
+    """
 
     id: int
     name: str
+    label: str
     kind: str
     status: str
     is_down: bool
@@ -48,7 +50,7 @@ class ServiceRow:
 
 @dataclass(frozen=True)
 class ApplicationRow(ServiceRow):
-    """Named after its entry service. `scores` are those of its weakest service after each of its last runs."""
+    """`id` and `name` are its entry service's. `scores` are those of its weakest service after its last runs."""
 
     scores: list[int]
     services: list[ServiceRow]
@@ -68,8 +70,8 @@ class ApplicationRow(ServiceRow):
         if any(service.status or service.defects for service in rest):
             return count(len(rest), "more service")
         groups = {
-            "up, with no open defects.": [s.name for s in rest if s.tested_at],
-            "up, but not tested.": [s.name for s in rest if not s.tested_at],
+            "up, with no open defects.": [s.label for s in rest if s.tested_at],
+            "up, but not tested.": [s.label for s in rest if not s.tested_at],
         }
         return " ".join(f"{_subject(names)} {state}" for state, names in groups.items() if names)
 
@@ -78,11 +80,6 @@ def _subject(names: Sequence[str]) -> str:
     if len(names) > MAX_NAMED:
         return f"{count(len(names), 'service')} are"
     return f"{join(names)} {'is' if len(names) == 1 else 'are'}"
-
-
-class Application(NamedTuple):
-    entry: Service
-    services: list[Service]
 
 
 @dataclass(frozen=True)
@@ -96,11 +93,11 @@ class Table:
 
     def ranked(self) -> list[Application]:
         kinds = {key: service.kind for key, service in self.services.items()}
-        found = [
-            Application(self.services[entry], [self.services[key] for key in sorted(members)])
-            for entry, members in ServiceMap(kinds, needed_by()).applications().items()
-        ]
-        return sorted(found, key=lambda one: (self._rank(one.services), one.entry.name))
+        names = {key: service.name for key, service in self.services.items()}
+        return sorted(applications(names, kinds), key=lambda one: (self._rank(self._members(one)), one.label))
+
+    def _members(self, application: Application) -> list[Service]:
+        return [self.services[key] for key in sorted(application.labels)]
 
     def _rank(self, services: Sequence[Service]) -> tuple[bool, bool, float, int]:
         """Critical defects come first, then other defects, and then the lower scores."""
@@ -112,38 +109,49 @@ class Table:
         total = self.standings[service.pk].score
         return math.inf if total is None else total
 
-    def rows(
-        self, applications: Sequence[Application], snapshots: Snapshots, now: datetime
-    ) -> list[ApplicationRow]:
-        services = {service.pk: service for one in applications for service in one.services}
+    def rows(self, shown: Sequence[Application], snapshots: Snapshots, now: datetime) -> list[ApplicationRow]:
+        services = {service.pk: service for one in shown for service in self._members(one)}
         strips, under_test = health.strips(services, now), once(failing_under_test, failing_under_test)
         own = {
             key: self._row(service, strips[key], service.status(is_under_test=key in under_test))
             for key, service in services.items()
         }
-        weakest = [min(one.services, key=self._score) for one in applications]
+        weakest = [min(self._members(one), key=self._score) for one in shown]
         earlier = snapshots.earlier_scores({service.pk for service in weakest})
         rows = []
-        for (entry, members), service in zip(applications, weakest, strict=True):
-            ordered = sorted(members, key=lambda s: (not own[s.pk].is_down, self._rank([s]), s.name))
+        for one, service in zip(shown, weakest, strict=True):
+            ordered = sorted(
+                self._members(one), key=lambda s: (not own[s.pk].is_down, self._rank([s]), s.name)
+            )
             score = own[service.pk].score
             scores = [] if score is None else [*earlier.get(service.pk, ()), score]
-            rows.append(_summed(own[entry.pk], [own[s.pk] for s in ordered], scores))
+            members = [replace(own[s.pk], label=one.labels[s.pk]) for s in ordered]
+            rows.append(_summed(own[one.entry], one.label, members, scores))
         return rows
 
     def _row(self, service: Service, strip: list[str], status: tuple[str, bool]) -> ServiceRow:
         key, (words, is_down) = service.pk, status
         score, tested_at = self.standings[key]
         return ServiceRow(
-            key, service.name, service.kind, words, is_down, strip, self.defects[key], tested_at, score
+            key,
+            service.name,
+            service.name,
+            service.kind,
+            words,
+            is_down,
+            strip,
+            self.defects[key],
+            tested_at,
+            score,
         )
 
 
-def _summed(entry: ServiceRow, services: list[ServiceRow], scores: list[int]) -> ApplicationRow:
+def _summed(entry: ServiceRow, label: str, services: list[ServiceRow], scores: list[int]) -> ApplicationRow:
     down = sum(service.is_down for service in services)
     return ApplicationRow(
         entry.id,
         entry.name,
+        label,
         entry.kind,
         status=entry.status if len(services) == 1 else f"{down} unhealthy" if down else "",
         is_down=down > 0,

@@ -171,7 +171,7 @@ class Overview:
         if q:
             matching = paging.matching(Target.objects.all(), q, "name", "kind", "environment__name")
             keys = set(matching.values_list("pk", flat=True))
-            found = [one for one in found if any(service.pk in keys for service in one.services)]
+            found = [one for one in found if one.matches(q) or not keys.isdisjoint(one.labels)]
         return paging.Listing(
             Paginator(found, PAGE_SIZE).get_page(self.page), q, {"period": str(self.period)}
         )

@@ -1,57 +1,6 @@
-"""Derives applications from the service map: each is an entry service, all that it depends on, and their workers."""
+"""Applications follow from the service map, and get their names from its projects."""
 
-from collections.abc import Mapping
+from apps.targets._applications.names import Application, applications
+from apps.targets._applications.service_map import ServiceMap
 
-from apps.targets.dependencies import dependent_keys
-from engine.target import WORKER
-
-
-class ServiceMap:
-    """Takes the kind of each service by its key, and the arrows of `needed_by`. Arrows to other services are ignored."""
-
-    def __init__(self, kinds: Mapping[int, str], needed_by: Mapping[int, list[int]]) -> None:
-        self._kinds = kinds
-        self._callers = {key: [c for c in needed_by.get(key, ()) if c in kinds and c != key] for key in kinds}
-        self._needs: dict[int, list[int]] = {key: [] for key in kinds}
-        for key, callers in self._callers.items():
-            for caller in callers:
-                self._needs[caller].append(key)
-
-    def entry(self, key: int) -> int:
-        """Returns the outermost service in front of this one, a web service if possible, or else the service itself."""
-        outward = [key, *(k for k in dependent_keys(key, self._callers) if self._kinds[k] != WORKER)]
-        return max(reversed(outward), key=lambda k: (self._kinds[k] == "http", not self._callers[k]))
-
-    def applications(self) -> dict[int, set[int]]:
-        """Returns the services of each application by its entry. A shared store is in several, and no service in none."""
-        found: dict[int, set[int]] = {}
-        placed: set[int] = set()
-        for key in sorted(self._kinds, key=self._precedence):
-            if key in placed:
-                continue
-            if self._kinds[key] == WORKER:
-                members = self._with_dependencies(key)
-                for entry in _sharing_most(found, members) or [key]:
-                    found.setdefault(entry, set()).update(members - placed)
-            else:
-                entry = self.entry(key)
-                members = self._with_dependencies(entry)
-                for member in members:  # a service behind a cycle may have been taken for an entry
-                    found.pop(member, None)
-                found[entry] = members
-            placed |= members
-        return found
-
-    def _precedence(self, key: int) -> tuple[bool, bool, bool]:
-        """Entries come before workers, and these before the stores that they alone may use."""
-        is_called = bool(self._callers[key])
-        return is_called and not self._needs[key], self._kinds[key] == WORKER, is_called
-
-    def _with_dependencies(self, key: int) -> set[int]:
-        return {key, *dependent_keys(key, self._needs)}
-
-
-def _sharing_most(applications: Mapping[int, set[int]], services: set[int]) -> list[int]:
-    shared = {entry: len(members & services) for entry, members in applications.items()}
-    most = max(shared.values(), default=0)
-    return [entry for entry, number in shared.items() if number == most > 0]
+__all__ = ["Application", "ServiceMap", "applications"]
