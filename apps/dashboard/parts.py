@@ -31,8 +31,9 @@ MAX_ASKED = 10  # parts in one request
 MIN_AGE = 1.0  # seconds for which a part is sent again as it is
 MAX_SHARE = 0.05  # of a core that one part may take, however many look at it
 CROWD, CROWD_WINDOW = 5, 5.0  # so many open pages that ask within so many seconds
-MAX_BANNERS = 3  # active faults at the top of every page; the others are counted
+MAX_BANNERS = 1  # active faults that the top of every page names; the others are counted
 FAILED = ("stuck", "unverified")  # the states of a rollback that somebody must look at
+_URGENCY = {"stuck": 0, "unverified": 1, "healing": 3}  # of states; the others have 2
 NO_FAULTS = {"pill": "unknown", "text": "No active faults"}
 TOKEN = "the-token-of-whoever-looks"  # stands in forms, since a rendered part is the same for all
 
@@ -62,13 +63,20 @@ def status(_: QueryDict | None = None) -> dict[str, Any]:
     problems = [part for part in board_state.latest.get().problems if part.state == board_state.BAD]
     disk_full = reserves.state_full(settings.CHAOSBOARD_STATE)
     faults = stored_faults()
-    banners = {(fault["run_id"], fault["line"], fault["state"]): fault for fault in faults}
+    distinct = {(fault["run_id"], fault["line"], fault["state"]): fault for fault in faults}
+    ranked = sorted(distinct.values(), key=lambda fault: _URGENCY.get(fault["state"], 2))
+    named, others = ranked[:MAX_BANNERS], ranked[MAX_BANNERS:]
     return {
         "halt": halted(),
         "disk_full": disk_full,
         "board_problems": [part for part in problems if part.name != "Disk"],  # which has a banner of its own
-        "hurt_now": sorted(banners.values(), key=lambda fault: fault["state"] not in FAILED)[:MAX_BANNERS],
-        "more_faults": max(len(banners) - MAX_BANNERS, 0),
+        "hurt_now": named,
+        "more_faults": len(others),
+        "fault_banner": {
+            "more_failed": sum(fault["state"] in FAILED for fault in others),
+            "is_one_run": len({fault["run_id"] for fault in faults}) == 1,
+            "can_roll_back": any(fault["state"] not in FAILED for fault in faults),
+        },
         "fault_indicator": _indicator(faults),
     }
 
