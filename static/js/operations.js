@@ -1,5 +1,6 @@
 // Timelines of operations, with links to the operations. While a history is analyzed, its page reloads
 // until it has a verdict.
+import { reloadWhenIdle } from './forms-in-use.js'
 import { Lanes } from './operation-lanes.js'
 
 const EVERY = 1000
@@ -26,7 +27,7 @@ async function analyzed() {
 
 /** Asks again only after an answer, and never once the page reloads: another reload would begin it anew. */
 async function follow() {
-  if (await analyzed().catch(() => false)) location.reload()
+  if (await analyzed().catch(() => false)) reloadWhenIdle()
   else setTimeout(follow, EVERY)
 }
 

@@ -1,9 +1,10 @@
 // Keeps the live parts of a page up to date: asks every few seconds which of them have changed.
+import { isChanged, isInUse } from './forms-in-use.js'
 
 const EVERY = 5000
 const SOON = 700 // ms after a fault began or ended on this page
 
-const edited = (part) => [...part.querySelectorAll('input')].some((input) => input.value !== input.defaultValue)
+const edited = (part) => [...part.querySelectorAll('input, textarea, select')].some(isChanged)
 
 let reloading = false // another reload would begin it anew
 
@@ -23,6 +24,7 @@ function show(part, { tag, html }) {
   const focused = part.contains(document.activeElement) && document.activeElement
   if ((focused && !focused.matches('button[id][aria-expanded]')) || edited(part)) return
   if (part.closest('[data-reload]')) {
+    if (isInUse()) return
     reloading = true
     return location.reload()
   }
@@ -39,6 +41,9 @@ const ask = () => refresh().catch(() => {})
 export function keepFresh() {
   setInterval(ask, EVERY)
   document.addEventListener('visibilitychange', ask)
+  document.addEventListener('htmx:after:request', (event) => {
+    if (event.detail.ctx.hx?.refresh && isInUse()) event.preventDefault() // the next poll asks for the reload again
+  })
   document.addEventListener('hurtchange', () => {
     clearTimeout(soon)
     soon = setTimeout(ask, SOON)
