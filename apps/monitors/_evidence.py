@@ -2,21 +2,24 @@
 
 import logging
 import math
+import signal
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 
 from apps.accounts.models import Team
 from apps.journeys.services import with_journeys
+from apps.monitors import _exits
 from apps.monitors.incidents import ServiceCheck
 from apps.monitors.models import Incident, Status
 from apps.targets._ownership import RunGuard
 from apps.targets.models import Target
 from engine import drivers
 from engine.collectors._postmortem import NodeSecrets, Postmortem, revealed
+from engine.drivers._docker import stops
 from engine.drivers._logs import files
 from engine.host._exits import oom_kills
 from engine.host._processes import host_snapshot
@@ -30,6 +33,7 @@ MAX_LOGS = 5  # nodes of one incident whose logs are read
 INTERVAL = 30.0  # seconds between two polls of a node whose state does not change
 BUDGET = 0.1  # seconds after which a round leaves the remaining nodes to the next one
 SLACK = 2.0  # seconds by which a good check may be reported after the exit
+SAME_EXIT = 0.5  # seconds between the reports of the kernel and of a manager
 
 log = logging.getLogger(__name__)
 
@@ -43,6 +47,14 @@ class _Watched:
     is_failing: bool = False
     is_back: bool = False
     captured: int | None = None  # the incident for which the logs were read
+    first_exit: Json = field(default_factory=dict)  # since the last good check
+
+    def poll(self) -> None:
+        """Keeps the exit that began an outage when a restart adds another. Two reports of one exit are merged."""
+        self.postmortem.poll()
+        first, latest = self.first_exit, self.postmortem.exit
+        if not first or first["at"] <= self.up_at - SLACK or latest["at"] - first["at"] < SAME_EXIT:
+            self.first_exit = latest
 
 
 class Evidence:
@@ -146,7 +158,7 @@ class Evidence:
                     watched.is_back = False
                     watched.postmortem.forget_logs()
                 with _isolated(watched):
-                    watched.postmortem.poll()
+                    watched.poll()
 
     def _capture(self, incident: Incident) -> bool:
         """Reads a node's logs once, and again at its exit, which may follow long after it closed its port."""
@@ -159,16 +171,30 @@ class Evidence:
             if watched.captured != incident.pk or self.exit_of(key, name):
                 logs[name] = []
                 with _isolated(watched):
-                    watched.postmortem.poll()
-                    exits |= {name: end} if (end := self.exit_of(key, name)) else {}
+                    watched.poll()
+                    if self.exit_of(key, name):
+                        exits[name] = _with_stop(watched.postmortem.node, watched.first_exit)
                     logs[name] = watched.postmortem.last_lines()
         if logs:
             earlier = incident.logs or {}  # a restarted monitor must not replace the lines from the start
-            kept = {name: rows for name, rows in earlier.items() if name not in exits or name not in logs}
+            ended = {
+                name
+                for name in logs
+                if name in exits and not _exits.is_later_stop(incident, name, exits[name])
+            }
+            kept = {name: rows for name, rows in earlier.items() if name not in ended}
             Incident.objects.filter(pk=incident.pk).update(exits=exits, logs=logs | kept)
             for name in logs:
                 self._nodes[key, name].captured = incident.pk
         return bool(logs)
+
+
+def _with_stop(node: Node, end: Json) -> Json:
+    if end["out_of_memory"] or not stops.was_stopped(node, end["at"]):
+        return end
+    is_forced = end["signal"] == "SIGKILL" or end["status"] == 128 + signal.SIGKILL
+    how = "was stopped, and killed when it did not exit in time" if is_forced else "was stopped"
+    return {**end, "stopped": True, "how": how}
 
 
 @contextmanager

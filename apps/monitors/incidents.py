@@ -11,12 +11,10 @@ from django.db import transaction
 from django.utils import timezone
 
 from apps import rows
-from apps.monitors import _dependents
+from apps.monitors import _dependents, _groups, _messages
 from apps.monitors.models import ENTRY, JOURNEYS, Bucket, Incident, IncidentEvent, State, Status, Watch
 from apps.notifications import alerts
-from apps.notifications._events import About
-from apps.notifications.models import Severity
-from apps.notifications.services import forget_target, has_routes, has_told, notify
+from apps.notifications.services import forget_target
 from apps.runs.models import Run
 from apps.targets import results
 from apps.targets.models import Target
@@ -27,12 +25,13 @@ THRESHOLDS = ("pk", "name", "incident_checks", "incident_nodes", "paused")
 # fields of `Watch`, and of `_Watch`
 WATCHED = ("looked_at", "status", "against", "against_since", "against_run")
 watched = attrgetter(*WATCHED)
-CHANGING = ("status", "hurt", "began_at", "seen_at", "ended_at")  # fields of a stored `Incident`
+CHANGING = ("status", "hurt", "began_at", "seen_at", "ended_at", "doubt")  # fields of a stored `Incident`
 changing = attrgetter(*CHANGING)
 WORST = (Status.DOWN, Status.FAILING, Status.PART)  # first
 Kind = IncidentEvent.Kind
 SLOW = 0.5  # seconds for a good answer
 MAX_CHANGES = 200  # in `Incident.checks`; beyond that, the middle ones go
+_MAX_DOUBT = 60.0  # seconds without an answer, which no busy host explains
 Change = tuple[float, dict[str, State]]
 
 
@@ -53,6 +52,7 @@ class ServiceCheck:
     excused: frozenset[str] = frozenset()  # beside a real failure, the parts that fail because of a run
     is_unrelated: bool = False  # a run can affect the service, but not in this way
     changes: Sequence[Change] = ()  # the service's latest ones, up to this check
+    doubt: str = ""  # what of chaosboard's own may have caused its timeouts
 
     @property
     def states(self) -> dict[str, State]:
@@ -139,7 +139,8 @@ class _Changes:
     def __init__(self, ongoing: Iterable[Incident]) -> None:
         self.incidents = list(ongoing)
         self._events: list[IncidentEvent] = []
-        self._messages: list[tuple[Incident, int, str, str, bool]] = []  # with severity, title and text
+        self._messages: list[_messages.Message] = []
+        self.regrouped: list[Incident] = []  # stored ones whose cause has changed
         self._redrawn: dict[int, Incident] = {}
         self.deleted = False  # whether the page of the incident is about to go
 
@@ -158,16 +159,7 @@ class _Changes:
                 self._redrawn[incident.pk] = incident
 
     def tell(self, incident: Incident, name: str, what: str) -> None:
-        """While an experiment has an active fault there, an incident is no more than an information."""
-        severe = Severity.CRITICAL if incident.status == Status.DOWN else Severity.WARNING
-        cause = f"Run {incident.run_id}" if incident.run_id else "Not caused by an experiment"
-        severity, title = severe, f"{name} is {what}"
-        if incident.hurt:
-            severity = Severity.INFO
-            title = f"Run {incident.run_id} {'no longer ' if incident.ended_at else ''}affects {name}"
-        self._messages.append(
-            (incident, severity, title, f"{incident.answer}\n{cause}", bool(incident.ended_at))
-        )
+        self._messages.append(_messages.about(incident, name, what))
 
     def save(self) -> None:
         """Those that ended before the new ones, since a service has one open incident at most."""
@@ -178,19 +170,9 @@ class _Changes:
         _dependents.begin(new := [i for i in self.incidents if not i.pk])
         Incident.objects.bulk_create(new)
         IncidentEvent.objects.bulk_create(self._events)
-        ends = [incident.pk for incident, *_, ended in self._messages if ended]
-        if self._messages and (has_routes() or has_told(ends)):
-            for incident, severity, title, text, ended in self._messages:
-                notify(
-                    severity,
-                    title,
-                    text,
-                    target=incident.target_id,
-                    path="" if self.deleted else incident.get_absolute_url(),
-                    incident=incident.pk,
-                    resolved=ended,
-                    about=About(run=incident.run_id),
-                )
+        _groups.leave(self.regrouped)
+        _groups.join([*new, *self.regrouped])
+        _messages.send(self._messages, has_links=not self.deleted)
 
 
 @transaction.atomic(savepoint=False)
@@ -218,9 +200,21 @@ def update(checks: Sequence[ServiceCheck], targets: Mapping[int, Thresholds]) ->
         else:
             ongoing.pop(check.target, None)
     changes.save()
+    if mains := {one.part_of_id for one in ongoing.values() if one.part_of_id and not one.hurt}:
+        _release(mains, timezone.now() - _groups.GRACE)
     _dependents.count((c.target, c.at) for c in checks if c.status in (Status.DOWN, Status.FAILING))
     rows.upsert(Watch, ("target",), WATCHED, [(key, *watched(watch)) for key, watch in watches.items()])
     return {key for key, watch in watches.items() if watch.against}
+
+
+def _release(mains: Collection[int], ended_before: datetime) -> None:
+    """A part that outlasts its main incident has a cause of its own, and alerts."""
+    changes = _Changes(())
+    changes.regrouped = _groups.outlasting(mains, ended_before)
+    for part in changes.regrouped:
+        changes.log(part, timezone.now(), Kind.CHANGED, f"Goes on after incident {part.part_of_id} ended")
+        changes.tell(part, part.target.name, f"still {shown(part.status).lower()}")
+    changes.save()
 
 
 def _locked(targets: Iterable[int]) -> list[Incident]:
@@ -252,6 +246,8 @@ def end(target: Target, *, deleted: bool = False) -> None:
         changes.log(incident, incident.ended_at, Kind.CLOSED, cause.capitalize())
         changes.tell(incident, target.name, f"no longer checked: {cause}")
     changes.save()
+    for incident in changes.incidents:
+        _release([incident.pk], incident.ended_at or timezone.now())
     Watch.objects.filter(target=target).update(against=0, against_since=None, against_run=None)
     alerts.resolve(f"certificate {target.pk}")
 
@@ -274,6 +270,7 @@ def _decide(
     watch.settle()
     if incident and bad and incident.hurt and not check.is_unrelated:
         incident.hurt = False
+        changes.regrouped.append(incident)
         still = f"still {shown(check.status).lower()} after an experiment"
         changes.log(incident, check.at, Kind.CHANGED, still.capitalize())
         changes.tell(incident, limits.name, still)
@@ -296,6 +293,7 @@ def _opened(check: ServiceCheck, since: datetime, run: int | None, name: str, ch
         answer=answers[0][:300],
         began_at=since,
         seen_at=check.at,
+        doubt="" if run else check.doubt,
     )
     changes.incidents.append(incident)
     changes.add_checks(incident, check)
@@ -306,6 +304,8 @@ def _opened(check: ServiceCheck, since: datetime, run: int | None, name: str, ch
 
 def _continued(incident: Incident, check: ServiceCheck, name: str, changes: _Changes) -> Incident:
     incident.seen_at = check.at
+    if not check.doubt or incident.lasted > _MAX_DOUBT:
+        incident.doubt = ""
     worst = min(Status(incident.status), check.status, key=WORST.index)
     if worst != incident.status:
         incident.status = worst
@@ -322,8 +322,9 @@ def _put_clock_back(incident: Incident, now: datetime) -> None:
 
 
 def acknowledge(incident: Incident, by: str) -> None:
-    """Says that a person takes care of the incident; the first one counts."""
+    """Says that a person takes care of the incident and its parts; the first one counts."""
     now = timezone.now()
+    incident.parts.filter(acknowledged_at=None).update(acknowledged_at=now, acknowledged_by=by)
     if Incident.objects.filter(pk=incident.pk, acknowledged_at=None).update(
         acknowledged_at=now, acknowledged_by=by
     ):

@@ -124,6 +124,10 @@ class Incident(models.Model):
     noticed = models.JSONField(null=True)  # see `_dependents`
     exits = models.JSONField(null=True)  # by node: `Postmortem.exit`
     logs = models.JSONField(null=True)  # by node: `Postmortem.last_lines`
+    # The incident that has the same cause and stands for this one. Without a constraint, so that the
+    # version before can delete incidents during an upgrade.
+    part_of = models.ForeignKey("self", models.SET_NULL, null=True, related_name="parts", db_constraint=False)
+    doubt = models.CharField(max_length=200, blank=True, default="", db_default="")  # see `_doubts`
 
     objects = VisibleManager()
 

@@ -14,6 +14,7 @@ from django.utils import timezone
 from apps import sites
 from apps.monitors import incidents, journeys, rollup
 from apps.monitors._attribution import Attribution
+from apps.monitors._doubts import Doubts
 from apps.monitors._evidence import Evidence
 from apps.monitors.incidents import Change, ServiceCheck
 from apps.monitors.models import Watcher
@@ -40,6 +41,16 @@ def write_interval(services: int) -> timedelta:
     return max(WRITE_INTERVAL, min(WRITE_INTERVAL_EACH * services, MAX_WRITE_INTERVAL))
 
 
+def _dependencies(keys: set[int]) -> set[int]:
+    """What these services need, also through others. Checking it at once lets the first alert name the cause."""
+    needed_by = services.needed_by() if keys else {}
+    found: set[int] = set()
+    while keys:
+        keys = {needed for needed, needing in needed_by.items() if not keys.isdisjoint(needing)} - found
+        found |= keys
+    return found
+
+
 class Recorder:
     """`take` and `take_untested` are called by the event loop, all else by one thread."""
 
@@ -48,6 +59,8 @@ class Recorder:
         self.journeys = journeys.Results()
         self.evidence = Evidence(lambda text: self.journeys.details.secrets.copy())
         self._attribution = Attribution(self.evidence.exit_of, self.evidence.pids_of)
+        self._doubts = Doubts()
+        self._suspects: set[int] = set()  # the dependencies of services that have just begun to fail
         self._services: dict[int, Settings] = {}
         self._changes: dict[int, tuple[Change, ...]] = {}
         self._taken: deque[tuple[int, datetime, Check, bool]] = deque()
@@ -67,7 +80,7 @@ class Recorder:
     @property
     def urgent(self) -> set[int]:
         """The services that are checked each second. Read it between two calls of `exchange`."""
-        return self.unsettled | self._attribution.recovering(timezone.now())
+        return self.unsettled | self._suspects | self._attribution.recovering(timezone.now())
 
     def take(self, target: int, check: Check, planned: bool) -> None:
         self._taken.append((target, timezone.now(), check, planned))
@@ -118,6 +131,8 @@ class Recorder:
             self.unsettled = self.unsettled - some | unsettled
             self._waiting = deque((c for c in self._waiting if c.target not in some), MAX_WAITING)
             self._changed -= some
+        if keys:
+            self._suspects = _dependencies(self.unsettled) & self._every.keys()
 
     def _is_due(self, now: datetime) -> bool:
         if self._written_at is None or len(self._waiting) > MAX_WAITING * 0.8:
@@ -128,6 +143,7 @@ class Recorder:
         """Marks the new checks with what was going on meanwhile."""
         if self._every:
             self._attribution.refresh(timezone.now())
+            self._doubts.refresh(timezone.now())
         while self._taken:
             target, at, check, planned = self._taken.popleft()
             if target not in self._every:
@@ -162,6 +178,8 @@ class Recorder:
         if not check.changes or check.changes[-1][1] != check.states:
             self._changes[key] = (*check.changes, (check.at.timestamp(), check.states))[-RECENT_CHANGES:]
             check = replace(check, changes=self._changes[key])
+        if doubt := self._doubts.of(check):
+            check = replace(check, doubt=doubt)
         return self._attribution.attributed(check, self._services[key][0], self.journeys.failed_at.get(key))
 
     def _watched(self, holds: bool, others: list[str]) -> dict[int, Settings]:

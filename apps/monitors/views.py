@@ -1,5 +1,5 @@
 from django.contrib import messages
-from django.db.models import Count, Q
+from django.db.models import Exists, OuterRef, Q
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_POST, require_safe
@@ -33,13 +33,14 @@ def change(request: HttpRequest, pk: int) -> HttpResponse:
 
 @require_safe
 def incident_list(request: HttpRequest) -> HttpResponse:
-    cause = asked if (asked := request.GET.get("cause", "")) in _story.CAUSES else "real"
-    rows = Incident.objects.filter(_story.CAUSES[cause]).select_related("target").defer("logs")
-    open_first = rows.alias(is_over=Q(ended_at__isnull=False)).order_by("is_over", "-began_at", "-pk")
+    cause = asked if (asked := request.GET.get("cause", "")) in _story.TABS else "real"
+    condition = _story.TABS[cause]
+    rows = Incident.objects.filter(condition) if request.GET.get("q") else _story.mains(condition)
+    open_parts = Incident.objects.filter(part_of=OuterRef("pk"), ended_at=None)
+    rows = rows.select_related("target").defer("logs").alias(is_open=Q(ended_at=None) | Exists(open_parts))
+    open_first = rows.order_by("-is_open", "-began_at", "-pk")
     listing = paging.listing(open_first, request.GET, "target__name", "answer", keep=("cause",))
-    counts = Incident.objects.aggregate(
-        **{key: Count("pk", filter=q or None) for key, q in _story.CAUSES.items()}
-    )
+    counts = {tab: _story.mains(condition).count() for tab, condition in _story.TABS.items()}
     context = {
         "listing": listing,
         "summaries": _story.summaries(listing.rows),

@@ -23,7 +23,7 @@ class IncidentInfo(Schema):
     status: str = Field(alias="incident.status", description="the worst: part, failing or down")
     headline: str
     text: str
-    error: str = Field(alias="incident.answer")
+    error: str
     nodes: list[str]
     began_at: datetime = Field(alias="incident.began_at")
     ended_at: datetime | None = Field(alias="incident.ended_at")
@@ -32,6 +32,8 @@ class IncidentInfo(Schema):
     caused_by_run: bool = Field(alias="incident.hurt", description="false once it outlasts the run")
     impact: str = Field(description="on users: errors or unaffected; empty if unknown")
     acknowledged_by: str = Field(alias="incident.acknowledged_by")
+    part_of: int | None = Field(alias="incident.part_of_id", description="the main incident with its cause")
+    doubt: str = Field(alias="incident.doubt", description="why its timeouts may be chaosboard's own doing")
 
 
 class IncidentDependent(Schema):
@@ -55,7 +57,9 @@ class IncidentEntry(Schema):
 
 
 class IncidentDetail(IncidentInfo):
-    exits: list[dict[str, Any]] = Field(description="node, at, status, signal, out_of_memory and how")
+    exits: list[dict[str, Any]] = Field(
+        description="node, at, status, signal, out_of_memory, how and maybe stopped"
+    )
     logs: list[dict[str, str]] = Field(description="node, with source and text, or with missing")
     checks: list[dict[str, Any]] = Field(description="at and states, for each change")
     dependents: list[IncidentDependent]

@@ -1,6 +1,27 @@
 """Incidents in words, for their pages, the API and the Overview."""
 
 from apps.monitors._story.details import Details
-from apps.monitors._story.summary import CAUSES, Period, Summary, checks, open_incidents, period, summaries
+from apps.monitors._story.summary import (
+    CAUSES,
+    TABS,
+    Period,
+    Summary,
+    checks,
+    mains,
+    open_incidents,
+    period,
+    summaries,
+)
 
-__all__ = ["CAUSES", "Details", "Period", "Summary", "checks", "open_incidents", "period", "summaries"]
+__all__ = [
+    "CAUSES",
+    "TABS",
+    "Details",
+    "Period",
+    "Summary",
+    "checks",
+    "mains",
+    "open_incidents",
+    "period",
+    "summaries",
+]

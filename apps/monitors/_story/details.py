@@ -9,6 +9,7 @@ from urllib.parse import urlencode
 from django.urls import reverse
 from django.utils import timezone
 
+from apps.monitors import _exits
 from apps.monitors._story.summary import Summary, summaries
 from apps.monitors.models import JOURNEYS, Incident, IncidentEvent, State
 from apps.notifications.models import Notice
@@ -48,7 +49,8 @@ class Experiment(NamedTuple):
 
 class Details(Summary):
     def __init__(self, incident: Incident) -> None:
-        super().__init__(incident, summaries([incident])[0].services)
+        (summary,) = summaries([incident])
+        super().__init__(incident, summary.services, summary.parts)
         margin = timedelta(seconds=max(LEAD, incident.elapsed / 5))
         self.start = incident.began_at - margin
         # The checks that close an incident are its last.
@@ -78,6 +80,23 @@ class Details(Summary):
         exits = (self.incident.exits or {}).items()
         rows = [{**end, "node": node, "at": datetime.fromtimestamp(end["at"], UTC)} for node, end in exits]
         return sorted(rows, key=lambda row: row["at"])
+
+    @property
+    def first_exit(self) -> Json | None:
+        causing = _exits.causing(self.incident)
+        return next((end for end in self.exits if end["node"] in causing), None)
+
+    @cached_property
+    def main(self) -> Incident | None:
+        """The incident that this one is part of, if the reader may see it."""
+        key = self.incident.part_of_id
+        return Incident.objects.filter(pk=key).select_related("target").first() if key else None
+
+    @cached_property
+    def part_summaries(self) -> list[Summary]:
+        return summaries(
+            self.incident.parts.select_related("target").defer("logs").order_by("began_at", "pk")
+        )
 
     @property
     def timeline(self) -> list[IncidentEvent]:
@@ -134,6 +153,12 @@ class Details(Summary):
             if (key := row["service"]) in self.services and key != self.incident.target_id
         ]
 
+    @property
+    def other_dependents(self) -> list[Dependent]:
+        """Those that are not listed as parts."""
+        inside = {part.target_id for part in self.parts}
+        return [dependent for dependent in self.dependents if dependent.id not in inside]
+
     @cached_property
     def dependencies(self) -> list[Incident]:
         """The incidents of the service's dependencies that were open when this one began, the latest first."""
@@ -143,7 +168,8 @@ class Details(Summary):
 
     @cached_property
     def notices(self) -> list[Notice]:
-        return list(told_of(self.incident.pk))
+        own = list(told_of(self.incident.pk))
+        return [*told_of(self.main.pk), *own] if self.main else own
 
     @property
     def notified(self) -> list[str]:
@@ -168,7 +194,7 @@ class Details(Summary):
     def experiment(self) -> Experiment:
         """Errors without an exit are reproduced at the dependency that failed with them."""
         seen, cause = {self.incident.pk}, self
-        while cause.failure != State.DOWN and not cause.incident.exits:
+        while cause.failure != State.DOWN and not cause.first_exit:
             if not (further := [other for other in cause.dependencies if other.pk not in seen]):
                 break
             seen.add(further[-1].pk)
@@ -178,7 +204,7 @@ class Details(Summary):
     def _own_experiment(self) -> Experiment:
         incident, target, action = self.incident, self.incident.target, "kill"
         failed, nodes = incident.nodes or [], list(target.nodes.values_list("name", flat=True))
-        if self.failure == State.TIMEOUT and not incident.exits:
+        if self.failure == State.TIMEOUT and not self.first_exit:
             # Answers are also slow as a partition ends, so only those before the first timeout count.
             before = [states for at, states in incident.checks or () if at < incident.began_at.timestamp()]
             was_slow = any(states.get(node) == State.SLOW for states in before[-1:] for node in failed)

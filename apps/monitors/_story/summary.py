@@ -1,22 +1,32 @@
 """What stopped, how, and whether users noticed. These sentences quote no log or answer, so they may be shared."""
 
-from collections.abc import Iterable, Mapping
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import NamedTuple
 
-from django.db.models import F, Q, Sum
+from django.db.models import F, Q, QuerySet, Sum
 
+from apps.monitors import _exits
+from apps.monitors._messages import failed_with, unconfirmed
 from apps.monitors.incidents import WORST
-from apps.monitors.models import ENTRY, JOURNEYS, Bucket, Incident, State, Status
+from apps.monitors.models import ENTRY, EVIDENCE, JOURNEYS, Bucket, Incident, State, Status
 from apps.monitors.uptime import SUMS
 from apps.targets.models import Target
 from engine.json_object import Json
 from engine.text import count, join, seconds
 
 CAUSES = {"real": Q(hurt=False), "runs": Q(hurt=True), "all": Q()}
+TABS = {**CAUSES, "real": Q(hurt=False, doubt=""), "unconfirmed": Q(hurt=False) & ~Q(doubt="")}
 MAX_NAMED = 2  # nodes in a headline
 CONDITIONS = {State.ERRORS: "failing", State.TIMEOUT: "unresponsive"}
+
+# Incidents of earlier releases can have these: libpq's words for a node without an address, and the name that
+# Compose gives a container while it replaces it.
+NO_ADDRESS = re.compile(r"failed to resolve host '[^']+\.invalid'.*")
+TEMPORARY = re.compile(r"\b[0-9a-f]{12}_(?=\w)")
 
 
 class Service(NamedTuple):
@@ -30,6 +40,16 @@ class Summary:
 
     incident: Incident
     services: Mapping[int, Service]
+    parts: Sequence[Incident] = ()  # those of other services with the same cause
+
+    @property
+    def error(self) -> str:
+        return TEMPORARY.sub("", NO_ADDRESS.sub("not running, or not on a network", self.incident.answer))
+
+    @property
+    def is_recovering(self) -> bool:
+        """Whether it has ended, and some of its parts have not."""
+        return bool(self.incident.ended_at) and any(part.ended_at is None for part in self.parts)
 
     @property
     def duration(self) -> str:
@@ -64,7 +84,7 @@ class Summary:
         condition = {Status.DOWN: "down", Status.FAILING: "failing"}.get(Status(incident.status), "degraded")
         others = incident.checks and incident.checks[-1][1].keys() - {*nodes, ENTRY, JOURNEYS}
         if nodes and (incident.status == Status.PART or others):
-            named = join(nodes) if len(nodes) <= MAX_NAMED else count(len(nodes), "node")
+            named = TEMPORARY.sub("", join(nodes)) if len(nodes) <= MAX_NAMED else count(len(nodes), "node")
             subject, is_plural = (
                 named if named.startswith(subject) else f"{named} of {subject}",
                 len(nodes) > 1,
@@ -76,7 +96,7 @@ class Summary:
     @property
     def exit(self) -> str:
         """`It was killed by SIGTERM.`, or "" if no exit is known."""
-        exits = self.incident.exits or {}
+        exits = _exits.causing(self.incident)
         node = next((node for node in self.nodes if node in exits), None)
         return f"{'It' if self.nodes == [node] else node} {exits[node]['how']}." if node else ""
 
@@ -89,6 +109,8 @@ class Summary:
     def impact(self) -> str:
         """`errors`, `unaffected`, or "" where the checks can't tell."""
         incident, rows = self.incident, self.audience
+        if incident.doubt:
+            return ""
         if any(row["failed"] for row in rows if row["service"] in self.services):
             return "errors"
         if not rows or not all(map(self.was_checked, rows)):
@@ -127,25 +149,45 @@ class Summary:
     def text(self) -> str:
         """The sentences after the headline."""
         run = self.incident.run_id
+        names = list(dict.fromkeys(part.target.name for part in self.parts))
+        others = f"{failed_with(names)}." if names else ""
         if self.incident.hurt:
-            return f"{f'Run {run}' if run else 'A run'} caused this."
-        return " ".join(
-            filter(None, [f"It did not recover after run {run}." if run else "", self.exit, self.users])
-        )
+            sentences = [f"{f'Run {run}' if run else 'A run'} caused this.", others]
+        elif self.incident.doubt:
+            sentences = [f"{unconfirmed(self.incident)}.", others]
+        else:
+            sentences = [f"It did not recover after run {run}." if run else "", self.exit, others, self.users]
+        return " ".join(filter(None, sentences))
 
 
 def summaries(incidents: Iterable[Incident]) -> list[Summary]:
-    """One query. Select each incident with its `target`."""
+    """Two queries. Select each incident with its `target`."""
     rows = list(incidents)
     named = Target.objects.filter(pk__in={0, *(one["service"] for row in rows for one in row.noticed or ())})
     services = {key: Service(*values) for key, *values in named.values_list("pk", *Service._fields)}
-    return [Summary(row, services) for row in rows]
+    parts: dict[int | None, list[Incident]] = defaultdict(list)
+    inside = Incident.objects.filter(part_of__in=[row.pk for row in rows]).order_by("began_at", "pk")
+    for part in inside.select_related("target").defer(*EVIDENCE):
+        parts[part.part_of_id].append(part)
+    return [Summary(row, services, parts[row.pk]) for row in rows]
+
+
+def mains(condition: Q) -> QuerySet[Incident]:
+    """One incident for each cause. A part stands for itself if its main one is hidden or fails the condition."""
+    found = Incident.objects.filter(condition)
+    return found.exclude(part_of__in=found.values("pk"))
 
 
 def open_incidents() -> list[Summary]:
-    """The real ones that the reader may see: the worst first, then the oldest. Two queries."""
+    """The real ones that the reader may see: the worst first, then the oldest. One for each cause."""
     rows = Incident.objects.filter(CAUSES["real"], ended_at=None).select_related("target").defer("logs")
-    return summaries(sorted(rows, key=lambda row: (WORST.index(row.status), row.began_at)))
+    by_cause: dict[int, Incident] = {}
+    for row in sorted(rows, key=lambda row: (WORST.index(row.status), row.began_at)):
+        if row.part_of_id:  # it stands in where the main one has ended
+            by_cause.setdefault(row.part_of_id, row)
+        else:
+            by_cause[row.pk] = row
+    return summaries(by_cause.values())
 
 
 class Period(NamedTuple):
@@ -164,5 +206,5 @@ def period(start: datetime, end: datetime, counted: Iterable[tuple[int, int]] | 
     """Two queries. `counted` are the `checks` of the period, if the caller has them."""
     sums = list(counted or checks(start, end).values())
     good, total = sum(good for good, _ in sums), sum(map(sum, sums))
-    real = Incident.objects.filter(CAUSES["real"], began_at__lt=end).exclude(ended_at__lt=start)
+    real = mains(CAUSES["real"] & Q(began_at__lt=end) & ~Q(ended_at__lt=start))
     return Period(good / total if total else None, real.count())

@@ -138,7 +138,9 @@ class CheckedSession(Session):
     async def _permit(self) -> None:
         """Raises reach.Forbidden. Clients of other projects do not ask `reach` themselves."""
         host, port = self._node.host, self._node.port
-        if is_address(host):
+        if self._node.absent:
+            await reach.resolve(host, port)  # raises; such a client would quote our placeholder for the host
+        elif is_address(host):
             reach.check(host, port)
         else:
             with suppress(socket.gaierror):  # the probe will say so

@@ -27,6 +27,7 @@ class Stack:
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.now = timezone.now()
         monkeypatch.setattr(timezone, "now", lambda: self.now)
+        monkeypatch.setenv("CHAOSBOARD_MAX_LOAD", "off")
         environment, _ = Environment.objects.get_or_create(name="default")
         self.services = {}
         for name, ports in PORTS.items():

@@ -1,0 +1,74 @@
+"""The notifications of incidents. A destination that is told of a main incident is not told of its parts."""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from django.db.models import Q
+
+from apps.monitors.models import Incident, Status
+from apps.notifications import _folding
+from apps.notifications._events import About
+from apps.notifications.models import Severity
+from apps.notifications.services import has_routes, has_told, notify
+from engine.text import join
+
+MAX_NAMED = 5  # services
+
+
+class Message(NamedTuple):
+    incident: Incident
+    severity: int
+    title: str
+    text: str
+    is_end: bool
+
+
+def about(incident: Incident, name: str, what: str) -> Message:
+    """While an experiment has an active fault there, an incident is no more than an information."""
+    severity = Severity.CRITICAL if incident.status == Status.DOWN else Severity.WARNING
+    title = f"{name} is {what}"
+    cause = f"Run {incident.run_id}" if incident.run_id else "Not caused by an experiment"
+    if incident.hurt:
+        severity = Severity.INFO
+        title = f"Run {incident.run_id} {'no longer ' if incident.ended_at else ''}affects {name}"
+    elif incident.doubt:
+        cause = unconfirmed(incident)
+    error = " ".join(incident.answer.splitlines())
+    return Message(incident, severity, title, f"{error}\n{cause}", bool(incident.ended_at))
+
+
+def unconfirmed(incident: Incident) -> str:
+    return f"Unconfirmed: checks timed out while {incident.doubt}"
+
+
+def failed_with(names: Sequence[str]) -> str:
+    """`shop and nginx failed with it`"""
+    named = (
+        [*names[: MAX_NAMED - 1], f"{len(names) - MAX_NAMED + 1} more"] if len(names) > MAX_NAMED else names
+    )
+    return f"{join(named)} failed with it"
+
+
+def send(messages: Sequence[Message], *, has_links: bool) -> None:
+    if not messages or not (has_routes() or has_told([one.incident.pk for one in messages if one.is_end])):
+        return
+    for incident, severity, title, text, is_end in messages:
+        notify(
+            severity,
+            title,
+            text,
+            target=incident.target_id,
+            path=incident.get_absolute_url() if has_links else "",
+            incident=incident.pk,
+            resolved=is_end,
+            about=About(run=incident.run_id),
+        )
+    keys = [one.incident.pk for one in messages]
+    mains = Incident.objects.filter(pk__in=keys).values("part_of")
+    related = Incident.objects.filter(Q(part_of__in=keys) | Q(part_of__in=mains)).order_by("began_at", "pk")
+    parts: dict[int, dict[int, str]] = defaultdict(dict)
+    for main, part, name in related.values_list("part_of", "pk", "target__name"):
+        parts[main][part] = name
+    for main, names in parts.items():
+        _folding.fold(main, list(names), failed_with(list(dict.fromkeys(names.values()))))
