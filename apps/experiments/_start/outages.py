@@ -20,7 +20,8 @@ def why_lasting(
         return f"{service.name} can't reach {called.name} until the fault ends."
     if action == CUT:
         return f"No other node takes over, so {gone.name} is out of reach until the fault ends."
-    if action == KILL and (watchable := calls._watchable(service).nodes):
-        if all(reasons := [restarters.why_left_down(node) for node in watchable]):
-            return f"Nothing is known to restart {service.name} before chaosboard does: {reasons[0]}."
+    watchable = calls._watchable(service).nodes if action == KILL else ()
+    reasons = [restarters.why_left_down(node) for node in watchable]
+    if reasons and all(reasons):
+        return f"Nothing is known to restart {service.name} before chaosboard does: {reasons[0]}."
     return ""
