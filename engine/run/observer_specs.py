@@ -58,3 +58,4 @@ class JourneysSpec(ObserverSpec):
     logins: NotRequired[str]  # the state directory, in a run that keeps its logins for the next one
     reset: NotRequired[list[str]]  # the services to which chaosboard has just reset connections
     each_call: NotRequired[str]  # the state directory, in a run that fails each call
+    redelivery: NotRequired[float]  # as in `Recovery`
