@@ -16,7 +16,8 @@ class Delays(NamedTuple):
     """In seconds. None where the readings can't tell."""
 
     longest: float | None = None
-    usual: float | None = None  # the most that a write can have taken before the first fault
+    usual: float | None = None  # as `least`, before the first fault
+    least: float | None = None  # that the slowest write took for certain
 
 
 def measured(run: Recording, journey: int, effect: int, marks: Marks) -> Delays:
@@ -31,9 +32,10 @@ def measured(run: Recording, journey: int, effect: int, marks: Marks) -> Delays:
         return Delays()
     ended, arrivals = (passes["scheduled"] + passes["latency"])[of_pass], arrivals[of_arrival]
     least, most = (np.maximum(arrivals[bound] - ended, 0) / NS for bound in ("absent_at", "listed_at"))
-    calm = most[arrivals["listed_at"] < run.first_injection]
+    calm = least[arrivals["listed_at"] < run.first_injection]
     is_sharp = most.max() - least.max() <= MAX_SPREAD
     return Delays(
         round(float(least.max() + most.max()) / 2, 3) if is_sharp else None,
         round(float(calm.max()), 3) if len(calm) else None,
+        round(float(least.max()), 3),
     )

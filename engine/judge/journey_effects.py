@@ -145,6 +145,7 @@ def _count(
         lost_without_fault=blames.before_faults,
         stalled=causes.stalled(later) if is_counted else 0,
         delay=delays.longest,
+        least_delay=delays.least,
         usual_delay=delays.usual,
         within=effect.within,
         why_not_counted=why if undecided else "",

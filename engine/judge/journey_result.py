@@ -92,7 +92,10 @@ class EffectResult(JsonObject):
     delay: Annotated[
         float | None, "the longest time from an acknowledgment until it listed the pass; null if not measured"
     ] = None
-    usual_delay: Annotated[float | None, "the most that this took before the first fault"] = None
+    least_delay: Annotated[float | None, "what is certain of it, also where the readings were far apart"] = (
+        None
+    )
+    usual_delay: Annotated[float | None, "as `least_delay`, before the first fault"] = None
     within: Annotated[float | None, "its own limit, if it has one"] = None
     why_not_counted: Annotated[str, "empty where it was read to the end"] = ""
 

@@ -116,7 +116,9 @@ class Words:
         verb = "" if self._done == STORED else f" as {self._done}"
         return self._all(f"could not be counted{verb}{f': {why}' if why else ''}")
 
-    def delayed(self, delay: float) -> str:
+    def delayed(self, delay: float | None) -> str:
+        if delay is None:
+            return f"{self._prefix}{'some' if self._prefix else 'Some'} {self.noun}s were {self._done} late"
         shown = f"{round(delay)} s" if delay < 60 else text.seconds(delay)
         return self._all(f"were {self._done} up to {shown} late")
 
@@ -187,6 +189,6 @@ def _problems(words: Words, effect: EffectResult) -> Iterator[tuple[Fate, str]]:
 
 
 def _arrived(words: Words, effect: EffectResult) -> tuple[Fate, str]:
-    if effect.delay is None or effect.delay < (effect.usual_delay or 0.0) + MIN_LATE:
+    if (effect.delay or effect.least_delay or 0.0) < (effect.usual_delay or 0.0) + MIN_LATE:
         return Fate.INTACT, words.as_expected(effect.acknowledged, effect.times)
     return Fate.LATE, words.delayed(effect.delay) + (", and none was lost" if effect.lost == 0 else "")

@@ -81,7 +81,7 @@ def test_a_backlog_is_no_loss(
     [
         (19.2, 0.5, "Votes were stored up to 14 s late, and none was lost"),
         (5.0, 0.5, "400 of 400 votes were stored once"),
-        (19.2, 4.0, "400 of 400 votes were stored once"),
+        (19.2, 4.0, "Some votes were stored late, and none was lost"),
     ],
 )
 def test_a_delay_needs_readings_that_are_close_together(
