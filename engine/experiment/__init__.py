@@ -120,7 +120,9 @@ class Experiment:
         for service in services:
             states = [state for state in self.steady_state if state.service == service.name]
             is_entry = _is_entry(service, [*services, target] if target else services)
-            own += _on(states or [_usual_steady_state(service, is_entry=is_entry)], service)
+            limits = self.expect.with_limits(self.own_limits(service.name, services))
+            usual = _usual_steady_state(service, at_full_rate=is_entry or limits.detect_within is not None)
+            own += _on(states or [usual], service)
         watch = tuple(Watch(s.name, self.own_limits(s.name, services)) for s in services)
         if not any(self._is_dependent(s.name, services) for s in services):
             watch += tuple(w for w in self.watch or () if w.service == DEPENDENTS and w.expect)
@@ -261,13 +263,13 @@ def _is_entry(service: Target, services: Sequence[Target]) -> bool:
     return service.name in answering and answering.isdisjoint(dependents(service.name, services))
 
 
-def _usual_steady_state(service: Target, *, is_entry: bool) -> SteadyState:
+def _usual_steady_state(service: Target, *, at_full_rate: bool) -> SteadyState:
     kind = usual_for(service.checked_as)
     tolerance = Tolerance((comparison("availability", ">= 99%"),))
     state = SteadyState(
         service.name, kind, PROBES.get(kind)(), tolerance, service=service.name, inherits_timeout=True
     )
-    return state if is_entry else replace(state, every=WATCHED_EVERY)
+    return state if at_full_rate else replace(state, every=WATCHED_EVERY)
 
 
 def _steady_to_dict(state: SteadyState) -> SteadyStateDocument:

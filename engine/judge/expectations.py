@@ -14,6 +14,7 @@ from engine.verdict import Judgement, Verdict
 
 ONE_COPY = "linearizable"
 MIN_MEASURED = 0.5  # share of a run
+LOW_RATE = 0.4  # seconds between two checks, above which a limit may fall between them
 NOT_RECOVERED = "not recovered"  # measured where the steady state never came back
 END_IN_DOUBT = "recovery not seen"  # in its place, where a gap or an overloaded host may explain that
 MEASURED = {"availability": "availability", "p50": "p50 latency", "p99": "p99 latency", "max": "max latency"}
@@ -91,6 +92,8 @@ def _recovers(
     measured = f"{text.seconds(took)} ± {text.seconds(uncertainty)}"
     if took <= limit:
         return judgement(Verdict.HELD, f"Recovered in {text.seconds(took)}", measured)
+    if uncertainty > LOW_RATE and took - uncertainty <= limit:
+        return judgement(Verdict.UNKNOWN, f"Can't tell: recovery took {measured} (limit {longest})", measured)
     return judgement(Verdict.VIOLATED, f"Recovery took {text.seconds(took)} (limit {longest})", measured)
 
 

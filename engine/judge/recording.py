@@ -149,6 +149,10 @@ class Recording:
                 spans.append((begin, end))
         return [Gap(self.at(begin), self.at(end)) for begin, end in spans]
 
+    def gaps_in(self, start: int, end: int) -> int:
+        """How much of that time the gaps took."""
+        return sum(max(min(end, self.ns(gap.to)) - max(start, self.ns(gap.from_)), 0) for gap in self.gaps)
+
     @cached_property
     def journeys(self) -> tuple[JourneyState, ...]:
         return journeys.states(self.experiment)

@@ -41,6 +41,9 @@ def _recovered(run: Recording, kind: str) -> Judgement:
     if not len(last.good) and run.end - run.last_rollback < ENOUGH * usual.spacing:
         why = f"Recovery of {kind} not tested: none was due after the rollback"
         return Judgement(RECOVERED, Verdict.UNKNOWN, why, expected, "not tested")
+    if 2 * run.gaps_in(run.end - stable, run.end) > stable:
+        why = f"Recovery of {kind} not tested: this host was overloaded at the end"
+        return Judgement(RECOVERED, Verdict.UNKNOWN, why, expected, "not tested")
     failed = f"{int((~last.good).sum()):,} of the last {len(last.good):,} failed"
     why = f"{text.capitalize(kind)} not recovered: {failed if len(last.good) else 'no answer'}"
     return Judgement(RECOVERED, Verdict.VIOLATED, why, expected, NOT_RECOVERED)
@@ -69,6 +72,12 @@ def resumed_in_time(run: Recording) -> list[Judgement]:
     if pause - grace <= limit:
         return []
     longest, took = text.limit(limit, "duration"), text.seconds(pause)
+    if (
+        pause - grace - run.gaps_in(*longest_pause(run.operations["writes"], run.first_injection)) / NS
+        <= limit
+    ):
+        why = f"Can't tell: this host was overloaded while no write was acknowledged for {took}"
+        return [Judgement(PAUSED, Verdict.UNKNOWN, why, f"≤ {longest}", "not tested")]
     why = f"No write acknowledged for {took} (limit {longest})"
     return [Judgement(PAUSED, Verdict.VIOLATED, why, f"≤ {longest}", took)]
 

@@ -497,7 +497,9 @@ class _Run:
                 "fact", name="recovered", value=None, text=f"steady for {seconds(recovery.stable)}"
             )
             return
-        text = f"Not recovered within {seconds(self.interventions.recovery_timeout)}"
+        # The analysis says whether the gaps in the checks leave the recovery open.
+        what = "No recovery seen" if self.metrics.has_stalled(self.rolled_back) else "Not recovered"
+        text = f"{what} within {seconds(self.interventions.recovery_timeout)}"
         self.report.emit(
             "note", level="warn", text=f"{text}: {count(left, 'fault')} left out" if left else text
         )

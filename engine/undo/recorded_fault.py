@@ -1,11 +1,14 @@
 """The fault, the driver and the node of an undo record: healed, and read back from the system."""
 
+import os
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any
 
 from engine import credentials
-from engine.clock import now_ns
+from engine.clock import hurry, now_ns
 from engine.drivers import REGISTRY as DRIVERS
 from engine.drivers import RemoteDriver
 from engine.errors import BadInput, EngineError, Refused
@@ -32,7 +35,8 @@ def heal_and_read_back(record: UndoRecord, patience: float) -> ReadBack:
         fault, driver, node = parts(record)
         if isinstance(driver, RemoteDriver):
             return driver.heal_remote(record)
-        fault.heal(driver, node, record.captured, record.id)
+        with _hurried():
+            fault.heal(driver, node, record.captured, record.id)
         healed, delay = time.monotonic(), MIN_RETRY_DELAY
         end, lifted_at = healed + patience, now_ns()
         while True:
@@ -50,6 +54,21 @@ def heal_and_read_back(record: UndoRecord, patience: float) -> ReadBack:
         return ReadBack(None, f"can't be rolled back by this version: {error}")
     except Exception as error:
         return ReadBack(None, _in_words(error))
+
+
+@contextmanager
+def _hurried() -> Iterator[None]:
+    """Gives this thread the priority of the prober, which would starve it. Its children don't inherit that."""
+    before, is_hurried = os.getpriority(os.PRIO_PROCESS, 0), False
+    with suppress(OSError, AttributeError):  # only root may, and only on Linux
+        if before == 0 and os.geteuid() == 0:
+            os.sched_setscheduler(0, os.sched_getscheduler(0) | os.SCHED_RESET_ON_FORK, os.sched_getparam(0))
+            is_hurried = hurry()
+    try:
+        yield
+    finally:
+        if is_hurried:
+            os.setpriority(os.PRIO_PROCESS, 0, before)
 
 
 def _staying_up(record: UndoRecord, started: ReadBack) -> ReadBack:

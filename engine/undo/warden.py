@@ -19,7 +19,7 @@ from typing import IO
 from engine import state as files
 from engine import undo
 from engine.clock import hurry
-from engine.errors import EngineError
+from engine.errors import _TimedOut
 from engine.host import locks
 from engine.host.respawn import start_part
 from engine.host.sweeping import Sweeper
@@ -49,7 +49,7 @@ def ensure(state: Path) -> None:
     end = time.monotonic() + START_TIMEOUT
     while not watching(state):
         if time.monotonic() > end:
-            raise EngineError(
+            raise _TimedOut(
                 "The warden did not start, so no fault was injected.", f"See {state / 'warden.log'}."
             )
         time.sleep(0.01)

@@ -13,6 +13,7 @@ from signal import SIGKILL
 from typing import Any
 from urllib.parse import urlsplit
 
+from engine import _in_run
 from engine.errors import EngineError, Refused, Unreachable, _TimedOut
 from engine.host import processes
 from engine.json_object import Json
@@ -36,6 +37,7 @@ SERVICES = ("REDIS_URL", "DATABASE_URL")
 Attrs = Mapping[str, Any]
 
 _told: dict[str, tuple[float, Attrs, str]] = {}
+_versions: dict[str, str] = {}  # of the API, by the address of the engine
 
 
 def usual_engine() -> str:
@@ -63,9 +65,11 @@ def engine(url: str, patience: float) -> Iterator[Any]:
             f"The Python package docker is missing on {os.uname().nodename}.",
             "Install it there: apt-get install python3-docker, or pip install docker.",
         ) from None
-    client = None
+    # A run asks often, and an engine starts programs such as runc each time that it tells its version.
+    client, version = None, _versions.get(url, "auto") if _in_run.is_running() else "auto"
     try:
-        client = docker.APIClient(**_way(url), version="auto", timeout=patience)
+        client = docker.APIClient(**_way(url), version=version, timeout=patience)
+        _versions[url] = client.api_version
         yield client
     except docker.errors.APIError as error:
         kind = Refused if error.is_client_error() else EngineError

@@ -13,6 +13,7 @@ import numpy as np
 from engine.clock import NS
 from engine.faults import REGISTRY as FAULTS
 from engine.json_object import Json
+from engine.judge._users.impact import merged
 from engine.judge.during_faults import Period, period_of
 from engine.judge.readings import Flags, Integers, Readings, readings
 from engine.judge.recording import Recording
@@ -51,6 +52,16 @@ class BestCase(Recording):
         return [each for each in during if each["by_others"] and not takes_resources]
 
     @cached_property
+    def own_waits(self) -> list[Period]:
+        """On an overloaded host, these include the time that chaosboard needed to start a node again."""
+        starts = [
+            (self.ns(fault.healing_at), self.ns(fault.ended_at))
+            for fault in (self.faults if self.overloads else ())
+            if fault.started_by_rollback and fault.healing_at and fault.ended_at
+        ]
+        return merged([*super().own_waits, *starts])
+
+    @cached_property
     def samples(self) -> Samples:
         real, states = super().samples, self.experiment.steady_state
         lanes = [
@@ -82,7 +93,8 @@ class BestCase(Recording):
         is_late = checks["latency"] > self._late_above(before["latency"])
         by_host = _overlap(due, ended, _periods(self.overloads)) > 0
         by_host &= ~self._in_series(due, ~answered | is_late)
-        in_doubt = unanswered & (by_host | (2 * _overlap(due, ended, gaps) > checks["latency"]))
+        in_gap = 2 * _overlap(due, ended, gaps) > np.minimum(ended, self.end) - due
+        in_doubt = unanswered & (by_host | in_gap)
         checks["latency"][answered & by_host & (checks["latency"] > usual["latency"])] = usual["latency"]
 
         times = np.concatenate((due[in_doubt], _missing(due, gaps, round(every * NS))))

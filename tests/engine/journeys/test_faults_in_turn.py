@@ -47,7 +47,7 @@ def test_no_fault_is_injected_into_a_service_that_has_not_recovered(folder: Path
 
     assert (len(result.faults), result.ending) == (1, "finished")
     assert result.verdict is not Verdict.HELD
-    assert "Not recovered within 1.00 s: 1 fault left out" in [note["text"] for note in told(folder, "note")]
+    assert any(note["text"].endswith(" within 1.00 s: 1 fault left out") for note in told(folder, "note"))
 
 
 def test_with_pace_the_next_fault_waits_until_a_backlog_is_gone(folder: Path, app: Application) -> None:

@@ -60,7 +60,7 @@ def test_a_service_that_fails_around_a_gap_has_not_recovered(tmp_path, check, ga
 def test_a_limit_that_was_missed_before_the_gap_stays_missed(tmp_path):
     result = judged(stalled(tmp_path, (27, END)), timeline((5, DOWN), (27, None)))
     (recovers,) = (row for row in result.expectations if row.name == "recovers")
-    assert (result.verdict, recovers.headline) == ("violated", "Recovery took 22.0 s (limit 18 s) at best")
+    assert (result.verdict, recovers.headline) == ("violated", "Recovery took 22.1 s (limit 18 s) at best")
     assert "ot recovered" not in result.headline
 
 
@@ -102,6 +102,12 @@ def test_load_that_a_fault_has_caused_excuses_nothing(tmp_path, fault, by_others
     folder = overloaded(tmp_path, 5, by_others)
     result = judged(folder, sometimes(HANGS), fault={"fault": fault}, expect={"impact": "unaffected"})
     assert (result.verdict, result.doubt) == ("violated", "")
+
+
+@pytest.mark.parametrize(("busy", "verdict"), [(True, "unknown"), (False, "violated")])
+def test_a_start_that_the_overloaded_host_delayed_misses_no_limit(tmp_path, busy, verdict):
+    folder = overloaded(tmp_path) if busy else tmp_path
+    assert judged(folder, between(5, 28), fault={"restarted_at": 27.0}, healed=28).verdict == verdict
 
 
 def test_a_journey_is_not_called_slower_by_the_load_of_the_host(tmp_path):

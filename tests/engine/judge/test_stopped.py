@@ -64,6 +64,17 @@ def test_a_low_rate_shows_whether_a_service_is_back(tmp_path, until, stopped):
     assert result.verdict == ("violated" if stopped else "held")
 
 
+@pytest.mark.parametrize(("limit", "verdict"), [("5.1s", "held"), ("4.7s", "unknown"), ("4.4s", "violated")])
+def test_a_limit_between_two_checks_at_a_low_rate_is_not_called_missed(tmp_path, limit, verdict):
+    result = judged(
+        tmp_path,
+        api=lambda at: None if at % 0.5 else DOWN if 5 <= at < 9.6 else WELL,
+        steady_state=[{"probe": "tcp"}, {"service": "api", "probe": "tcp", "every": "500ms"}],
+        expect={"recover_within": limit},
+    )
+    assert result.verdict == verdict, result.headline
+
+
 @pytest.mark.parametrize(
     ("event", "ended_at", "by_rollback"),
     [

@@ -149,6 +149,9 @@ def test_a_process_that_exits_after_its_rollback_is_started_once_more(app: App, 
     first = result.measurements["exits"][0]
     assert (first["service"], first["node"], first["back_at"] >= first["at"]) == ("web", "one", True)
     assert (first["how"], first["caused"]) == ("was killed by SIGKILL", True)
+    fault = result.faults[0]
+    assert fault.started_by_rollback
+    assert fault.healing_at < fault.ended_at < fault.healed_at
 
 
 def test_the_rollback_of_a_process_that_keeps_exiting_fails(app: App, state: Path) -> None:

@@ -151,6 +151,15 @@ def test_checks_that_this_machine_held_up_say_nothing_of_the_node(tmp_path: Path
     assert any(stall["from"] <= stopped < continued <= stall["to"] for stall in recorded)
 
 
+async def test_checks_that_were_due_in_a_stall_are_not_sent_in_a_burst_after_it(tmp_path: Path) -> None:
+    prober, fired = Prober(spec(tmp_path, memory())), []
+    prober.lanes[0].fire = fired.append
+    tick, due = prober._schedules[0][0], now_ns()
+    tick(due - int(2 * prober.max_stall * NS))
+    tick(due)
+    assert fired == [due]
+
+
 def test_it_ends_at_once_when_its_parent_is_gone(tmp_path: Path) -> None:
     with child("engine.run.prober", spec(tmp_path, memory())) as prober:
         assert prober.abandon() == 0

@@ -1,0 +1,65 @@
+"""A run that can't start names an overloaded host, but only where that may be the cause."""
+
+import socket
+import subprocess
+import sys
+
+import pytest
+
+from engine.errors import EngineError
+from engine.experiment import Experiment
+from engine.host._overload import SETTING, Gauge
+from engine.run import _host_watch, runner
+
+pytestmark = pytest.mark.systems
+
+
+@pytest.fixture
+def busy(monkeypatch):
+    """One idle-priority loop is an overload by this limit."""
+    monkeypatch.setenv(SETTING, "0.001")
+    with subprocess.Popen([sys.executable, "-c", "import os\nos.nice(19)\nwhile True: pass"]) as loop:
+        yield
+        loop.kill()
+
+
+def refused(folder, monkeypatch, *, listens):
+    monkeypatch.setattr(runner, "REACH_TIMEOUT", 0.6)
+    monkeypatch.setattr(_host_watch, "PERIOD", 0.1)
+    with socket.socket() as server:
+        server.bind(("127.0.0.1", 0))
+        if listens:
+            server.listen()
+        nodes = [{"name": "w1", "address": f"127.0.0.1:{server.getsockname()[1]}"}]
+        web = {"name": "web", "kind": "http", "connection": {"timeout": "300ms"}, "nodes": nodes}
+        experiment = Experiment.from_dict(
+            {"name": "busy", "targets": [web], "steady_state": [{"probe": "http"}]}
+        )
+        options = {"directory": folder / "run", "state": folder, "run_id": "r1"}
+        return runner.run(experiment, experiment.targets[0], emit=lambda events: None, stop=str, **options)
+
+
+def test_a_timeout_on_an_overloaded_host_is_not_blamed_on_the_service(tmp_path, monkeypatch, busy):
+    result = refused(tmp_path, monkeypatch, listens=True)
+    assert result.headline.startswith("Not started: this host is overloaded (")
+    assert "1 of 1 node of web unreachable" in result.ending_reason
+    assert result.ending_reason.endswith(_host_watch.REMEDY)
+    assert result.doubt
+
+
+def test_a_refused_connection_is_not_blamed_on_the_host(tmp_path, monkeypatch, busy):
+    result = refused(tmp_path, monkeypatch, listens=False)
+    assert (result.headline, result.doubt) == ("Not started: 1 of 1 node of web unreachable", "")
+
+
+def test_a_timeout_is_not_blamed_on_a_host_that_is_not_known_to_be_overloaded(tmp_path, monkeypatch):
+    monkeypatch.setenv(SETTING, "off")
+    result = refused(tmp_path, monkeypatch, listens=True)
+    assert (result.headline, result.doubt) == ("Not started: 1 of 1 node of web unreachable", "")
+
+
+@pytest.mark.parametrize("value", ["many", "0", "nan"])
+def test_a_bad_limit_names_its_setting(monkeypatch, value):
+    monkeypatch.setenv(SETTING, value)
+    with pytest.raises(EngineError, match=f"{SETTING} is '{value}'. Set it to a number above 0"):
+        Gauge()
