@@ -55,6 +55,9 @@ table.grid tbody th { min-width: 0; }
 .every td { padding-top: 2px !important; padding-bottom: 2px !important; }
 .every td small { display: inline; margin-left: 6px; }
 """
+END = "end-of-document"  # the id of an anchor
+FEW_LINES = 160  # pixels from the top edge of a page
+TIGHTER = "@page { margin: 8mm 13mm 10mm; } :root { font-size: 9.6px; }"
 WITHOUT = "Can't create PDF: Pango is missing. Install libpango."
 REMEDY = "Install libpango-1.0-0 and libpangoft2-1.0-0 (Debian), pango (Fedora, Homebrew), or print the page."
 PENDING = {
@@ -95,7 +98,21 @@ def laid_out(template: str, context: dict[str, object], more_style: str = "") ->
     text = render_to_string(template, {**context, "paper": True, "style": mark_safe(sheet)})
     text = re.sub(r"(<svg\b[^>]*>)", lambda match: f"{match[1]}<style>{drawing_style()}</style>", text)
     fetcher = URLFetcher(allowed_protocols=("data",))  # nothing of this machine, nor of another
-    return HTML(string=text, url_fetcher=fetcher).render()
+
+    def render(more: str) -> "Document":
+        whole = text.replace("</body>", f'<div id="{END}"></div><style>{more}</style></body>')
+        return HTML(string=whole, url_fetcher=fetcher).render()
+
+    document = render("")
+    if _just_overflows(document) and len((tighter := render(TIGHTER)).pages) == 1:
+        return tighter
+    return document
+
+
+def _just_overflows(document: "Document") -> bool:
+    """Whether a second page has only a few lines. Longer documents take too long to lay out twice."""
+    end = document.pages[-1].anchors.get(END)
+    return len(document.pages) == 2 and end is not None and end[1] < FEW_LINES
 
 
 def _fetch_pango() -> str:

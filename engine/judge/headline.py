@@ -4,10 +4,10 @@ from collections.abc import Sequence
 
 from engine import text
 from engine.judge import _users, journey_words
+from engine.judge._passed_headline import passed
 from engine.judge.anomalies import short_name
 from engine.judge.expectations import NOT_RECOVERED, lost_writes
 from engine.judge.journey_effects import is_of_effect
-from engine.judge.limits import expect_of, expect_of_journey
 from engine.judge.recording import Recording
 from engine.judge.result import (
     HEADLINE_LENGTH,
@@ -18,7 +18,6 @@ from engine.judge.result import (
     first_sentence,
     not_started,
 )
-from engine.judge.workload_recovery import write_pause
 from engine.verdict import Judgement, Verdict
 
 MAX_REASONS = 2  # unused: a headline has one reason
@@ -94,7 +93,7 @@ def headline(
         return _early(run, ending, ending_reason)
     if verdict is Verdict.UNKNOWN:
         return _fitting(_untested(expected, counted)[:1])
-    return _passed(run, met, recovery, operations)
+    return _fitting(*passed(run, met, recovery, operations))
 
 
 def missed(result: Result) -> list[Judgement]:
@@ -115,7 +114,7 @@ def reasons(result: Result) -> list[str]:
     if result.verdict is Verdict.VIOLATED:
         return list(dict.fromkeys(map(_with_limit, missed(result))))
     if result.verdict is Verdict.UNKNOWN and result.ending == "finished":
-        unknown = (j for j in (*result.expectations, *result.checks) if j.verdict is Verdict.UNKNOWN)
+        unknown = _unknown([*result.expectations, *result.checks])
         return list(dict.fromkeys(j.headline for j in unknown if j.counted))
     return []
 
@@ -233,9 +232,15 @@ def _stopped(run: Recording, ending: str) -> str:
 # Inconclusive
 
 
+def _unknown(judgements: Sequence[Judgement]) -> list[Judgement]:
+    """A fault without effect comes first: it explains why other things were not tested."""
+    unknown = (judgement for judgement in judgements if judgement.verdict is Verdict.UNKNOWN)
+    return sorted(unknown, key=lambda judgement: judgement.name != "in effect")
+
+
 def _untested(expected: Sequence[Judgement], counted: Sequence[Judgement]) -> list[str]:
     """What could not be judged, and why; each thing once."""
-    reasons = [judgement.headline for judgement in expected if judgement.verdict is Verdict.UNKNOWN]
+    reasons = [judgement.headline for judgement in _unknown(expected)]
     for check in counted:
         what = CHECKED.get(check.name, text.capitalize(check.name))
         if check.verdict is Verdict.UNKNOWN and not any(reason.startswith(what) for reason in reasons):
@@ -262,61 +267,3 @@ def _early(run: Recording, ending: str, reason: str) -> str:
 
 def _length(run: Recording) -> str:
     return text.seconds(run.at(run.end))
-
-
-# Passed
-
-
-def _writes(met: Result, operations: Operations | None) -> str:
-    """Of the workload, or else of the journey's effect that lost the most."""
-    effects = [
-        effect for journey in met.journeys for effect in journey.effects if effect.verdict is Verdict.HELD
-    ]
-    lost = max((effect.lost for effect in effects if effect.lost is not None), default=None)
-    if operations and operations.acknowledged and operations.lost is not None:
-        lost = operations.lost
-    if lost is None:
-        return ", no duplicate writes" * any(effect.duplicated == 0 for effect in effects)
-    return f", {text.count(lost, 'lost write') if lost else 'no lost writes'}"
-
-
-def _passed(run: Recording, met: Result, recovery: Recovery, operations: Operations | None) -> str:
-    writes = _writes(met, operations)
-    if not run.experiment.faults:
-        return f"Stayed in steady state for {_length(run)}{writes}"
-    late = journey_words.worst(met.journeys)
-    if late and late.fate is journey_words.Fate.LATE and not (met.users and met.users.faults):
-        return _fitting([late.sentence])
-    if met.users and (sentences := _users.sentences(run, met)):
-        if met.users.source != "target":  # else a watched service may have users that the map does not show
-            recovery = met.users.recovery
-        if not met.impact:
-            return _fitting(sentences)
-        if met.users.faults or not (recovery.broken or write_pause(run)):
-            return _fitting(sentences, writes)
-    if recovery.in_doubt:
-        return _fitting([f"Can't tell how long the outage lasted: {met.doubt}"])
-    if met.impact_basis == _users.PROCESS_CHECKS:
-        writes += ", impact on users not measured"
-    return text.shorten(f"{_outage(run, recovery)}{writes}", HEADLINE_LENGTH)
-
-
-def _outage(run: Recording, recovery: Recovery) -> str:
-    """How long the service was down, and how long it was allowed to be."""
-    state = next((state for state in run.journeys if state.name == recovery.probe), None)
-    expect = (
-        expect_of_journey(run.experiment, state) if state else expect_of(run.experiment, recovery.service)
-    )
-    limit, subject = expect.recover_within, state.name if state else recovery.service
-    allowed = text.limit(run.experiment.recovery.timeout if limit is None else limit, "duration")
-    if not recovery.broken:
-        pause = write_pause(run)
-        return "Stayed in steady state" if pause is None else f"Writes paused for {text.seconds(pause)}"
-    if not (down := recovery.out_of_tolerance - recovery.own_wait):
-        line = f"Recovered in {text.seconds(recovery.time_to_recover_from_injected)}"
-    else:
-        how = "Slow" if recovery.probe and run.readings[recovery.probe].good.all() else "Down"
-        times = len(recovery.outages)
-        each = f" in {times} outages (allowed: {allowed} each)" if times > 1 else f" (allowed: {allowed})"
-        line = f"{how} for {text.seconds(down)}{'' if run.experiment.expect.has_user_limits else each}"
-    return f"{subject}: {text.uncapitalize(line)}" if subject else line

@@ -37,6 +37,8 @@ from apps.targets.models import Target
 from apps.weekly import services as weekly
 from apps.weekly.models import Subscription
 from chaosboard.asgi import application
+from engine.judge.headline import reasons
+from engine.judge.result import Result
 from engine.run import runner
 from tests.chaosboard.test_access import OPEN, api_calls, headers_of, pages
 from tests.chaosboard.test_teams import BACKEND, PK, fill
@@ -157,7 +159,10 @@ def real_runs(blue: Team, red: Team, monkeypatch: pytest.MonkeyPatch) -> list[Ru
     with two_teams.shop() as address:
         experiment = two_teams.experiment(address, blue, red)
         failed = two_teams.performed(experiment)
-    assert (failed.verdict, failed.headline[: len(NAME)]) == ("violated", NAME), failed.headline
+    reason = reasons(Result.from_dict(failed.result))[0]
+    assert (failed.verdict, reason[: len(NAME)]) == ("violated", NAME), reason
+    failed.result["headline"] = reason  # as where no user was affected
+    Run.objects.filter(pk=failed.pk).update(headline=reason)
     Run.objects.filter(pk=failed.pk).update(result=failed.result | planted.in_result(SHOP, f"{NAME}_output"))
     planted.record(failed, SHOP, planted.line(f"{NAME}_output"))
     monkeypatch.setattr(runner, "REACH_TIMEOUT", 0)

@@ -24,6 +24,8 @@ def fault(**parts: Any) -> dict[str, Any]:
         "ended_by_restart": False,
         "summary": "",
         "untested_cause": "",
+        "ended_at": None,
+        "started_by_rollback": None,
         **parts,
     }
 

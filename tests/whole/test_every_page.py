@@ -51,7 +51,7 @@ NO_PAGES = {
     # parts of pages
     "searches:progress", "monitors:latency", "changes", "targets:check", "experiments:draw", "experiments:preview",
     "schedules:preview", "runs:violation", "runs:logs", "targets:links", "experiments:ways", "assessments:progress",
-    "targets:calls", "targets:collisions", "assessments:watch", "experiments:start_summary",
+    "targets:calls", "targets:collisions", "assessments:watch", "experiments:start_summary", "runs:key_figures",
     # files, streams and words for machines
     "runs:export", "runs:export_many", "runs:report_json", "runs:attachment", "runs:stream", "shared:file",
     "overview_file", "shared_overview_file", "docs_picture", "audit:export", "assessments:export",

@@ -27,7 +27,7 @@ JOBS = {  # the two choices, the headline, and the cause
     "cut": (
         "Cut off",
         "Calls from shop to redis",
-        r"Users got errors for .+ cut off.*Failed",
+        r"Users (got errors for|waited more than) .+ cut off.*Failed",
         "calls to redis",
     ),
     "data": ("Check data", "redis", r"[\d,]+ of [\d,]+ acknowledged writes lost.*Failed", "redis1"),

@@ -142,7 +142,7 @@ def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
             yield Advice(f"Set a shorter timeout on the calls to {service}, or add a circuit breaker.")
     elif result.impact == "slower" and is_behind:
         yield Advice(
-            f"To wait less for {service}, give its callers a timeout. A read can then use another node or a cache. "
+            f"To wait less for {service}, give its callers a timeout. A read can then use another node or older data. "
             "A write must fail clearly, or be repeated with an idempotency key."
         )
     elif result.impact == "slower":

@@ -16,6 +16,7 @@ from apps.runs.models import Run
 from engine import undo
 from engine.errors import Refused
 from engine.faults import REGISTRY as FAULTS
+from engine.judge.headline import reasons
 from engine.judge.result import Result
 from tests.support import factories, report_files, results
 from tests.support.addresses import state
@@ -88,7 +89,7 @@ def test_the_files_of_a_run_tell_which_watched_service_the_fault_reached(
     services.execute(run.pk)
     run.refresh_from_db()
     assert run.verdict == "violated", run.headline
-    assert "; shop: availability " in run.headline
+    assert any(reason.startswith("shop: availability ") for reason in reasons(contents.report(run)))
     rows = spread(contents.report(run))
     assert [(row.service, row.out_at is None) for row in rows] == [
         ("shop", False),
@@ -105,7 +106,19 @@ def test_the_files_of_a_run_tell_which_watched_service_the_fault_reached(
     assert failed == ["shop: Availability", "Evidence: Expectations met"]
     page = (tmp_path / "run.html").read_text()
     assert 'data-strip="mail"' in page
-    assert "→ shop → users got errors" in page
+    assert "→ shop → health checks failed" in page
+
+
+@pytest.mark.systems
+def test_a_pdf_gets_no_second_page_for_a_few_lines(monkeypatch: pytest.MonkeyPatch) -> None:
+    def pages(millimeters: int) -> int:
+        """A page has room for 267 mm."""
+        body = f'<div style="height: {millimeters}mm"></div><p>The last line</p>'
+        page = f"<html><head><style>{pdf.style()}</style></head><body>{body}</body></html>"
+        monkeypatch.setattr(pdf, "render_to_string", lambda *_: page)
+        return len(pdf.laid_out("", {}).pages)
+
+    assert pages(266) == 1
 
 
 # Figures

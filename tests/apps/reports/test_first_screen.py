@@ -71,9 +71,10 @@ def test_each_form_of_a_report_begins_with_the_same_figures_and_cause(admin_clie
     for address in (f"/runs/{run.pk}/", f"/runs/{run.pk}/report/html", shared):
         page = admin_client.get(address).text
         assert [part(page, f'data-figure="{key}"') for key in ("recovery", "failed", "latency", "lost")] == [
-            "Recovery time 6.00 s limit 5 s · last run: no outage node n1 recovered in 14.0 s",
+            "Recovery time 6.00 s limit 5 s · last run: no outage "
+            "without 2.00 s that chaosboard waited node n1 recovered in 14.0 s",
             "Failed requests during the fault 98.0% 49 of 50 health checks",
-            "Latency, p99 during the fault 5.00 s usually 94.0 ms",
+            "Latency, p99 during the fault Not measured only 1 request succeeded usually 94.0 ms",
             "Lost writes Not measured needs a Check data experiment",
         ]
         assert part(page, 'id="next-step"', "section").startswith(
@@ -98,6 +99,29 @@ def test_the_timeline_has_a_strip_for_each_service_and_real_times() -> None:
     assert re.match(r"M450.0 \S+h50.0v", timeline.rollbacks)
     assert timeline.recovered.startswith("M600.0 ")
     assert timeline.top == "5 s"
+
+
+def test_the_timeline_shows_how_long_a_fault_really_lasted() -> None:
+    result = replace(FAILED, faults=(replace(FAILED.faults[0], ended_at=9.8),))
+    assert [label.text for label in contents.context(stored(result))["timeline"].labels] == [
+        "n1 killed, 5.80 s"
+    ]
+
+
+def test_the_server_words_the_figures_of_an_active_run(admin_client: Client) -> None:
+    run = factories.run(factories.experiment(), state="running")
+    fault = {"id": "f0", "fault": "kill", "line": "kill n1", "nodes": ["n1"], "state": "active", "text": ""}
+    checks = {"good": 1, "total": 4, "p99": 0.01, "failed_after": 0.01}
+    events = [
+        ("run", {"probes": [{"name": "vote", "kind": "journey"}]}),
+        ("fault", fault),
+        ("interval", {"t": 2, "width": 1.0, "probes": {"vote": checks}}),
+    ]
+    for n, (kind, data) in enumerate(events):
+        run.events.create(n=n + 1, at=n, kind=kind, data=data)
+    page = admin_client.get(f"/runs/{run.pk}/figures/").text
+    assert part(page, 'data-figure="failed"') == "Failed requests during the fault 75.0% 3 of 4 requests"
+    assert part(page, 'data-figure="lost"') == "Lost writes – known when the run ends"
 
 
 def test_users_who_were_only_slower_are_told_for_how_long() -> None:

@@ -6,6 +6,7 @@ import json
 import re
 import shutil
 import subprocess
+from html import unescape
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -36,14 +37,21 @@ class Expected(NamedTuple):
     requests: str
     latency: str
     lost: str = ""
+    label: str = ""
 
 
 RUNS = {
-    "unaffected": Expected("held", "unaffected", "No outage", "0%", "0 of 41", "19.4 ms"),
-    "slower": Expected("held", "slower", "No outage", "0%", "0 of 41", "1.63 s"),
-    "errors": Expected("held", "errors", "3.24 s", "39.0%", "16 of 41", "1.00 s"),
-    "down": Expected("held", "down", "13.4 s", "93.9%", "124 of 132", "1.02 s"),
-    "lost": Expected("violated", "down", "4.18 s", "97.6%", "41 of 42", "119 ms", "54"),
+    "unaffected": Expected(
+        "held", "unaffected", "No outage", "0%", "0 of 41", "19.4 ms", label="Users unaffected"
+    ),
+    "slower": Expected("held", "slower", "No outage", "0%", "0 of 41", "1.63 s", label="Slower for users"),
+    "errors": Expected(
+        "held", "errors", "3.24 s", "39.0%", "16 of 41", "> 1 s", label="Health checks failed"
+    ),
+    "down": Expected("held", "down", "13.4 s", "93.9%", "124 of 132", "Not measured", label="Users waited"),
+    "lost": Expected(
+        "violated", "down", "4.18 s", "97.6%", "41 of 42", "Not measured", "54", "Down for users"
+    ),
 }
 
 
@@ -65,7 +73,7 @@ def stored(name: str, folder: Path) -> Run:
 
 
 def words(html: str) -> str:
-    return " ".join(strip_tags(html).split())
+    return " ".join(unescape(strip_tags(html)).split())
 
 
 def tile(page: str, name: str) -> str:
@@ -82,7 +90,7 @@ def test_pages_api_and_terminal_agree(
         rejudge.judge_again(run.pk, "ada")
 
     tone = {"unaffected": "ok", "lost": "bad"}.get(name, "warn")
-    pill = f'class="pill {tone}" data-impact="{expected.impact}"'
+    pill = f'class="pill {tone}" data-impact="{expected.impact}">{expected.label}<'
     listed = admin_client.get("/runs/").text
     assert pill in listed
     assert re.findall(r'data-label="Recovery time"[^>]*>(.*?)<', listed) == [expected.recovery]
@@ -105,7 +113,8 @@ def test_pages_api_and_terminal_agree(
     users = result["users"]
     took = users["recovery"]["time_to_recover_from_injected"]
     assert (text.seconds(took) if took else "No outage") == expected.recovery
-    assert (f"{users['failed']} of {users['requests']}", text.seconds(users["p99"])) == expected[4:6]
+    assert f"{users['failed']} of {users['requests']}" == expected.requests
+    assert {row["key"]: row["text"] for row in exported["figures"]}["users.p99"] == expected.latency
     assert exported["users"] == users
     for key in ("time_to_recover_from_injected", "time_to_detect", "availability"):
         assert (float(row[key]) if row[key] else None) == users["recovery"][key]
@@ -116,10 +125,17 @@ def test_pages_api_and_terminal_agree(
         Command(stdout=(command := io.StringIO()))._finish(run, None, worse=True)
     junit = admin_client.get(f"{api}/report/junit").getvalue().decode()
     for printed in (capsys.readouterr().out, command.getvalue(), junit):
-        impact = "slower for 4.09 s" if expected.impact == "slower" else expected.impact
+        impact = {
+            "slower": "slower for 4.09 s",
+            "errors": "health checks failed",
+            "down": "users waited",
+        }.get(name, expected.impact)
         assert f"Impact on users: {impact} Recovery time: {expected.recovery} " in words(printed)
-        assert f"{expected.failed} ({expected.requests}) Latency, p99: {expected.latency} " in words(printed)
-        assert not expected.lost or f"Lost writes: {expected.lost} of" in printed
+        assert f" requests: {expected.failed} ({expected.requests} " in words(printed)
+        assert (f"Latency, p99: {expected.latency} " in words(printed)) is (
+            expected.latency != "Not measured"
+        )
+        assert not expected.lost or f"Lost writes: {expected.lost} (of" in printed
 
 
 @pytest.mark.systems
@@ -130,10 +146,8 @@ def test_the_pdf_begins_with_the_same_figures(name: str, tmp_path: Path, admin_c
     pdf = admin_client.get(f"/api/v1/runs/{stored(name, tmp_path).pk}/report/pdf").getvalue()
     read = subprocess.run(["pdftotext", "-l", "1", "-", "-"], input=pdf, capture_output=True, check=True)
     top = words(read.stdout.decode()).partition("Timeline")[0]
-    verdict, impact, *figures = RUNS[name]
-    assert [
-        part for part in (text.shown(verdict), f"{text.shown(impact)} for users", *figures) if part not in top
-    ] == []
+    verdict, _, *figures = RUNS[name]
+    assert [part for part in (text.shown(verdict), *figures) if part not in top] == []
 
 
 @pytest.mark.parametrize("name", RUNS)

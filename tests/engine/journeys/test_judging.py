@@ -1,7 +1,6 @@
 """The verdict on journeys, from recordings that are written here. The health page answers throughout."""
 
 import json
-import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
@@ -14,6 +13,7 @@ from engine.journeys import recorded
 from engine.journeys.marks import Marks
 from engine.json_object import Json
 from engine.judge import judge, recording
+from engine.judge.headline import reasons
 from engine.judge.journey_effects import Words
 from engine.judge.journey_result import wrong_marks
 from engine.judge.result import Result
@@ -143,7 +143,7 @@ def test_limits_apply_to_each_journey(
 ) -> None:
     result = judged(tmp_path, passes, journey={"expect": own}, expect=expect)
     assert result.verdict == ("violated" if headline else "held")
-    assert re.sub(r"^(Users got|Requests took) [^;]+; ", "", result.headline).startswith(headline)
+    assert "".join(reasons(result)[:1]).startswith(headline)
 
 
 WITHOUT, TWICE = [at for at in EVERY if at not in (6.0, 19.5)], [*EVERY, 6.0, 21.0]

@@ -15,6 +15,7 @@ import pytest
 from bench.shop import SCENARIOS, attempt, show
 from engine import inspection
 from engine.errors import BadInput
+from engine.judge.headline import reasons
 from engine.lab.cluster import Cluster
 from engine.lab.systems.shop import Shop
 from engine.parameters import build
@@ -51,7 +52,7 @@ def test_the_report_agrees_with_a_customer_who_has_a_stopwatch(
         outcome = outcome._replace(scenario=replace(scenario, verdict="violated"))
     assert outcome.right(outage=exact, availability=0.02 + exact / 20), show(outcome)
     if scenario.broken:
-        assert "Not recovered: api1" in outcome.result.headline
+        assert "Not recovered: api1" in " ".join(reasons(outcome.result))
 
 
 def order(shop: Cluster, number: int) -> int:

@@ -1,0 +1,67 @@
+"""The headline of a passed run."""
+
+from engine import text
+from engine.judge import _users, journey_words
+from engine.judge.limits import expect_of, expect_of_journey
+from engine.judge.recording import Recording
+from engine.judge.result import Operations, Recovery, Result
+from engine.judge.workload_recovery import write_pause
+from engine.verdict import Verdict
+
+
+def _writes(met: Result, operations: Operations | None) -> str:
+    """Of the workload, or else of the journey's effect that lost the most."""
+    effects = [
+        effect for journey in met.journeys for effect in journey.effects if effect.verdict is Verdict.HELD
+    ]
+    lost = max((effect.lost for effect in effects if effect.lost is not None), default=None)
+    if operations and operations.acknowledged and operations.lost is not None:
+        lost = operations.lost
+    if lost is None:
+        return ", no duplicate writes" * any(effect.duplicated == 0 for effect in effects)
+    return f", {text.count(lost, 'lost write') if lost else 'no lost writes'}"
+
+
+def passed(
+    run: Recording, met: Result, recovery: Recovery, operations: Operations | None
+) -> tuple[list[str], str]:
+    """Returns the sentence with ever fewer details, and what follows it."""
+    writes = _writes(met, operations)
+    if not run.experiment.faults:
+        return [f"Stayed in steady state for {text.seconds(run.at(run.end))}"], writes
+    late = journey_words.worst(met.journeys)
+    if late and late.fate is journey_words.Fate.LATE and not (met.users and met.users.faults):
+        return [late.sentence], ""
+    if met.users and (sentences := _users.sentences(run, met)):
+        if met.users.source != "target":  # else a watched service may have users that the map does not show
+            recovery = met.users.recovery
+        if not met.impact:
+            return sentences, ""
+        if met.users.faults or not (recovery.broken or write_pause(run)):
+            return sentences, writes
+    if recovery.in_doubt:
+        return [f"Can't tell how long the outage lasted: {met.doubt}"], ""
+    if met.impact_basis == _users.PROCESS_CHECKS:
+        writes += ", impact on users not measured"
+    return [_outage(run, recovery)], writes
+
+
+def _outage(run: Recording, recovery: Recovery) -> str:
+    """How long the service was down, and how long it was allowed to be."""
+    state = next((state for state in run.journeys if state.name == recovery.probe), None)
+    expect = (
+        expect_of_journey(run.experiment, state) if state else expect_of(run.experiment, recovery.service)
+    )
+    limit, subject = expect.recover_within, state.name if state else recovery.service
+    allowed = text.limit(run.experiment.recovery.timeout if limit is None else limit, "duration")
+    if not recovery.broken:
+        pause = write_pause(run)
+        return "Stayed in steady state" if pause is None else f"Writes paused for {text.seconds(pause)}"
+    if not (down := recovery.out_of_tolerance - recovery.own_wait):
+        line = f"Recovered in {text.seconds(recovery.time_to_recover_from_injected)}"
+    else:
+        how = "Slow" if recovery.probe and run.readings[recovery.probe].good.all() else "Down"
+        times = len(recovery.outages)
+        each = f" in {times} outages (allowed: {allowed} each)" if times > 1 else f" (allowed: {allowed})"
+        line = f"{how} for {text.seconds(down)}{'' if run.experiment.expect.has_user_limits else each}"
+    return f"{subject}: {text.uncapitalize(line)}" if subject else line
