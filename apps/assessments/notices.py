@@ -46,7 +46,7 @@ def _change(new: int, fixed: int) -> Change | None:
 
 def waits(assessment: Assessment) -> None:
     """Once for an assessment: a fault has left the application broken, which a person must know now."""
-    _notify(assessment, Severity.WARNING, "Restart needed", [], key=f"{assessment.trigger_of_runs} waits")
+    _notify(assessment, Severity.WARNING, "Assessment waits", [], key=f"{assessment.trigger_of_runs} waits")
 
 
 def _notify(

@@ -140,7 +140,7 @@ def test_it_waits_for_a_broken_application_until_a_check_passes(shop: Target) ->
     assert perform(assessment).state == "done"
     assert steps(assessment) == ["all -> cache#down", *["(check)"] * 3, "all -> db#down"]
     waiting, _ended = Notice.objects.order_by("pk")
-    assert waiting.title == "Restart needed: shop"
+    assert waiting.title == "Assessment waits: shop"
 
 
 def test_the_call_for_a_restart_goes_as_soon_as_a_check_gets_answers(

@@ -147,6 +147,7 @@ def test_verify_fix_shows_its_progress_and_closes_it_everywhere(admin_client, ki
         assert outcome in words(admin_client, page)
     before, after = words(admin_client, page).split(" After")
     assert (f"Lost writes{lost.operations.lost}" in before, "Lost writes0" in after) == (True, True)
+    assert f"0 of {sound.operations.acknowledged:,} acknowledged writes lost." in after
     assert "No open findings" in words(admin_client, "/findings/")
     assert "open finding" not in words(admin_client, service)
     assert f"Fixed Finding {row.pk}" in words(admin_client, report)

@@ -1,4 +1,4 @@
-"""The rules on recorded assessments of Flask applications with real Redis, PostgreSQL, Celery and gunicorn.
+"""The rules on recorded assessments of small applications with real Redis, PostgreSQL, Celery and gunicorn.
 
 A file has the plan and then each try, as the state directory keeps them, without the parts that no rule reads.
 """
@@ -13,12 +13,14 @@ from engine.assessment.reporting import report
 from engine.judge.result import Result
 
 
-def recorded(name):
+def recording(name):
     file = Path(__file__).with_name("recorded") / f"{name}.jsonl"
     plan, *tries = map(json.loads, file.read_text().splitlines())
-    return report(
-        Plan.from_dict(plan), [Try(t["step"], t["run"], Result.from_dict(t["result"])) for t in tries]
-    )
+    return Plan.from_dict(plan), [Try(t["step"], t["run"], Result.from_dict(t["result"])) for t in tries]
+
+
+def recorded(name):
+    return report(*recording(name))
 
 
 @pytest.mark.parametrize(

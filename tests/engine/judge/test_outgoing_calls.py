@@ -100,6 +100,7 @@ def record(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
             faults=[Fault("f0", "latency", "", ("a",), "clean", "", injected_at=3.0, healing_at=13.0)],
             ns=lambda at: ZERO + int(at * NS),
             first_injection=START,
+            phases=(),
             all_passes=np.array([(*row, 0, Status.OK, 0) for row in rows], DTYPE),
             samples=np.array(list(checks), DTYPE),
             journeys=[SimpleNamespace(name=name) for name in ("order", "browse")[: 1 + beside]],
