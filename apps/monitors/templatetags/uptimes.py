@@ -34,6 +34,11 @@ def headline(incident: Incident) -> str:
 
 
 @register.filter
+def first_error(incident: Incident) -> str:
+    return _story.Summary(incident, {}).error
+
+
+@register.filter
 def to_the_second(at: datetime) -> str:
     """A time element in UTC, which the page converts to the reader's zone."""
     return format_html(

@@ -1,3 +1,3 @@
 """The private parts of the driver `docker`."""
 
-__all__ = ["engine", "reach"]
+__all__ = ["engine", "reach", "stops"]
