@@ -39,6 +39,7 @@ from engine.target import WORKER, Target, TargetDocument
 from engine.workloads import Workload
 
 WATCHED_EVERY = 0.5  # seconds between two checks of a watched service that is no entry
+MIN_CHECKS = 4  # at that rate, in the baseline, in each fault and in the stable time
 
 
 @dataclass(frozen=True)
@@ -120,13 +121,19 @@ class Experiment:
         for service in services:
             states = [state for state in self.steady_state if state.service == service.name]
             is_entry = _is_entry(service, [*services, target] if target else services)
-            limits = self.expect.with_limits(self.own_limits(service.name, services))
-            usual = _usual_steady_state(service, at_full_rate=is_entry or limits.detect_within is not None)
+            needs_rate = self._needs_full_rate(self.own_limits(service.name, services))
+            usual = _usual_steady_state(service, at_full_rate=is_entry or needs_rate)
             own += _on(states or [usual], service)
         watch = tuple(Watch(s.name, self.own_limits(s.name, services)) for s in services)
         if not any(self._is_dependent(s.name, services) for s in services):
             watch += tuple(w for w in self.watch or () if w.service == DEPENDENTS and w.expect)
         return replace(self, steady_state=tuple(own), watch=watch)
+
+    def _needs_full_rate(self, own: Expect | None) -> bool:
+        """Whether the low rate is too coarse for a limit on detection, or for a short part of the run."""
+        shortest = min(self.baseline, self.recovery.stable, *(step.duration for step in self.faults))
+        is_short = shortest < MIN_CHECKS * WATCHED_EVERY or any(step.rhythm for step in self.faults)
+        return is_short or self.expect.with_limits(own).detect_within is not None
 
     def on(self, target: Target) -> "Experiment":
         """This experiment with the timeout and the entry address of `target` in the probes that leave them open.

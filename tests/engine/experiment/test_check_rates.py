@@ -34,3 +34,7 @@ def test_a_written_rate_stays():
 def test_a_limit_on_the_time_to_detect_needs_the_full_rate():
     watch = ["dependents", {"service": "api", "expect": {"detect_within": "300ms"}}]
     assert rates(watch=watch)["api"] == 0.1
+
+
+def test_a_fault_that_could_fall_between_two_checks_needs_the_full_rate():
+    assert rates(faults=[{"for": "400ms", "pause": {}}])["api"] == 0.1
