@@ -11,7 +11,7 @@ from typing import Any, cast
 from engine import document, units
 from engine.clients import REGISTRY as CLIENTS
 from engine.document import Lines
-from engine.experiment import _turns
+from engine.experiment import _rates, _turns
 from engine.experiment.documents import AbortDocument, ExperimentDocument, LimitsDocument, SteadyStateDocument
 from engine.experiment.from_document import FOREIGN as FOREIGN
 from engine.experiment.from_document import MAX_SEED_LENGTH as MAX_SEED_LENGTH
@@ -35,11 +35,8 @@ from engine.json_object import Json
 from engine.parameters import dump
 from engine.probes import REGISTRY as PROBES
 from engine.probes import usual_for
-from engine.target import WORKER, Target, TargetDocument
+from engine.target import Target, TargetDocument
 from engine.workloads import Workload
-
-WATCHED_EVERY = 0.5  # seconds between two checks of a watched service that is no entry
-MIN_CHECKS = 4  # at that rate, in the baseline, in each fault and in the stable time
 
 
 @dataclass(frozen=True)
@@ -118,22 +115,21 @@ class Experiment:
         `target` tells which of the services are behind it.
         """
         own = [state for state in self.steady_state if not state.service]
+        involved = [*services, target] if target else services
+        is_short = _rates.is_too_short(self.faults, self.baseline, self.recovery.stable)
         for service in services:
             states = [state for state in self.steady_state if state.service == service.name]
-            is_entry = _is_entry(service, [*services, target] if target else services)
-            needs_rate = self._needs_full_rate(self.own_limits(service.name, services))
-            usual = _usual_steady_state(service, at_full_rate=is_entry or needs_rate)
+            at_full_rate = (
+                is_short
+                or _rates.is_entry(service, dependents(service.name, involved), involved)
+                or self.expect.with_limits(self.own_limits(service.name, services)).detect_within is not None
+            )
+            usual = _usual_steady_state(service, at_full_rate=at_full_rate)
             own += _on(states or [usual], service)
         watch = tuple(Watch(s.name, self.own_limits(s.name, services)) for s in services)
         if not any(self._is_dependent(s.name, services) for s in services):
             watch += tuple(w for w in self.watch or () if w.service == DEPENDENTS and w.expect)
         return replace(self, steady_state=tuple(own), watch=watch)
-
-    def _needs_full_rate(self, own: Expect | None) -> bool:
-        """Whether the low rate is too coarse for a limit on detection, or for a short part of the run."""
-        shortest = min(self.baseline, self.recovery.stable, *(step.duration for step in self.faults))
-        is_short = shortest < MIN_CHECKS * WATCHED_EVERY or any(step.rhythm for step in self.faults)
-        return is_short or self.expect.with_limits(own).detect_within is not None
 
     def on(self, target: Target) -> "Experiment":
         """This experiment with the timeout and the entry address of `target` in the probes that leave them open.
@@ -264,19 +260,13 @@ def _on(states: Sequence[SteadyState], service: Target) -> list[SteadyState]:
     return [state.on(service) for state in chosen]
 
 
-def _is_entry(service: Target, services: Sequence[Target]) -> bool:
-    """Whether its checks may stand for users: it takes requests, and no such service is in front of it."""
-    answering = {other.name for other in services if other.kind != WORKER}
-    return service.name in answering and answering.isdisjoint(dependents(service.name, services))
-
-
 def _usual_steady_state(service: Target, *, at_full_rate: bool) -> SteadyState:
     kind = usual_for(service.checked_as)
     tolerance = Tolerance((comparison("availability", ">= 99%"),))
     state = SteadyState(
         service.name, kind, PROBES.get(kind)(), tolerance, service=service.name, inherits_timeout=True
     )
-    return state if at_full_rate else replace(state, every=WATCHED_EVERY)
+    return state if at_full_rate else replace(state, every=_rates.LOW)
 
 
 def _steady_to_dict(state: SteadyState) -> SteadyStateDocument:

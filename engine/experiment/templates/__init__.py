@@ -16,7 +16,7 @@ from engine import kinds, plugins, units
 from engine.checkers import REGISTRY as CHECKERS
 from engine.drivers import RemoteDriver, driver_for
 from engine.errors import BadInput, EngineError, Refused
-from engine.experiment import DEPENDENTS, WATCHED_EVERY, Experiment, destinations
+from engine.experiment import DEPENDENTS, Experiment, _rates, destinations
 from engine.experiment.compatibility import why_not_compatible
 from engine.experiment.documents import ExperimentDocument
 from engine.experiment.plan import problems_of
@@ -31,7 +31,7 @@ from engine.text import count, join
 SERVICE, DEPENDENCY, CACHE = "service", "dependency", "cache"
 PAUSE = 15.0  # seconds between the faults on the calls to two services: time to recover, and to stay steady
 RARELY = "1s"
-LOW_RATE = units.show(WATCHED_EVERY, "duration")
+LOW_RATE = units.show(_rates.LOW, "duration")
 BASELINE = "5s"
 STEADY_STATE = {"every": "100ms", "tolerance": {"availability": ">= 99%"}}
 RECOVERY = {"timeout": "60s", "stable": "5s"}
