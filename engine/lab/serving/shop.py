@@ -27,6 +27,7 @@ from engine.lab.serving.shopping.stores import query
 Answer = tuple[str, Any]
 UNAVAILABLE = "503 Service Unavailable"
 HAS_CUSTOMERS = "PAYMENTS" in os.environ
+_CHECKS_DEPENDENCIES = "blind-health-check" not in WEAK
 
 if HAS_CUSTOMERS:
     from engine.lab.serving.shopping import customers
@@ -51,7 +52,7 @@ def order(environ: WSGIEnvironment) -> Answer:
 
 def health() -> Answer:
     """Fails while orders fail."""
-    if "blind-health-check" not in WEAK:
+    if _CHECKS_DEPENDENCIES:
         query("SELECT 1")
         if HAS_CUSTOMERS and (failing := customers.failing()):
             return UNAVAILABLE, f"{failing[0]} fails"

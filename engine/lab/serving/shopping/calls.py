@@ -12,39 +12,61 @@ from engine.lab.serving.shopping.settings import OPTIONAL_TIMEOUT, TIMEOUT, WEAK
 
 BACKOFF = 0.1  # seconds before the second attempt of a charge
 STORM = 16  # attempts
+_ATTEMPTS = STORM if "retry-storm" in WEAK else 1
 _log = logging.getLogger(__name__)
-_http = httpx.Client(verify=ssl.create_default_context(cafile=os.environ.get("PAYMENTS_CA")), trust_env=False)
+_http = httpx.Client(
+    timeout=None if "no-timeout" in WEAK else OPTIONAL_TIMEOUT,
+    verify=ssl.create_default_context(cafile=os.environ.get("PAYMENTS_CA")),
+    trust_env=False,
+)
 
 
 def charge(ref: str, amount: int) -> None:
-    """Tries twice. The key tells the provider that both attempts are one charge. Raises ConnectionError."""
-    headers = {} if "duplicate-effect" in WEAK else {"Idempotency-Key": ref}
-
-    def attempt() -> None:
-        url, body = f"{os.environ['PAYMENTS']}/charges", {"ref": ref, "amount": amount}
-        _http.post(url, json=body, headers=headers, timeout=TIMEOUT).raise_for_status()
-
+    """Tries twice. Raises ConnectionError."""
     try:
-        return attempt()
+        return _send_charge(ref, amount)
     except httpx.HTTPError:
         _log.exception("The charge failed, trying again")
     time.sleep(BACKOFF)  # a provider that has just failed gets a moment
     try:
-        attempt()
+        _send_charge(ref, amount)
     except httpx.HTTPError as error:
         raise ConnectionError(f"the payment provider failed: {type(error).__name__}") from None
 
 
-def recommendations() -> list[Any]:
-    """Empty where the service fails, since the page works without them."""
-    timeout = None if "no-timeout" in WEAK else OPTIONAL_TIMEOUT
-    for attempts_left in reversed(range(STORM if "retry-storm" in WEAK else 1)):
+def _post_charge(ref: str, amount: int) -> None:
+    url = f"{os.environ['PAYMENTS']}/charges"
+    body = {"ref": ref, "amount": amount}
+    response = _http.post(url, json=body, timeout=TIMEOUT)
+    response.raise_for_status()
+
+
+def _post_charge_with_key(ref: str, amount: int) -> None:
+    """The key tells the provider that both attempts are one charge."""
+    url = f"{os.environ['PAYMENTS']}/charges"
+    body = {"ref": ref, "amount": amount}
+    response = _http.post(url, json=body, headers={"Idempotency-Key": ref}, timeout=TIMEOUT)
+    response.raise_for_status()
+
+
+def _get_recommendations() -> list[Any]:
+    url = f"{os.environ['RECOMMENDATIONS']}/recommendations"
+    for attempts_left in reversed(range(_ATTEMPTS)):
         try:
-            url = f"{os.environ['RECOMMENDATIONS']}/recommendations"
-            return list(_http.get(url, timeout=timeout).raise_for_status().json())
+            return list(_http.get(url).raise_for_status().json())
         except httpx.HTTPError:
             if not attempts_left:
                 _log.exception("The call to recommendations failed")
-    if "hard-dependency" in WEAK:
-        raise ConnectionError("recommendations failed")
-    return []
+    raise ConnectionError("recommendations failed")
+
+
+def _recommendations_if_any() -> list[Any]:
+    """Empty where the service fails, since the page works without them."""
+    try:
+        return _get_recommendations()
+    except ConnectionError:
+        return []
+
+
+_send_charge = _post_charge if "duplicate-effect" in WEAK else _post_charge_with_key
+recommendations = _get_recommendations if "hard-dependency" in WEAK else _recommendations_if_any

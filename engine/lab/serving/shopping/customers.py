@@ -17,6 +17,7 @@ Answer = tuple[str, Any]
 USER = "anna"
 FAILURE_COUNTS_FOR = 5.0  # seconds, unless a later order succeeds
 UNAUTHORIZED = "401 Unauthorized", "log in first"
+_RESERVES_STOCK = "metastable" in WEAK
 _failed: dict[str, float] = {}  # by dependency: the monotonic time of a failure that no success has followed
 
 
@@ -47,7 +48,7 @@ def login(given: dict[str, Any]) -> Answer:
 def order(given: dict[str, Any]) -> Answer:
     """Stores the order before the charge. It is pending until it has its price. The same `ref` twice is one order."""
     item, ref = int(given["item"]), str(given["ref"])
-    if "metastable" in WEAK:
+    if _RESERVES_STOCK:
         with _watched("stock"):
             stock.reserve(item)
     price = {number: price for number, _, price in products()}[item]

@@ -27,14 +27,19 @@ def client(name: str, blocks_for: float = 0.0) -> redis.Redis:
     return primary
 
 
-def add(ref: str) -> None:
+def _push(ref: str) -> None:
+    with suppress(redis.RedisError):
+        client("api").lpush(WAITING, ref)
+
+
+def _push_and_confirm(ref: str) -> None:
     """Returns when a replica has the job too, so that a failover keeps it. Raises RedisError."""
-    if "lost-writes" in WEAK:
-        with suppress(redis.RedisError):
-            client("api").lpush(WAITING, ref)
-        return
     commands = client("api").pipeline(transaction=False)
     commands.lpush(WAITING, ref)
     commands.wait(1, int(TIMEOUT * 500))  # milliseconds: half of the socket's timeout
     if not commands.execute()[1]:
         raise redis.TimeoutError("no replica of the queue confirmed the job")
+
+
+# Queues the mail of an order.
+add = _push if "lost-writes" in WEAK else _push_and_confirm

@@ -72,13 +72,15 @@ def database(renew: bool = False) -> "psycopg.Connection[Any]":
 _only_connection = cache(_connect)
 
 
-def query(statement: LiteralString, values: Sequence[object] = ()) -> list[Any]:
+def _query(statement: LiteralString, values: Sequence[object] = ()) -> list[Any]:
+    return _rows(_only_connection(), statement, values)
+
+
+def _query_pool(statement: LiteralString, values: Sequence[object] = ()) -> list[Any]:
     """The rows of a statement that is safe to repeat. Where a pooled connection fails, it runs again on a new one.
 
     The pool is bounded: a connection for each waiting request would keep a database down that has just come back.
     """
-    if "no-reconnect" in WEAK:
-        return _rows(_only_connection(), statement, values)
     if not _places.acquire(timeout=TIMEOUT):
         raise psycopg.OperationalError("all connections to the database are busy")
     try:
@@ -124,3 +126,6 @@ def _ask_cache(command: Callable[[], Any]) -> Any:
     except _CACHE_ERRORS:
         _failed["cache"] = time.monotonic()
         return None
+
+
+query = _query if "no-reconnect" in WEAK else _query_pool

@@ -26,11 +26,13 @@ SENDERS = 32  # threads
 _stopping = threading.Event()
 
 
-def take(queue: redis.Redis) -> str | None:
-    """The next job. It stays in Redis until it is done, so that a crash can't lose it."""
-    if "lost-effect" in WEAK:
-        popped = queue.brpop([jobs.WAITING], BLOCK)
-        return str(popped[1]) if popped else None
+def _pop(queue: redis.Redis) -> str | None:
+    popped = queue.brpop([jobs.WAITING], BLOCK)
+    return str(popped[1]) if popped else None
+
+
+def _reserve(queue: redis.Redis) -> str | None:
+    """The job stays in Redis until it is done, so that a crash can't lose it."""
     moved = queue.blmove(jobs.WAITING, TAKEN, BLOCK, "RIGHT", "LEFT")
     return None if moved is None else str(moved)
 
@@ -59,7 +61,7 @@ def work(queue: redis.Redis, senders: ThreadPoolExecutor) -> NoReturn:
 
 def main() -> NoReturn:
     queue, senders = jobs.client("worker", BLOCK), ThreadPoolExecutor(SENDERS)
-    if "lost-effect" in WEAK:  # Redis no longer has the jobs in progress, so only a crash may drop them
+    if take is _pop:  # Redis no longer has the jobs in progress, so only a crash may drop them
         signal.signal(signal.SIGTERM, lambda *_: _stopping.set())
     while True:
         try:
@@ -68,6 +70,9 @@ def main() -> NoReturn:
             print(f"{type(error).__name__}: {error}", file=sys.stderr, flush=True)
             time.sleep(RETRY_AFTER)  # until the queue is back
 
+
+# Returns the next job.
+take = _pop if "lost-effect" in WEAK else _reserve
 
 if __name__ == "__main__":
     main()
