@@ -46,7 +46,7 @@ RUNS = {
     ),
     "slower": Expected("held", "slower", "No outage", "0%", "0 of 41", "1.63 s", label="Slower for users"),
     "errors": Expected(
-        "held", "errors", "3.24 s", "39.0%", "16 of 41", "> 1 s", label="Health checks failed"
+        "held", "errors", "3.24 s", "39.0%", "16 of 41", "> 1 s", label="Users waited"
     ),
     "down": Expected("held", "down", "13.4 s", "93.9%", "124 of 132", "Not measured", label="Users waited"),
     "lost": Expected(
@@ -127,7 +127,7 @@ def test_pages_api_and_terminal_agree(
     for printed in (capsys.readouterr().out, command.getvalue(), junit):
         impact = {
             "slower": "slower for 4.09 s",
-            "errors": "health checks failed",
+            "errors": "users waited",
             "down": "users waited",
         }.get(name, expected.impact)
         assert f"Impact on users: {impact} Recovery time: {expected.recovery} " in words(printed)

@@ -32,8 +32,8 @@ def first_screen(result: Result) -> tuple[str, str, str, str]:
             between(5, 10),
             (
                 "Users got errors for 5.01 s while shop was paused",
-                "Errors for users",
-                "Failed requests: 50.0% (50 of 100 requests)",
+                "Down for users",
+                "Failed requests: 49.5% (50 of 101 requests)",
                 "users got errors",
             ),
         ),
@@ -42,7 +42,7 @@ def first_screen(result: Result) -> tuple[str, str, str, str]:
             (
                 "Users waited more than 5 s over a span of 5.01 s while shop was paused",
                 "Users waited",
-                "Unanswered requests: 50.0% (50 of 100 requests waited more than 5 s; none got an error)",
+                "Unanswered requests: 49.5% (50 of 101 requests waited more than 5 s; none got an error)",
                 "users waited more than 5 s",
             ),
         ),
@@ -50,8 +50,8 @@ def first_screen(result: Result) -> tuple[str, str, str, str]:
             lambda at: ERROR if 5 <= at < 9 else TIMEOUT if 9 <= at < 10 else GOOD,
             (
                 "Users got errors for 4.00 s, and 10 waited more than 5 s while shop was paused",
-                "Errors for users",
-                "Failed requests: 40.0% (40 of 100 requests; 10 more waited more than 5 s)",
+                "Down for users",
+                "Failed requests: 39.6% (40 of 101 requests; 10 more waited more than 5 s)",
                 "users got errors or waited more than 5 s",
             ),
         ),
@@ -60,7 +60,7 @@ def first_screen(result: Result) -> tuple[str, str, str, str]:
             (
                 "Users waited more than 5 s, and 1 request failed while shop was paused",
                 "Waits and errors",
-                "Failed requests: 1.0% (1 of 100 requests; 49 more waited more than 5 s)",
+                "Failed requests: 1.0% (1 of 101 requests; 49 more waited more than 5 s)",
                 "users got errors or waited more than 5 s",
             ),
         ),
@@ -92,7 +92,7 @@ def test_timeouts_give_no_percentile_but_fail_a_limit_below_them(tmp_path: Path)
     assert reasons(some) == ["Requests took more than 5 s (p99 limit 2 s)"]
     assert (some.users.p99, tiles(some)["latency"].value) == (0.01, "> 5 s")
     assert (all_of_them.verdict, all_of_them.users.p99) == ("violated", None)
-    assert str(tiles(all_of_them)["latency"]).startswith("Latency, p99: Not measured (no request succeeded")
+    assert str(tiles(all_of_them)["latency"]).startswith("Latency, p99: Not measured (only 1 request")
     assert waiting("6s", 6).verdict == "unknown"
 
 
