@@ -9,8 +9,9 @@ from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
 
+import psutil
+
 from engine import drivers
-from engine.drivers._local import node_pids
 from engine.errors import EngineError
 from engine.host._overload import Gauge, Overload, runnable, runnable_in
 from engine.samples import OVERLOADS_FILE
@@ -47,14 +48,16 @@ class HostWatch(threading.Thread):
             self.join(PERIOD)
 
     def run(self) -> None:
-        gauge = Gauge()
+        gauge, was_quiet = Gauge(), False
         while not self._closed.is_set():
             end = time.monotonic() + PERIOD
             while time.monotonic() < end and not self._closed.wait(SAMPLE_INTERVAL):
                 gauge.sample()
             self._recent.append(overload := gauge.read())
+            was_quiet = was_quiet or not overload
             if overload:
-                line = json.dumps({**asdict(overload), "by_others": self._is_by_others()})
+                # An overload that has lasted since before the run is not the work of a fault.
+                line = json.dumps({**asdict(overload), "by_others": not was_quiet or self._is_by_others()})
                 with suppress(OSError), self._file.open("a") as file:  # the run notices a full disk by itself
                     file.write(f"{line}\n")
 
@@ -65,9 +68,16 @@ class HostWatch(threading.Thread):
         return bool(self._pids) and 2 * runnable_in(self._pids) < runnable()
 
     def _find_pids(self) -> list[int]:
-        """Empty if a node has no driver, since any process may then be one of its own."""
+        """Empty if the processes of a running node are unknown, since any process may then be one of them."""
         pids: list[int] = []
-        for node in self._nodes if all(map(drivers.control, self._nodes)) else ():
-            with suppress(EngineError):  # it is down, or on another host
-                pids += node_pids.pids_of(node)
+        for node in self._nodes:
+            with suppress(EngineError, psutil.Error):  # it is down
+                life = driver.life(node, "") if (driver := drivers.control(node)) else None
+                if life is None or (life.id and not life.pid):
+                    return []
+                if life.pid:
+                    pids += [
+                        life.pid,
+                        *(child.pid for child in psutil.Process(life.pid).children(recursive=True)),
+                    ]
         return pids

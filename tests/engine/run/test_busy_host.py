@@ -10,6 +10,8 @@ from engine.errors import EngineError
 from engine.experiment import Experiment
 from engine.host._overload import SETTING, Gauge
 from engine.run import _host_watch, runner
+from engine.target import Target
+from tests.support.deadline import until
 
 pytestmark = pytest.mark.systems
 
@@ -19,7 +21,7 @@ def busy(monkeypatch):
     """One idle-priority loop is an overload by this limit."""
     monkeypatch.setenv(SETTING, "0.001")
     with subprocess.Popen([sys.executable, "-c", "import os\nos.nice(19)\nwhile True: pass"]) as loop:
-        yield
+        yield loop
         loop.kill()
 
 
@@ -63,3 +65,16 @@ def test_a_bad_limit_names_its_setting(monkeypatch, value):
     monkeypatch.setenv(SETTING, value)
     with pytest.raises(EngineError, match=f"{SETTING} is '{value}'. Set it to a number above 0"):
         Gauge()
+
+
+@pytest.mark.parametrize("is_node", [True, False])
+def test_load_of_a_service_is_told_from_that_of_other_programs(tmp_path, monkeypatch, busy, is_node):
+    monkeypatch.setattr(_host_watch, "runnable", lambda: 1)  # the loop, without the load of other tests
+    with subprocess.Popen(["sleep", "60"]) as idle:
+        try:
+            node = {"name": "n", "driver": {"process": {"pid": busy.pid if is_node else idle.pid}}}
+            service = Target.from_dict({"name": "jobs", "kind": "worker", "nodes": [node]})
+            watch = _host_watch.HostWatch([service], tmp_path)
+            until(lambda: watch._is_by_others() != is_node)
+        finally:
+            idle.kill()
