@@ -106,7 +106,7 @@ def _detect(series: Sequence[Sample], floor: float) -> Shift | None:
         elif is_large and distance > 2 * max(_spread(earlier), _spread(streak)):
             is_found = distance > MIN_SHARE * level or len(earlier) >= LASTING
         else:
-            is_new_level = length >= LASTING and _are_apart(earlier, streak)
+            is_new_level = length > LASTING and _are_apart(earlier, streak)
             is_found = is_clear and (is_new_level or _is_rare(earlier, streak, sign))
         if is_found:
             return Shift(series[-length].run, usual, median(streak), len(earlier) >= LASTING)
