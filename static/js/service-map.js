@@ -70,6 +70,9 @@ function cutOff(service, name) {
   return service.cuts.some(([from, to]) => (from === CLIENTS && to === name) || (to === CLIENTS && from === name))
 }
 
+/** Whether a service is down because all its nodes have an active fault. */
+const isOurs = ({ state, nodes }) => state === 'bad' && nodes.every(({ hurt }) => hurt)
+
 function more(c) {
   return [
     { selector: 'node.service', style: {
@@ -118,7 +121,7 @@ function draw(again = false) {
   root.style.height = `${size.height * zoom}px`
   cy.batch(() => {
     cy.elements().remove()
-    cy.add(boxes.map(({ service, width, height }) => ({ group: 'nodes', data: { id: `service ${service.id}`, label: service.name, url: service.url, width: width - 2 * PAD, height: height - 2 * PAD }, classes: `service ${service.state}${service.cuts.length ? ' cutting' : ''}` })))
+    cy.add(boxes.map(({ service, width, height }) => ({ group: 'nodes', data: { id: `service ${service.id}`, label: service.name, url: service.url, width: width - 2 * PAD, height: height - 2 * PAD }, classes: `service ${isOurs(service) ? 'cutting' : service.state}${service.cuts.length ? ' cutting' : ''}` })))
     for (const box of boxes) cy.add(box.drawn.map(({ offset, ...drawn }) => ({ ...drawn, position: { x: box.x + offset.x, y: box.y + offset.y } })))
     cy.add(boxes.flatMap(links))
     cy.add(arrows.map(need))
