@@ -33,11 +33,11 @@ def begin(incidents: Sequence[Incident]) -> None:
         ]
 
 
-def count(failures: Iterable[tuple[int, datetime]]) -> None:
-    """Takes the service and time of each check that failed for clients."""
-    by_service: dict[int, list[datetime]] = {}
-    for key, at in failures:
-        by_service.setdefault(key, []).append(at)
+def count(failures: Iterable[tuple[int, datetime, bool]]) -> None:
+    """Takes the service and time of each check that failed for clients, and whether it only timed out."""
+    by_service: dict[int, list[tuple[datetime, bool]]] = {}
+    for key, at, timed_out in failures:
+        by_service.setdefault(key, []).append((at, timed_out))
     if not by_service:
         return
     changed = []
@@ -45,6 +45,8 @@ def count(failures: Iterable[tuple[int, datetime]]) -> None:
     for pk, began_at, noticed in ongoing.values_list("pk", "began_at", "noticed"):
         if failing := [row for row in noticed if row["service"] in by_service]:
             for row in failing:
-                row["failed"] += sum(at >= began_at for at in by_service[row["service"]])
+                timeouts = [timed_out for at, timed_out in by_service[row["service"]] if at >= began_at]
+                row["failed"] += len(timeouts)
+                row["timed_out"] = row.get("timed_out", 0) + sum(timeouts)
             changed.append((noticed, pk))
     rows.update(Incident, ("noticed",), changed)

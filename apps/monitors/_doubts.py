@@ -4,7 +4,6 @@ from datetime import datetime, timedelta
 
 from apps.monitors import _groups
 from apps.monitors.incidents import ServiceCheck
-from apps.monitors.models import State
 from apps.runs.models import Run
 from apps.targets import services
 from engine.host._overload import Gauge
@@ -26,7 +25,7 @@ class Doubts:
 
     def of(self, check: ServiceCheck) -> str:
         """Returns the circumstance that may explain the failures of this check, or ""."""
-        if set(check.states.values()) - {State.UP, State.SLOW} != {State.TIMEOUT}:
+        if not check.only_timed_out:
             return ""
         if self._overload and abs(check.at - self._overload[0]) <= MEMORY:
             return f"chaosboard's host was overloaded ({self._overload[1]})"

@@ -64,6 +64,10 @@ class ServiceCheck:
         return states
 
     @property
+    def only_timed_out(self) -> bool:
+        return set(self.states.values()) - {State.UP, State.SLOW} == {State.TIMEOUT}
+
+    @property
     def answers(self) -> Check:
         nodes = list(self.nodes)
         return Check(nodes=nodes, entry=self.entry) if self.entry else Check(nodes=nodes)
@@ -202,7 +206,8 @@ def update(checks: Sequence[ServiceCheck], targets: Mapping[int, Thresholds]) ->
     changes.save()
     if mains := {one.part_of_id for one in ongoing.values() if one.part_of_id and not one.hurt}:
         _release(mains, timezone.now() - _groups.GRACE)
-    _dependents.count((c.target, c.at) for c in checks if c.status in (Status.DOWN, Status.FAILING))
+    failed = (check for check in checks if check.status in (Status.DOWN, Status.FAILING))
+    _dependents.count((check.target, check.at, check.only_timed_out) for check in failed)
     rows.upsert(Watch, ("target",), WATCHED, [(key, *watched(watch)) for key, watch in watches.items()])
     return {key for key, watch in watches.items() if watch.against}
 

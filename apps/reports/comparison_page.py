@@ -100,6 +100,9 @@ def differences(base: Compared, other: Compared) -> list[Difference]:
         statistics.times(words, *(getattr(recovery, name) for recovery in recoveries), *errors)
         for name, words in TIMES
     ]
+    if base.result.outage_ended_by == other.result.outage_ended_by == "start":
+        own = base.result.service_recovery_time, other.result.service_recovery_time
+        rows.append(statistics.times("Recovery after the restart", *own, *errors))
     first, second = _journey_shares(base.result), _journey_shares(other.result)
     return rows + [
         statistics.shares(name, first.get(name), second.get(name), "passes") for name in first | second

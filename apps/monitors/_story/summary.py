@@ -120,6 +120,11 @@ class Summary:
         return "unaffected" if is_known else ""
 
     @property
+    def only_waited(self) -> bool:
+        """Whether chaosboard gave up first in each failed check that stands for users."""
+        return all(row["failed"] == row.get("timed_out", 0) for row in self.audience)
+
+    @property
     def remaining(self) -> str:
         """`2 of 3 nodes still answer`, if the service's own nodes stand for its users."""
         incident = self.incident
@@ -138,7 +143,7 @@ class Summary:
     def users(self) -> str:
         is_over = self.incident.ended_at is not None
         if self.impact == "errors":
-            return "Users got errors."
+            return "Users had to wait: checks timed out." if self.only_waited else "Users got errors."
         if self.impact and self.remaining:
             return f"{self.remaining}."
         if self.impact:

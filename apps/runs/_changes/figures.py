@@ -69,7 +69,7 @@ class Measured(NamedTuple):
             found |= {
                 "unrecovered": self.broken and self.recover is None,
                 "start": self.own_recovery if self.ended_by == "start" else None,
-                "rollback": self.after_rollback or None,
+                "rollback": None if self.ended_by == "start" else self.after_rollback or None,
                 "recovery": self.recover if self.broken else self.recover or 0.0,
                 "availability": None if self.availability is None else 1 - self.availability,
                 "latency": self.usual_p50 and self.usual_p50 * (self.slowdown or 1),

@@ -51,6 +51,8 @@ def decide(base: Run, other: Run) -> Decision | None:
             open_figures.append((name, before, after))
     if decisions:
         return min(decisions, key=lambda decision: not decision.worse)
+    if untimed := [run for run, one in measured.items() if one.doubt or one.ending != "finished"]:
+        return Decision(f"Can't tell: run {untimed[0]} has no reliable times")
     if not open_figures:
         return Decision("No significant change")
     name, before, after = open_figures[0]

@@ -116,7 +116,8 @@ def _comparisons(rows: Sequence[Row], documents: dict[int, Json]) -> Iterator[tu
                 )
         comparison = Comparison(earlier=max(map(len, series.values())) - 1, figures=dict(standing))
         worse = {name for name, found in standing.items() if Shift(*found["shift"]).worse}
-        for name in (name for name in FIGURES if name in values and name not in worse):
+        judged = series if row.measured.doubt else values  # a run in doubt clears no suspicion
+        for name in (name for name in FIGURES if name in judged and name not in worse):
             if rise := suspect(list(series[name]), FIGURES[name].floor):
                 comparison["suspected"] = name, rise.before, rise.after
                 break

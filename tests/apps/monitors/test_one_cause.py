@@ -143,3 +143,10 @@ def test_stored_placeholders_are_not_shown(stack: Stack, admin_client):
     )
     assert "voting-db-1: not running, or not on a network" in admin_client.get("/services/incidents/").text
     assert not re.findall("43b009|invalid", admin_client.get("/api/v1/incidents").text)
+
+
+def test_timeouts_are_no_errors_of_users(stack: Stack):
+    stack.check(wiki1="timeout")
+    assert _story.open_incidents()[0].users == "Users had to wait: checks timed out."
+    stack.check(1, wiki1="errors")
+    assert _story.open_incidents()[0].users == "Users got errors."

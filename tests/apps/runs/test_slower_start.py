@@ -83,8 +83,9 @@ def test_a_failover_that_stops_working_is_worse_although_the_restart_is_fast(exp
 
 @pytest.mark.parametrize(("doubt", "is_worse"), [("", True), ("the host was overloaded", False)])
 def test_times_in_doubt_are_no_evidence(experiment, doubt, is_worse):
-    killed(experiment, 12, 2), killed(experiment, None, None, doubt=doubt)
+    runs = killed(experiment, 12, 2), killed(experiment, None, None, doubt=doubt)
     assert bool(webhook()) is is_worse
+    assert compared(*runs).startswith("Worse" if is_worse else "Can't tell")
 
 
 def test_compare_judges_no_inconclusive_run(experiment):
