@@ -5,6 +5,7 @@ from typing import NamedTuple
 from engine import text
 from engine.assessment import paths
 from engine.assessment._each_call import steps as each_call
+from engine.assessment._stopped import final_exits
 from engine.assessment.plan_parts import Plan, Step
 from engine.judge.result import Result
 from engine.target import WORKER
@@ -31,17 +32,21 @@ def after(plan: Plan, step: Step, result: Result, restarted: set[str]) -> Broken
 
 
 def crashed(result: Result) -> list[str]:
-    """Returns the services with a process that no fault has ended, and that was gone at the end of the run."""
-    exits = result.measurements.get("exits", ())
-    gone = (row["service"] for row in exits if not (row["back_at"] or row.get("worker") or row.get("caused")))
+    """Returns the services that an exit has left down. That of a child process counts only if their check fails."""
+    down = _with_failed_check(result)
+    gone = (row["service"] for row in final_exits(result) if not row.get("worker") or row["service"] in down)
     return list(dict.fromkeys([*gone, *(each.service for each in result.stopped if each.crashed)]))
+
+
+def _with_failed_check(result: Result) -> list[str]:
+    checks = (probe for probe in result.probes if not probe.journey and not probe.in_doubt)
+    failing = (p.service or result.target for p in checks if any(o.end is None for o in p.outages))
+    return list(dict.fromkeys([*failing, *(each.service for each in result.stopped)]))
 
 
 def _failing(plan: Plan, step: Step, result: Result) -> list[str]:
     """A failed health page may only point at a service behind it: one that fails too, or the caller that met the fault."""
-    checks = (p for p in result.probes if not p.journey and not p.in_doubt)
-    failing = {p.service or result.target: None for p in checks if any(o.end is None for o in p.outages)}
-    failing |= dict.fromkeys(each.service for each in result.stopped)
+    failing = _with_failed_check(result)
     callers = each_call.left_broken(result) if each_call.is_step(step) else step.callers
 
     def is_in_front(name: str) -> bool:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from engine.clock import NS, now_ns
 from engine.journeys._each_call import OPEN_CONNECTIONS, Try, checks, entry_of, recording
-from engine.judge._call_table.traced_calls import OTHER_TRAFFIC
+from engine.judge._call_table import traced_calls
 from engine.run._each_call import tracing
 from engine.run._each_call.arrows import Arrow, ArrowSpec, Recorder
 from engine.run._each_call.tracing import Key, Traced
@@ -158,7 +158,7 @@ class Sweep:
             await self._trier.of_pass(cell.traced, tried, isolated=isolated)
             if tried["broken"]:
                 raise Stop(_broken(cell.traced))
-            may_have_missed = tried.get("unverified") == OTHER_TRAFFIC and not cell.signs(tried)
+            may_have_missed = tried.get("unverified") == traced_calls.OTHER_TRAFFIC and not cell.signs(tried)
             if tried["is_hit"] and not may_have_missed:
                 cell.tries.append(tried)
                 return True

@@ -34,6 +34,12 @@ def test_only_the_service_that_crashed_is_named_and_restarted():
     assert left_broken("shop", "api", stopped=crash, restarts=["shop"]).kind == course.WAIT
 
 
+@pytest.mark.parametrize(("failing", "words"), [(["shop", "api"], "api crashed"), ([], "The application")])
+def test_the_exit_of_a_child_process_is_the_crash_of_its_service_if_that_fails_its_check(failing, words):
+    exits = [{"service": "api", "node": "n1", "at": 3.2, "back_at": None, "worker": True, "status": 1}]
+    assert left_broken(*failing, measurements={"exits": exits}).text.startswith(words)
+
+
 @pytest.mark.parametrize(
     ("failing", "text"),
     [
