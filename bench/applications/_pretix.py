@@ -10,6 +10,7 @@ from bench.applications._application import PASSWORD, Application
 from bench.applications._packages import cached
 from bench.applications._stack import WEB_USER, Stack
 from bench.recall._build import run
+from engine.lab.programs import POSTGRES
 
 VERSION = "2026.8.0"
 SITE_URL = "http://localhost"
@@ -65,7 +66,7 @@ def up(stack: Stack) -> str:
     _servers.redis(stack)
     config = CONFIG.format(url=SITE_URL, data=stack.directory("data"), user=WEB_USER, sockets=sockets)
     stack.env["PRETIX_CONFIG_FILE"] = str(stack.write("pretix.cfg", config))
-    stack.run(f"{venv}/bin/python -m pretix migrate", WEB_USER)
+    _migrate(stack, venv, sockets)
     stack.run(f"{venv}/bin/python -m pretix shell --interface python", WEB_USER, stdin=EVENT)
     stack.start("worker", f"{venv}/bin/celery -A pretix.celery_app worker -l info", at=None, user=WEB_USER)
     options = "--workers 4 --max-requests 1200 --max-requests-jitter 50 --bind 127.0.0.1:8345"
@@ -75,6 +76,16 @@ def up(stack: Stack) -> str:
     _servers.nginx(stack, SITE.format(static=next(venv.glob("lib/*/site-packages/pretix/static.dist"))))
     stack.run(f"curl --fail --retry 5 {SITE_URL}/healthcheck/")
     return VERSION
+
+
+def _migrate(stack: Stack, venv: Path, sockets: Path) -> None:
+    """Migrations take minutes, so later starts load the dump that the first has left."""
+    dump, programs = venv / "migrated.sql", Path(POSTGRES.get()).parent
+    if dump.exists():
+        stack.run(f"{programs}/psql -h {sockets} -v ON_ERROR_STOP=1 -f {dump} pretix", WEB_USER)
+    else:
+        stack.run(f"{venv}/bin/python -m pretix migrate", WEB_USER)
+        dump.write_text(stack.run(f"{programs}/pg_dump -h {sockets} pretix", WEB_USER))
 
 
 def _install(folder: Path) -> None:

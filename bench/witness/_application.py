@@ -1,0 +1,63 @@
+"""What the witness needs of an application. Each has nginx in front, and PostgreSQL as its store."""
+
+import re
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+from typing import ClassVar
+
+import psycopg
+
+from bench.witness._client import Request
+from engine.json_object import Json
+
+# Each write has its record in the query, so nginx's log shows which writes of chaosboard were acknowledged.
+LOG_FORMAT = "log_format witness '$msec $status $arg_record';"
+ACKNOWLEDGED = re.compile(r"^([\d.]+) 2\d\d (\w+)$", re.MULTILINE)
+OWN_PROCESSES = ["unshare", "--fork", "--kill-child", "--pid", "--mount-proc", "--"]
+REAPING = ["sh", "-c", '"$@"; exit', "init"]  # the shell stays, and reaps orphans
+
+
+class Application(ABC):
+    name: ClassVar[str]
+    rate: ClassVar[float]  # writes a second, of the witness and of the journey
+    ports: ClassVar[str]  # that discovery may ask
+    commands: ClassVar[Mapping[str, str]]  # a part of the command line of each service, by a part of its name
+    records: ClassVar[str]  # SQL for each stored record and its time
+    login: ClassVar[Mapping[str, str]] = {}  # for the store, by the labels of the form that asks for it
+    host = "localhost"
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+
+    @contextmanager
+    def namespaces(self) -> Iterator[list[str]]:
+        """Yields the start of a command line that runs where only this application is visible."""
+        yield [*OWN_PROCESSES, *REAPING]
+
+    @abstractmethod
+    def up(self) -> None:
+        """Starts all services. Afterward this thread can reach them."""
+
+    @abstractmethod
+    def restore(self) -> None:
+        """Starts the services that have exited."""
+
+    @abstractmethod
+    def write(self, record: str) -> Request: ...
+
+    @abstractmethod
+    def journey(self, database: str) -> Json:
+        """The same write for chaosboard, with an effect in the service `database`."""
+
+    @abstractmethod
+    def connect(self) -> psycopg.Connection: ...
+
+    def stored(self) -> list[tuple[str, float]]:
+        with self.connect() as connection:
+            return [(record, float(at)) for record, at in connection.execute(self.records.encode())]
+
+    def acknowledged(self) -> list[tuple[str, float]]:
+        log = (self.folder / "writes.log").read_text()
+        return [(record, float(at)) for at, record in ACKNOWLEDGED.findall(log)]

@@ -1,0 +1,75 @@
+"""What the witness saw in one scene, from its records alone. It imports nothing of chaosboard."""
+
+import statistics
+from collections import Counter
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from bench.witness._client import Absence, Answer
+
+USUAL = 2.0  # seconds at the start of a scene, in which no fault is active yet
+SETTLED = 2.0  # seconds at the end of a scene, in which a recovered application answers well
+
+
+class Facts:
+    def __init__(self, scene: Mapping[str, Any]) -> None:
+        self.ended: float = scene["ended"]
+        self.answers = [Answer(*answer) for answer in scene["answers"]]
+        self.absences = [Absence(*absence) for absence in scene["absences"]]
+        self.errors = [answer for answer in self.answers if answer.is_error]
+        self.longest = max(map(_wait, self.answers))
+        first = [answer for answer in self.answers if answer.sent < self.answers[0].sent + USUAL]
+        self.usual = statistics.median(map(_wait, first))
+        own = {answer.record for answer in self.answers}
+        self._acknowledged = {record: at for record, at in scene["acknowledged"] if record not in own}
+        self._stored: list[tuple[str, float]] = [(record, at) for record, at in scene["stored"]]
+        self._copies = Counter(record for record, _ in self._stored)
+
+    def slow(self, seconds: float) -> list[Answer]:
+        return [answer for answer in self.answers if _wait(answer) > seconds]
+
+    def outage(self, patience: float) -> float:
+        """Seconds from the first request that failed or waited too long until the first good answer after the last."""
+        return self._span(lambda answer: answer.is_error or _wait(answer) > patience)
+
+    def error_time(self) -> float:
+        return self._span(lambda answer: answer.is_error)
+
+    def fails_at_end(self, patience: float) -> bool:
+        last = [answer for answer in self.answers if answer.sent > self.ended - patience - SETTLED]
+        return any(answer.is_error or _wait(answer) > patience for answer in last)
+
+    def absence(self, service: str) -> Absence | None:
+        """`service` is as the dashboard names it, or one of its nodes."""
+        return next((absence for absence in self.absences if absence.service in service), None)
+
+    @property
+    def stored_at_end(self) -> bool:
+        """Whether the store still got writes shortly before the run ended."""
+        return any(self.ended - 2 * SETTLED < at < self.ended for _, at in self._stored)
+
+    @property
+    def lost(self) -> int:
+        """chaosboard's writes that nginx acknowledged, and that never reached the store."""
+        return sum(not self._copies[record] for record in self._acknowledged)
+
+    @property
+    def duplicated(self) -> int:
+        return sum(self._copies[record] > 1 for record in self._acknowledged)
+
+    @property
+    def delay(self) -> float:
+        """The longest time from nginx's answer to the store's own timestamp."""
+        return max(
+            at - self._acknowledged[record] for record, at in self._stored if record in self._acknowledged
+        )
+
+    def _span(self, is_bad: Callable[[Answer], bool]) -> float:
+        if not (bad := list(filter(is_bad, self.answers))):
+            return 0.0
+        later = [answer.ended for answer in self.answers if answer.sent > bad[-1].sent]
+        return min(later, default=self.ended) - bad[0].sent
+
+
+def _wait(answer: Answer) -> float:
+    return answer.ended - answer.sent

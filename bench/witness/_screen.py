@@ -1,0 +1,21 @@
+"""The first screen of a report, as text."""
+
+from typing import NamedTuple
+
+
+class Screen(NamedTuple):
+    """`pills` begins with the verdict. `tiles` has the value and the notes of each figure, by its title."""
+
+    headline: str
+    pills: list[str]
+    tiles: dict[str, list[str]]
+    explanation: str
+
+    @property
+    def text(self) -> str:
+        tiles = (f"{title}: {' / '.join(lines)}" for title, lines in self.tiles.items())
+        return "\n".join([self.headline, *self.pills, *tiles, self.explanation]).replace("\xa0", " ")
+
+    @property
+    def cannot_tell(self) -> bool:
+        return self.pills[0] not in ("Passed", "Failed")
