@@ -1,7 +1,8 @@
 """The checks of a run as they might have been on a quiet host. Times are monotonic ns.
 
 A check is in doubt if a gap left it out, if it timed out mostly in a gap, or if it was late on an overloaded host.
-An error is never in doubt. Neither is an unbroken series of late checks that begins with a fault.
+An error is never in doubt. Neither is an unbroken series of late checks that begins with a fault, while that lasts.
+Afterward the checks themselves may prolong it: each timeout costs a starved server a new connection.
 """
 
 from collections.abc import Sequence
@@ -117,7 +118,7 @@ class BestCase(Recording):
             for first, after in series:
                 lasted = due[after - 1] - max(due[first], start)
                 if due[first] <= start + ONSET and lasted >= min(MIN_SERIES, (end - start) // 2):
-                    found[first:after] = True
+                    found[first:after] |= due[first:after] < end
         return found
 
 

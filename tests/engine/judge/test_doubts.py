@@ -97,6 +97,14 @@ def test_an_overloaded_host_excuses_no_clear_harm(tmp_path, db):
     assert (result.verdict, result.doubt) == ("violated", "")
 
 
+@pytest.mark.parametrize(("busy", "verdict"), [(True, "unknown"), (False, "violated")])
+def test_timeouts_that_outlast_the_fault_on_an_overloaded_host_prove_no_failed_recovery(
+    tmp_path, busy, verdict
+):
+    folder = overloaded(tmp_path) if busy else tmp_path
+    assert judged(folder, timeline((5, DOWN), (20, HANGS))).verdict == verdict
+
+
 @pytest.mark.parametrize(("fault", "by_others"), [("cpu", True), ("latency", False)])
 def test_load_that_a_fault_has_caused_excuses_nothing(tmp_path, fault, by_others):
     folder = overloaded(tmp_path, 5, by_others)
