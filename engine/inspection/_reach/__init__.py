@@ -67,16 +67,30 @@ class _Search:
             await self._is_final(given, partial(self._play, pages.journey_of(given)))
             return
         if any(request.changes_data for journey in journeys for request in journey.requests):
+            await self._add_page(follow_links)
             return
         for journey in journeys:
             if await self._is_final("", partial(self._play, journey)):
                 return
-        entry = self._route.entry
-        for path in await pages.find(entry, follow_links=follow_links) if entry.kind == "http" else ():
+        for path in await self._pages(follow_links):
             if await self._is_final(path, partial(self._play, pages.journey_of(path))):
                 return
         if not journeys:
             await self._is_final("", self._check_health)
+
+    async def _add_page(self, follow_links: bool) -> None:
+        """A journey that writes can't be tried. It may miss a web service whose pages other users open."""
+        if self._route.service.kind != "http" or self._traffic is None:
+            return
+        for path in await self._pages(follow_links):
+            send = partial(self._play, pages.journey_of(path))
+            if await send() and await self._measure(send) == Reach.CALLS:
+                self.tried.append(Found(path, Reach.CALLS))
+                return
+
+    async def _pages(self, follow_links: bool) -> Sequence[str]:
+        entry = self._route.entry
+        return await pages.find(entry, follow_links=follow_links) if entry.kind == "http" else ()
 
     async def _play(self, journey: Journey) -> bool:
         return (await trial.perform(journey, [self._route.entry, *self._route.callers], effects=False)).ok

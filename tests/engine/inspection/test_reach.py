@@ -42,6 +42,13 @@ def test_nothing_is_claimed_of_unseen_callers_or_of_a_journey_that_writes(route)
     assert find(route("postgres"), [Journey("buy", (Request("POST", "/orders"),))]) == ("", Reach.UNKNOWN)
 
 
+@pytest.mark.systems
+def test_a_page_of_a_web_service_is_added_to_a_journey_that_writes(route):
+    entry, (shop,), _ = route("postgres")
+    writing = Journey("buy", (Request("POST", "/orders"),))
+    assert find(Route(entry, [entry], shop), [writing]) == ("/", Reach.CALLS)
+
+
 def test_only_plain_links_within_the_site_are_followed():
     page = """<a href="orders/">Orders</a> <a href="http://shop.test/app/news#top">News</a>
     <a href="/logout">Bye</a> <a href="/x/7">Delete</a> <a href="/cart?item=1">Tea</a> <a href="//other.test/a">A</a>
