@@ -143,7 +143,7 @@ def test_a_failed_health_page_is_not_called_more(
     ("fault", "back", "expected"),
     [
         (
-            {"started_by_rollback": True, "ended_at": 21},
+            {"restarted_at": 21},
             23,
             (
                 "start",
