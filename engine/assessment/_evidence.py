@@ -63,7 +63,7 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
         evidence=evidence,
         location=source.location if source else None,
         code=source.code if source else (),
-        cause=_cause(source, logs) if source else "",
+        cause=next(filter(None, (_cause(each, logs) for each in [source, *logs] if each)), ""),
     )
     if not finding.location:
         finding = replace(finding, missing=_missing(finding, observation, source))

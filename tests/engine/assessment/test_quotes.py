@@ -165,6 +165,8 @@ def test_a_wait_is_explained_by_a_timeout_and_only_located_by_a_reset() -> None:
     assert not quotes(finding(HANG, often("[CRITICAL] WORKER TIMEOUT (pid:7)"), waits))
     found = finding(HANG, often(traceback(9, "OSError: reset")), waits)
     assert (found.cause, found.location) == ("", "app.py:9")
+    found = finding(HANG, [*often(traceback(9, "OSError: reset")), *often("ERROR call timed out")], waits)
+    assert ("timed out" in found.cause, found.location) == (True, "app.py:9")
 
 
 def test_a_shutdown_is_explained_by_the_old_process_and_not_by_the_new_one() -> None:
