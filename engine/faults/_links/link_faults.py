@@ -141,16 +141,20 @@ class _LinkFault(Fault):
         return "delay" in self.how() and bool(driver.can_delay_packets())
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> str | None:
+        began = time.monotonic()
         if "calls" in captured:
             note: str = driver.begin_calls(captured["calls"], mark)
+            waited = time.monotonic() - began
             self.prolong(driver, node, captured, mark, until)
-            return note or None
+            return note or Delayed.by(waited)
         redirect = captured.get("redirect")
         if redirect is None or redirect.get("through"):
             self.prolong(driver, node, captured, mark, until)
             return None
         actor.start(mark)
-        return None if redirect.get("queued") else "open connections are reset at its start and its end"
+        if redirect.get("queued"):
+            return Delayed.by(time.monotonic() - began)
+        return "open connections are reset at its start and its end"
 
     def act(self, driver: Any, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
         if "calls" in captured:
@@ -214,6 +218,7 @@ class _PacketFault(_LinkFault):
     )
     needs: ClassVar[Needs] = Either((Network, Packets))
     measures: ClassVar[str] = "connections, datagrams or packets hit"
+    keeps_duration: ClassVar[bool] = True
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -301,7 +306,6 @@ class _ShapingFault(_PacketFault):
     """A fault that a packet queue can inject where netem can't: `captured["queue"]` is there in that case."""
 
     needs: ClassVar[Needs] = Either((Network, Shaping, Queueing))
-    keeps_duration: ClassVar[bool] = True
 
     def required(self) -> Needs:
         return super().required() if self.between == "clients" else Either((Shaping, (Packets, Queueing)))
