@@ -1,17 +1,15 @@
 """Adds to a finding what its run recorded: exits, stacks, log lines and the first failed request."""
 
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from engine import _frames, text
+from engine import text
 from engine.assessment import (
-    _key_ends,
     _lasting_errors,
     _libraries,
     _liveness,
     _logged,
-    _quotes,
+    _telling,
     kinds,
     paths,
     rules,
@@ -30,10 +28,6 @@ from engine.target import WORKER
 MAX_EXCERPTS = 3  # of each type
 FAILURES = ("Killing", "Evicted", "FailedPreStopHook", "Unhealthy", "BackOff")  # reasons of events
 STOPPING = ("Stopping container", "PreStopHook")  # how the events of a deleted pod begin
-_SERVER = re.compile(  # the frames that call a request handler
-    r"/(flask/app|socketserver|aiohttp/web_\w+)\.py|/(django/core/handlers|starlette|express/lib/router|action_dispatch)/"
-    r"|/sinatra/base\.rb|\.servlet\.|\.httpserver\."
-)
 
 
 def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
@@ -50,7 +44,7 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     if finding.is_risk:
         return replace(finding, evidence=tuple(responses))
     stacks = _stacks(observation, finding.service)
-    telling = _telling(finding, observation, exits, stacks)
+    telling = _telling.sources(finding, observation, exits, stacks)
     source = next((each for each in telling if each.location), telling[0] if telling else None)
     logs = [each for each in telling if each.type == "log"]
     sources = sorted([*stacks, *logs], key=lambda each: each is not source)
@@ -94,81 +88,6 @@ def _exits(observation: Observation, service: str) -> list[Json]:
             row | {"back_at": None} if (row["back_at"] or 0) > observation.end - 1 else row for row in exits
         ]
     return exits
-
-
-def _subject(finding: Finding, observation: Observation) -> _quotes.Subject:
-    """The errors of one dependency can empty the pool of another, and a service's shutdown can fail any call."""
-    plan, service, dependencies = observation.plan, finding.service, [finding.dependency]
-    if finding.kind == "leak" or observation.has(Trait.DEPLOYS):
-        dependencies += paths.service(plan, service).depends_on
-    is_wait = observation.has(Trait.WAITS) and rules.named(finding.kind).category != rules.RECOVERY
-    return _quotes.Subject.of(plan, service, *dependencies, is_wait=is_wait)
-
-
-def _telling(
-    finding: Finding, observation: Observation, exits: list[Json], stacks: list[Source]
-) -> list[Source]:
-    """Returns the stacks and log patterns that may give the cause and the location, the best first."""
-    is_recovery = rules.named(finding.kind).category == rules.RECOVERY
-    subject, logged = _subject(finding, observation), _logged.logs(observation, finding.service)
-    if finding.kind == kinds.BACKGROUND_STOPPED:  # the errors of request handlers did not end the thread
-        return _quotes.fatal(_logged.ended_threads(observation, finding.service)[:1], subject)
-    if is_recovery and exits:
-        return _last_words(finding, exits, _quotes.fatal(logged, subject))
-    if observation.has(Trait.INTERRUPTS_JOBS):
-        return []
-    logs = _quotes.quotable(logged, subject)
-    if observation.has(Trait.STARTS_CALLER):
-        return sorted(logs, key=lambda log: (not log.trace, log.row["count"], log.row["at"]))
-    if observation.has(Trait.DEPLOYS):
-        return [log for log in logs if log.row["level"] == "error" and not _is_after_restart(log, exits)]
-    if is_recovery and (
-        observation.has(Trait.MOVES) or (observation.has(Trait.DEMOTES) and observation.has_recovered)
-    ):
-        return sorted(
-            logs, key=lambda log: (not log.trace, -log.row["count"])
-        )  # these errors end with the fault
-    if is_recovery:
-        # A breaker says once that it has opened, and may then fail requests without a word.
-        lasting = _logged.lasting(observation, logs) or list(filter(_quotes.says_breaker_opened, logs))
-        if lasting or not observation.has_recovered:
-            return lasting
-        serves_again = finding.effect and not paths.in_background(observation.plan, finding.service)
-        return _outside_requests(logs) if serves_again else logs
-    # A single warning may have come by chance.
-    logs = [log for log in logs if log.trace or log.row["level"] == "error" or log.row["count"] > 1]
-    if not finding.effect:  # the one error that ended a thread did not fail the requests
-        logs = [log for log in logs if log.row["count"] > 1 or not _is_of_other_thread(log)]
-    is_own = finding.service == finding.dependency and not observation.has(Trait.FILLS_DISK)
-    return [] if is_own else [*stacks, *logs]
-
-
-def _last_words(finding: Finding, exits: list[Json], logs: list[Source]) -> list[Source]:
-    """Returns at most one entry, if possible the traceback after which the finding's key is named."""
-    logs = [log for log in logs if not _is_of_other_thread(log)]
-    suffix = _key_ends.suffix(finding.key)
-    own = [log for log in logs if suffix and _key_ends.suffix_for(log.trace) == suffix]
-    named = [log for exit in exits for log in _logged.last_words(own, exit)]
-    return named[:1] or _logged.last_words(logs, exits[0])
-
-
-def _is_after_restart(log: Source, exits: list[Json]) -> bool:
-    """The errors of the new process say nothing about the shutdown of the old one."""
-    ends = [row["at"] for row in exits if row["node"] == log.row["node"]]
-    return bool(ends) and log.row["at"] > max(ends) + _logged.READ_AFTER
-
-
-def _is_of_other_thread(log: Source) -> bool:
-    """Whether the error ended a thread or a task, which the process survives."""
-    return _frames.ended_thread(log.row["text"]) not in (None, ("thread", "main"))
-
-
-def _outside_requests(logs: list[Source]) -> list[Source]:
-    """Returns the tracebacks that may be of a loop. It fails once at its line, and a request handler many times."""
-    traced = [log for log in logs if log.trace and not _SERVER.search(log.row["text"])]
-    return sorted(
-        traced, key=lambda log: sum(each.row["count"] for each in logs if each.location == log.location)
-    )
 
 
 def _is_of_dead_connection(finding: Finding, observation: Observation) -> bool:
