@@ -156,7 +156,10 @@ def test_the_second_probe_of_a_watched_service_is_named_and_counted(folder, stor
         targets = [service("a", store.address), service("b", watched.address)]
         on = {"active": breaking(watched, "GET /books")}
         result = perform(folder, targets, on, steady_state=states, recovery=SHORT)
-    assert result.headline == "b: not recovered within 4 s on books (GET /books)"
+    assert result.headline.startswith("b still fails its checks after the rollback")
+    assert "b: not recovered within 4 s on books (GET /books)" in [
+        row.headline for row in result.expectations
+    ]
     assert (result.recovery.service, result.recovery.request) == ("b", "GET /books")
     assert result.recovery.availability < 0.9
     assert result.recovery in result.services
@@ -169,7 +172,7 @@ def test_a_node_that_stopped_along_with_the_target_fails_the_run(folder, store):
     with serving() as other:
         targets = [service("a", store.address, other.address)]
         result = perform(folder, targets, {"active": breaking(other, "GET")}, recovery=SHORT)
-    assert result.headline == "a2 still fails its checks after the rollback"
+    assert result.headline.startswith("a2 still fails its checks after the rollback")
     assert (result.verdict, result.clean, evidence(result)["restored"]) == ("violated", False, "violated")
 
 
