@@ -12,6 +12,7 @@ from bench.witness._screen import Screen
 
 TOLERANCE = 1.0  # seconds
 PATIENCE = 5.0  # seconds after which a journey gives up by default
+SLOW = 0.4  # seconds beyond the usual time; the default delay is a little longer
 TIME = r"(\d+ min(?: \d+ s)?|[\d.]+ (?:s|ms|µs))"
 NAME = r"([\w-]+)"
 UNITS = {"min": 60, "s": 1, "ms": 1e-3, "µs": 1e-6}
@@ -129,6 +130,11 @@ def _error_time(facts: Facts, time: str) -> str:
 @_claim(DURATION, rf"waited more than {TIME} over a span of {TIME}")
 def _waiting_time(facts: Facts, patience: str, time: str) -> str:
     return _differs(time, facts.outage(_seconds(patience)))
+
+
+@_claim(DURATION, rf"slower for {TIME}")
+def _slow_time(facts: Facts, time: str) -> str:
+    return _differs(time, facts.outage(facts.usual + SLOW))
 
 
 @_claim(DURATION, rf"^Recovery time: {TIME}")
