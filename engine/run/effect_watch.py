@@ -9,7 +9,7 @@ import numpy as np
 
 from engine import text
 from engine.clock import NS, now_ns
-from engine.errors import EngineError
+from engine.errors import EngineError, _TimedOut
 from engine.journeys import WITHIN, recorded
 from engine.journeys.effects import EffectReader
 from engine.journeys.recorded import EffectState, Numbers
@@ -68,7 +68,8 @@ class EffectWatch:
             except Failure as failure:
                 if (failures := failures + 1) >= MAX_FAILURES or failure.status is Status.TIMEOUT:
                     why = f"{subject} can't be read: {str(failure).rstrip('.')}."
-                    raise EngineError(why, "Fix the service or the effect.") from None
+                    kind = _TimedOut if failure.status is Status.TIMEOUT else EngineError
+                    raise kind(why, "Fix the service or the effect.") from None
             else:
                 if max(counts) > 1 and not effect.may_repeat:
                     why = f"{subject} lists a mark {max(counts)} times without a fault."
