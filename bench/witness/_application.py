@@ -14,7 +14,7 @@ from engine.json_object import Json
 
 # Each write has its record in the query, so nginx's log shows which writes of chaosboard were acknowledged.
 LOG_FORMAT = "log_format witness '$msec $status $arg_record';"
-ACKNOWLEDGED = re.compile(r"^([\d.]+) 2\d\d (\w+)$", re.MULTILINE)
+WRITE = re.compile(r"^([\d.]+) (\d+) (\w+)$", re.MULTILINE)
 OWN_PROCESSES = ["unshare", "--fork", "--kill-child", "--pid", "--mount-proc", "--"]
 REAPING = ["sh", "-c", '"$@"; exit', "init"]  # the shell stays, and reaps orphans
 
@@ -58,6 +58,7 @@ class Application(ABC):
         with self.connect() as connection:
             return [(record, float(at)) for record, at in connection.execute(self.records.encode())]
 
-    def acknowledged(self) -> list[tuple[str, float]]:
+    def writes(self) -> list[tuple[str, float, int]]:
+        """Returns the record of each write that nginx saw, with the time and the status of its answer."""
         log = (self.folder / "writes.log").read_text()
-        return [(record, float(at)) for at, record in ACKNOWLEDGED.findall(log)]
+        return [(record, float(at), int(status)) for at, status, record in WRITE.findall(log)]

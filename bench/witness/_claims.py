@@ -172,6 +172,6 @@ def _none_lost(facts: Facts) -> str:
     return _unequal("0", facts.lost)
 
 
-@_claim(COUNT, r"([\d,]+) \w+ (?:was|were) \w+ twice")
+@_claim(COUNT, r"([\d,]+) (?:of [\d,]+ )?[a-z]+ (?:was|were) \w+ twice")
 def _duplicated(facts: Facts, count: str) -> str:
     return _unequal(count, facts.duplicated)

@@ -20,8 +20,8 @@ class Facts:
         self.longest = max(map(_wait, self.answers))
         first = [answer for answer in self.answers if answer.sent < self.answers[0].sent + USUAL]
         self.usual = statistics.median(map(_wait, first))
-        own = {answer.record for answer in self.answers}
-        self._acknowledged = {record: at for record, at in scene["acknowledged"] if record not in own}
+        self._own = {answer.record for answer in self.answers}
+        self._acknowledged = {record: at for record, at in scene["acknowledged"] if record not in self._own}
         self._stored: list[tuple[str, float]] = [(record, at) for record, at in scene["stored"]]
         self._copies = Counter(record for record, _ in self._stored)
 
@@ -55,7 +55,8 @@ class Facts:
 
     @property
     def duplicated(self) -> int:
-        return sum(self._copies[record] > 1 for record in self._acknowledged)
+        """chaosboard's writes that the store has more than once, acknowledged or not."""
+        return sum(copies > 1 for record, copies in self._copies.items() if record not in self._own)
 
     @property
     def delay(self) -> float:

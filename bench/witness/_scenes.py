@@ -62,8 +62,8 @@ def _scene(application: Application, dashboard: Dashboard, choice: Choice, folde
     screen = dashboard.read(run, folder)
     application.restore()
     _settle(application)
-    acknowledged = [(record, at) for record, at in application.acknowledged() if began <= at <= ended]
-    wanted = {record for record, _ in acknowledged} | {answer.record for answer in witness.answers}
+    writes = [(record, at, status) for record, at, status in application.writes() if began <= at <= ended]
+    wanted = {record for record, _, _ in writes}
     return {
         "form": form,
         "screen": screen._asdict(),
@@ -71,7 +71,7 @@ def _scene(application: Application, dashboard: Dashboard, choice: Choice, folde
         "ended": ended,
         "answers": sorted(witness.answers),
         "absences": witness.absences,
-        "acknowledged": acknowledged,
+        "acknowledged": [(record, at) for record, at, status in writes if status < 300],
         "stored": [(record, at) for record, at in application.stored() if record in wanted],
     }
 

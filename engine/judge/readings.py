@@ -1,5 +1,6 @@
 """Samples of nodes, and operations -> readings."""
 
+import math
 from typing import NamedTuple
 
 import numpy as np
@@ -80,10 +81,14 @@ def deciding(samples: Samples, probe: int, mode: str) -> Samples:
     return own[own["node"] == AT_ENTRY] if mode == "entry" else own
 
 
-def timed_out(samples: Samples, probe: int = 0, mode: str = "any") -> Integers:
-    """The scheduled times of the bad readings that ended because chaosboard stopped waiting for an answer."""
+def timed_out(samples: Samples, probe: int = 0, mode: str = "any", timeout: float = math.inf) -> Integers:
+    """The scheduled times of the bad readings that ended because chaosboard stopped waiting.
+
+    A connection that failed only after `timeout` seconds was neither refused nor reset: it never came about.
+    """
     joined, own = readings(samples, probe, mode), deciding(samples, probe, mode)
-    late = own[np.isin(own["status"], (Status.TIMEOUT, Status.OVERLOAD))]
+    never_connected = (own["status"] == Status.CONNECTION) & (own["latency"] / 1e9 >= timeout)
+    late = own[np.isin(own["status"], (Status.TIMEOUT, Status.OVERLOAD)) | never_connected]
     row = np.searchsorted(joined.scheduled, late["scheduled"])
     settles = ~joined.good[row] & (joined.completed[row] == late["scheduled"] + late["latency"])
     return np.unique(joined.scheduled[row[settles]])

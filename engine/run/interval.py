@@ -4,6 +4,7 @@ Ten intervals a second go to every open page, so their data is kept small.
 """
 
 import re
+import math
 from collections import Counter
 from collections.abc import Sequence
 from typing import TypedDict
@@ -35,7 +36,9 @@ class LagLine(TypedDict):
     lag: int  # bytes
 
 
-def probe(samples: Samples, i: int, joins: str, tolerance: Tolerance) -> ProbeInterval:
+def probe(
+    samples: Samples, i: int, joins: str, tolerance: Tolerance, timeout: float = math.inf
+) -> ProbeInterval:
     """The figures of probe `i` from the samples of the interval; times in seconds."""
     service = readings(samples, i, joins)
     values, good = measures(service), in_time(service, tolerance).good
@@ -48,7 +51,7 @@ def probe(samples: Samples, i: int, joins: str, tolerance: Tolerance) -> ProbeIn
     }
     if len(waited := (service.completed - service.scheduled)[~service.good]):
         figures["failed_after"] = round(int(waited.max()) / 1e9, 3)
-    if unanswered := len(timed_out(samples, i, joins)):
+    if unanswered := len(timed_out(samples, i, joins, timeout)):
         figures["timed_out"] = unanswered
     return figures
 

@@ -72,7 +72,9 @@ class LiveJourneys:
         taken, self._untold = self._untold[(due >= self._began) & (due < end)], self._untold[due >= end]
         counted = recorded.measured(taken)
         for i, state in enumerate(self.states):
-            figures["probes"][state.name] = interval.probe(counted, i, "any", state.tolerance)
+            figures["probes"][state.name] = interval.probe(
+                counted, i, "any", state.tolerance, state.journey.timeout
+            )
             figures.setdefault("passes", {})[state.name] = int((taken["probe"] == i).sum())
         failed: Samples = counted[counted["status"] != Status.OK]
         return failed

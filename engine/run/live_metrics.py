@@ -149,7 +149,7 @@ class LiveMetrics:
         figures: IntervalFigures = {
             "width": self.width / 1e9,
             "probes": {
-                s.name: interval.probe(samples, i, s.joins, s.tolerance)
+                s.name: interval.probe(samples, i, s.joins, s.tolerance, s.timeout)
                 for i, s in enumerate(self.experiment.steady_state)
             },
             "nodes": {node.name: interval.node(samples, i) for i, node in enumerate(self.target.nodes)},

@@ -45,7 +45,7 @@ class DuplicateEffect(Rule):
 
 
 def _text(wrong: effect_rules.Wrong) -> str:
-    return wrong.words.duplicated(wrong.number, wrong.total, max(mark.found for mark in wrong.marks))
+    return wrong.words.repeated(wrong.number, max(mark.found for mark in wrong.marks))
 
 
 def _found(observation: Observation, wrong: list[effect_rules.Wrong]) -> Found:

@@ -58,6 +58,8 @@ class _Search:
         families = [family_of(caller) for caller in route.callers]
         with suppress(OSError, EngineError):
             if families and all(families):
+                # A web server closes first, so a short connection stays visible only in its own namespace.
+                families += [family_of(route.service)] if route.service.kind == "http" else []
                 traffic = Traffic(route.service, [pid for family in families for pid in family])
                 traffic.has_grown()
                 self._traffic = traffic

@@ -45,8 +45,9 @@ def _of_requests(run: Recording, probes: Sequence[str]) -> list[str]:
 def _timeouts(run: Recording, probe: str) -> Integers:
     for i, state in enumerate(run.experiment.steady_state):
         if state.name == probe:
-            return timed_out(run.samples, i, state.joins)
-    return timed_out(run.passes, [journey.name for journey in run.journeys].index(probe))
+            return timed_out(run.samples, i, state.joins, state.timeout)
+    i = [journey.name for journey in run.journeys].index(probe)
+    return timed_out(run.passes, i, timeout=run.journeys[i].journey.timeout)
 
 
 def _with_users(

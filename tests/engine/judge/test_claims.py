@@ -74,6 +74,12 @@ def test_a_timeout_is_a_wait_and_fails_the_same_limit_as_an_error(
     assert (result.verdict, first_screen(result)) == ("violated", screen)
 
 
+@pytest.mark.parametrize(("took", "label"), [(5.0, "Users waited"), (0.01, "Down for users")])
+def test_a_connection_that_never_came_about_is_a_wait(tmp_path: Path, took: float, label: str) -> None:
+    result = judged(tmp_path, between(5, 10, (Status.CONNECTION, took)))
+    assert impact_label(result.impact, result.impact_basis) == label
+
+
 def test_errors_end_with_the_last_error_although_the_next_answers_are_late(tmp_path: Path) -> None:
     result = judged(
         tmp_path,
