@@ -142,6 +142,7 @@ class Kind:
     failover: ClassVar[Failover] = NO_FAILOVER  # with stock settings; `Session.failover` reads the real ones
 
     # Experiments and reports
+    client_like: ClassVar[str] = ""  # another kind, whose clients log the same errors as its own
     templates: ClassVar[tuple[str, ...]] = ()  # those that fit, among the templates that need a listed kind
     workload: ClassVar[str] = "set"  # the one with which templates look for lost writes
     durable: ClassVar[bool] = False  # with stock settings, a write is on disk before it is acknowledged

@@ -13,6 +13,7 @@ class Etcd(Kind):
 
     failover = Failover(5.0, "etcd's --election-timeout")  # two elections, each after up to 2 s
 
+    client_like = "grpc"
     templates = ("database-crashes",)
     durable = True
     advice = {

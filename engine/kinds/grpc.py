@@ -8,4 +8,5 @@ class Grpc(Kind):
     schemes = {"grpc": Scheme(80), "grpcs": Scheme(443, tls=True)}
     extra = Extra("gRPC", "grpc", "grpcio>=1.85,<2")
 
+    client_like = "http"
     templates = ("backend-fails", "backend-removed")

@@ -6,6 +6,7 @@ class Mariadb(MysqlFamily):
     """MariaDB servers with replicas, or in a Galera cluster."""
 
     label = "MariaDB"
+    client_like = "mysql"
     schemes = {"mariadb": Scheme(3306)}
     extra = Extra("MariaDB", "asyncmy", "asyncmy>=0.2.18,<1")
 

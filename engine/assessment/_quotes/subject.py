@@ -15,7 +15,6 @@ from engine.assessment.plan_parts import Plan, Service
 MIN_STEM = 4  # characters of a name that may also begin a longer word, as `payment` does in `payments`
 _PROTOCOLS = ("http", "grpc", "tcp", "dns", "worker", "memory")  # these kinds are no products
 _UNKNOWN = ("", "tcp", "worker")  # any client may talk to these
-_SAME_CLIENTS = ({"mysql", "mariadb"}, {"http", "grpc"}, {"etcd", "grpc"})
 _SUFFIX = re.compile(r"[-_]?(service|svc|server)$")
 
 
@@ -43,7 +42,8 @@ class Subject:
     def named_by(self, error: Error) -> Names:
         """A client or a product rules out all services of other kinds. Names decide among the rest."""
         named = set(_kinds(error))
-        named = named.union(*(same for same in _SAME_CLIENTS if same & named))
+        pairs = [{name, kind.client_like} for name, kind in kinds.every() if kind.client_like]
+        named = named.union(*(pair for pair in pairs if pair & named))
         is_its_kind = any(each.kind in named for each in self.concerned)
         may_be_its_kind = any(each.kind in _UNKNOWN for each in self.concerned) and not any(
             each.kind in named for each in self.others

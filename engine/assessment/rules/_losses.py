@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from enum import Enum, auto
 from typing import NamedTuple
 
+from engine import kinds
 from engine.assessment import paths, questions
 from engine.assessment._stopped import final_exits, stopped_by
 from engine.assessment.observations import Observation
@@ -17,7 +18,6 @@ from engine.judge.result import Fault
 from engine.target import WORKER
 
 GAP = 1.5  # times the pause between two passes, within which they count as neighbors
-DURABLE = ("postgres", "mysql")  # by default, a commit is on the disk before it is acknowledged
 
 
 class Cause(Enum):
@@ -94,7 +94,8 @@ def _blame(observation: Observation, wrong: Wrong) -> tuple[Cause, str]:
 
 def _may_have_been_queued(observation: Observation, wrong: Wrong) -> bool:
     """Whether the journey writes to a store that keeps data in memory, and lost only its last jobs before the kill."""
-    is_volatile = paths.service(observation.plan, observation.dependency).kind not in DURABLE
+    store = kinds.of(paths.service(observation.plan, observation.dependency).kind)
+    is_volatile = store.is_broker or not store.durable  # a sender decides whether its message is stored
     since = observation.fault.injected_at - _last_moment(observation, wrong, is_queue=True)
     # A kill takes a moment. If passes fail without the store, it has taken each one that succeeded.
     until = observation.end if observation.is_lasting(wrong.journey) else observation.fault.injected_at

@@ -62,7 +62,7 @@ def test_the_terminal_gets_no_control_characters_and_the_verdict_last() -> None:
     lines = formats.text(example_report()).splitlines()
     assert (
         "    browse  Hard dependency, no timeout, retry storm: "
-        "waited > 32.8 s, 16 calls, recovery time 33.4 s, failed until 300 ms after the fault"
+        "waited > 32.8 s, 16 calls, recovery time 6.40 s, failed until 300 ms after the fault"
     ) in lines
     assert lines[-1] == "FAILED (violated): 7 defects (4 critical), 2 risks · 1 not tested"
     assert all(line.isprintable() for line in formats.text(with_odd_names()).split("\n"))

@@ -148,7 +148,7 @@ def test_the_abort_conditions_and_the_connection_of_the_file_apply(
 def test_nodes_with_a_command_are_awaited(monkeypatch: pytest.MonkeyPatch) -> None:
     node = {"address": "127.0.0.1:1", "driver": {"process": {"command": ["web"]}}}
     services = [Target.from_dict({"name": "web", "nodes": [node]}), Target.from_dict(SIMULATED)]
-    silent = SimpleNamespace(name="n1", address="", answer="refused", advice="")
+    silent = SimpleNamespace(name="n1", address="", answer="refused", advice="", timed_out=False)
     answers, released = [[silent], [silent], []], []
     monkeypatch.setattr(Process, "prepare", lambda *_: True)
     monkeypatch.setattr(Process, "release", lambda _, node: released.append(node))
