@@ -178,10 +178,12 @@ def _latency(result: Result, users: Users) -> Tile:
     if result.impact == "slower" and users.slowdown and (median := users.usual_p50):  # the headline's factor
         which = "the median" if users.slow_share >= 0.5 else "slow requests"
         notes.append(f"{which} rose from {text.seconds(median)} to {text.seconds(users.slowdown * median)}")
-    if (why := too_few_succeeded(users)) or users.p99 is None:
-        return _unknown(LATENCY, why or "too few requests succeeded", *notes)
+    if why := too_few_succeeded(users):
+        return _unknown(LATENCY, why, *notes)
     if users.timeout and users.timed_out > ABOVE_P99 * users.requests:
         value, is_slow = f"> {text.limit(users.timeout, 'duration')}", True
+    elif users.p99 is None:
+        return _unknown(LATENCY, "too few of the slowest requests succeeded", *notes)
     else:
         value = text.seconds(users.p99)
         is_slow = users.usual_p99 is not None and users.p99 > slow_above(users.usual_p99)

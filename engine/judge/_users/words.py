@@ -66,7 +66,8 @@ def what_users_met(result: Result, users: Users) -> str:
         errors = f"{users.errors} of {text.count(users.requests, 'request')} failed"
     else:
         errors = f"Users got errors{_lasting(users, users.errors_lasted)}"
-    return f"{errors}, and {users.timed_out:,} {waited(users)}" if users.timed_out else errors
+    unanswered = f"{text.count(users.timed_out, 'request')} {waited(users)}"
+    return f"{errors}, and {unanswered}" if users.timed_out else errors
 
 
 def waited(users: Users) -> str:

@@ -49,7 +49,7 @@ def first_screen(result: Result) -> tuple[str, str, str, str]:
         (
             lambda at: ERROR if 5 <= at < 9 else TIMEOUT if 9 <= at < 10 else GOOD,
             (
-                "Users got errors for 4.00 s, and 10 waited more than 5 s while shop was paused",
+                "Users got errors for 4.00 s, and 10 requests waited more than 5 s while shop was paused",
                 "Down for users",
                 "Failed requests: 39.6% (40 of 101 requests; 10 more waited more than 5 s)",
                 "users got errors or waited more than 5 s",
