@@ -7,12 +7,11 @@ import re
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from bench.witness._facts import Facts
+from bench.witness._facts import SLOW, Facts
 from bench.witness._screen import Screen
 
 TOLERANCE = 1.0  # seconds
 PATIENCE = 5.0  # seconds after which a journey gives up by default
-SLOW = 0.4  # seconds beyond the usual time; the default delay is a little longer
 TIME = r"(\d+ min(?: \d+ s)?|[\d.]+ (?:s|ms|µs))"
 NAME = r"([\w-]+)"
 UNITS = {"min": 60, "s": 1, "ms": 1e-3, "µs": 1e-6}
@@ -139,7 +138,7 @@ def _slow_time(facts: Facts, time: str) -> str:
 
 @_claim(DURATION, rf"^Recovery time: {TIME}")
 def _recovery_time(facts: Facts, time: str) -> str:
-    return _differs(time, facts.outage(PATIENCE))
+    return _differs(time, facts.recovery_time(PATIENCE))
 
 
 @_claim(DURATION, rf"Nothing restarted {NAME}\. chaosboard started it after {TIME}")

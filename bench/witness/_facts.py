@@ -8,6 +8,7 @@ from typing import Any
 from bench.witness._client import Absence, Answer
 
 USUAL = 2.0  # seconds at the start of a scene, in which no fault is active yet
+SLOW = 0.4  # seconds beyond the usual time; the default delay is a little longer
 SETTLED = 2.0  # seconds at the end of a scene, in which a recovered application answers well
 
 
@@ -31,6 +32,19 @@ class Facts:
     def outage(self, patience: float) -> float:
         """Seconds from the first request that failed or waited too long until the first good answer after the last."""
         return self._span(lambda answer: answer.is_error or _wait(answer) > patience)
+
+    def recovery_time(self, patience: float) -> float:
+        """As `outage`, but from the injection: the first request that failed or was slow shows when that was."""
+        bad = [answer for answer in self.answers if answer.is_error or _wait(answer) > patience]
+        return self.outage(patience) + bad[0].sent - self._onset(bad[0]) if bad else 0.0
+
+    def _onset(self, first_bad: Answer) -> float:
+        """Follows the slow requests back from there, until a second passes without one."""
+        onset = first_bad.sent
+        for answer in reversed(self.slow(self.usual + SLOW)):
+            if onset - 1 < answer.sent < onset:
+                onset = answer.sent
+        return onset
 
     def error_time(self) -> float:
         return self._span(lambda answer: answer.is_error)

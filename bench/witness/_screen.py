@@ -18,4 +18,5 @@ class Screen(NamedTuple):
 
     @property
     def cannot_tell(self) -> bool:
-        return self.pills[0] not in ("Passed", "Failed")
+        """Whether it has no verdict, or doubts one of its figures."""
+        return self.pills[0] not in ("Passed", "Failed") or "Can't tell" in self.text
