@@ -82,7 +82,8 @@ class Facts:
     def _span(self, is_bad: Callable[[Answer], bool]) -> float:
         if not (bad := list(filter(is_bad, self.answers))):
             return 0.0
-        later = [answer.ended for answer in self.answers if answer.sent > bad[-1].sent]
+        alike = [answer for answer in self.answers if bool(answer.record) == bool(bad[-1].record)]
+        later = [answer.ended for answer in alike if answer.sent > bad[-1].sent]
         return min(later, default=self.ended) - bad[0].sent
 
 
