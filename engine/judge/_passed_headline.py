@@ -1,7 +1,7 @@
 """The headline of a passed run."""
 
 from engine import text
-from engine.judge import _users, journey_words
+from engine.judge import _journey_words, _users
 from engine.judge.limits import expect_of, expect_of_journey
 from engine.judge.recording import Recording
 from engine.judge.result import Operations, Recovery, Result
@@ -29,8 +29,8 @@ def passed(
     writes = _writes(met, operations)
     if not run.experiment.faults:
         return [f"Stayed in steady state for {text.seconds(run.at(run.end))}"], writes
-    late = journey_words.worst(met.journeys)
-    if late and late.fate is journey_words.Fate.LATE and not (met.users and met.users.faults):
+    late = _journey_words.worst(met.journeys)
+    if late and late.fate is _journey_words.Fate.LATE and not (met.users and met.users.faults):
         return [late.sentence], ""
     if met.users and (sentences := _users.sentences(run, met)):
         if met.users.source != "target":  # else a watched service may have users that the map does not show

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from engine import text
-from engine.judge import _users, journey_words
+from engine.judge import _journey_words, _users
 from engine.judge._passed_headline import passed
 from engine.judge.anomalies import short_name
 from engine.judge.expectations import NOT_RECOVERED, lost_writes
@@ -162,7 +162,7 @@ def _fitting(sentences: Sequence[str], end: str = "") -> str:
 def _failed(run: Recording, met: Result, reasons: Sequence[Reason], end: str) -> str:
     """Says what users met, unless something worse happened. The missed limit stands below the headline."""
     rank, line = reasons[0]
-    if rank == "effects" and (writes := journey_words.worst(met.journeys)):
+    if rank == "effects" and (writes := _journey_words.worst(met.journeys)):
         effects = [effect for journey in met.journeys for effect in journey.effects]
         blamed = {mark.fault for effect in effects for mark in effect.marks}
         is_of_faults = len(writes.clauses) == 1 and blamed and blamed <= {fault.id for fault in run.faults}

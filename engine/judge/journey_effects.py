@@ -14,12 +14,12 @@ from engine.journeys.marks import Marks, as_integer
 from engine.journeys.recorded import EffectState, Numbers
 from engine.judge import _effect_delays
 from engine.judge._effect_causes import UNDER_WAY, Causes
+from engine.judge._journey_words import Words as Words
+from engine.judge._journey_words import as_done as as_done
+from engine.judge._journey_words import described
+from engine.judge._journey_words import is_participle as is_participle
 from engine.judge._partial_effects import partial_passes
 from engine.judge.journey_result import DUPLICATED, LOST, MAX_MARKS, PARTIAL, EffectResult, WrongMark
-from engine.judge.journey_words import Words as Words
-from engine.judge.journey_words import as_done as as_done
-from engine.judge.journey_words import described
-from engine.judge.journey_words import is_participle as is_participle
 from engine.judge.recording import Recording
 from engine.verdict import Judgement, Verdict
 

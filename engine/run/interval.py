@@ -3,8 +3,8 @@
 Ten intervals a second go to every open page, so their data is kept small.
 """
 
-import re
 import math
+import re
 from collections import Counter
 from collections.abc import Sequence
 from typing import TypedDict

@@ -12,8 +12,8 @@ from engine.assessment import formats, kinds, rules
 from engine.assessment.result import Finding as Found
 from engine.assessment.result import Report
 from engine.judge._call_table import circumstance
+from engine.judge._journey_words import Words
 from engine.judge._users import tiles
-from engine.judge.journey_words import Words
 
 PASSED = "The same fault no longer shows this"
 OF_LOSSES = (kinds.LOST_WRITES, kinds.LOST_EFFECT, kinds.NO_RECONNECT, kinds.BACKGROUND_STOPPED)

@@ -8,7 +8,7 @@ from apps.reports.templatetags.evidence import why
 from apps.runs._access import log_patterns
 from engine import text
 from engine.json_object import Json
-from engine.judge import _users, journey_words
+from engine.judge import _journey_words, _users
 from engine.judge.headline import details
 from engine.judge.result import Cause, Fault, Recovery, Result
 from engine.verdict import Verdict
@@ -83,7 +83,7 @@ def _chain(result: Result, summary: Json) -> list[str]:
         own for own in result.services if own.broken and not own.in_doubt and own.service not in hit
     ]:
         chain.append(_failed_checks(result, failed))
-    if (writes := journey_words.worst(result.journeys)) and writes.fate is journey_words.Fate.LATE:
+    if (writes := _journey_words.worst(result.journeys)) and writes.fate is _journey_words.Fate.LATE:
         return [*chain, "the requests of users still succeeded", text.uncapitalize(writes.sentence)]
     if result.impact_basis == _users.PROCESS_CHECKS:
         return [*chain, "the impact on users was not measured"]
@@ -120,7 +120,7 @@ def _wrong_data(result: Result) -> str:
         return ""
     effects = (effect for journey in result.journeys for effect in journey.effects)
     if any(e.verdict is Verdict.VIOLATED for e in effects) and (
-        writes := journey_words.worst(result.journeys)
+        writes := _journey_words.worst(result.journeys)
     ):
         return text.uncapitalize(writes.sentence)
     if result.operations and result.operations.lost:

@@ -14,12 +14,12 @@ from engine.assessment.call_signs import read_timeout
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
 from engine.assessment.result import Finding
-from engine.judge import _users, journey_words
+from engine.judge import _journey_words, _users
+from engine.judge._journey_words import Fate
 from engine.judge._traffic import host_bans
 from engine.judge.anomalies import short_name
 from engine.judge.expectations import lost_writes
 from engine.judge.headline import missed, only_lost, rank_of
-from engine.judge.journey_words import Fate
 from engine.judge.result import Fault, Result
 from engine.verdict import Judgement, Verdict
 
@@ -115,7 +115,7 @@ def of_limit(record: RunRecord, known: Sequence[Finding]) -> Finding | None:
 
 
 def _title_and_harm(result: Result, rank: str) -> tuple[str, int]:
-    writes = journey_words.worst(result.journeys)
+    writes = _journey_words.worst(result.journeys)
     if rank == "effects" and writes and writes.fate in BY_FATE and len(writes.clauses) == 1:
         return BY_FATE[writes.fate]
     if rank not in BY_RANK and result.impact == "errors" and _only_waited(result):

@@ -7,6 +7,7 @@ from engine import text
 from engine.experiment.parts import IMPACTS
 from engine.experiment.tolerance import Comparison
 from engine.judge._users.basis import PROCESS_CHECKS
+from engine.judge._users.impact import SLOWER
 from engine.judge._users.words import what_users_met
 from engine.judge.expectations import NOT_RECOVERED, out_of_bound, timed
 from engine.judge.recording import Recording
@@ -31,6 +32,8 @@ def judged(run: Recording, result: Result, unchecked: bool) -> list[Judgement]:
         RECOVER: _at_most(expect.users_recover_within),
         AFTER_ROLLBACK: _at_most(expect.users_recover_after_rollback),
     }
+    if expect.impact == SLOWER and result.users and result.users.timed_out:
+        stated[IMPACT] = "no errors or timeouts"
     if result.impact and result.users:
         found = {judgement.name: judgement for judgement in _measured(run, result, result.users, unchecked)}
         why = "it could not be measured"

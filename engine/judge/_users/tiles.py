@@ -5,7 +5,7 @@ from math import inf
 from typing import NamedTuple
 
 from engine import text
-from engine.judge import journey_words
+from engine.judge import _journey_words
 from engine.judge._users.basis import PROCESS_CHECKS, impact_label
 from engine.judge._users.impact import MIN_FOR_PERCENTILE, UNAFFECTED, slow_above
 from engine.judge._users.limits import AFTER_ROLLBACK, IMPACT, P99, RECOVER
@@ -194,7 +194,7 @@ def _latency(result: Result, users: Users) -> Tile:
 
 def _lost(result: Result) -> Tile:
     """Of the journey with the worst fate. The workload's test data leads only where no other loss is known."""
-    writes, operations = journey_words.worst(result.journeys), result.operations
+    writes, operations = _journey_words.worst(result.journeys), result.operations
     lost, total = (operations.lost, operations.acknowledged or 0) if operations else (None, 0)
     stale = ["no stale reads"] if has_no_stale_read(result) else []
     if lost is not None and not (writes and (writes.lost or not lost)):
@@ -213,8 +213,8 @@ def _lost(result: Result) -> Tile:
     return _unknown(LOST, "see the Data tab" if operations else "")
 
 
-def _lost_of_journey(result: Result, writes: journey_words.Writes) -> Tile:
-    fates = journey_words.Fate
+def _lost_of_journey(result: Result, writes: _journey_words.Writes) -> Tile:
+    fates = _journey_words.Fate
     clauses = [text.uncapitalize(clause) for clause in writes.clauses]
     if writes.lost is None:
         is_wrong = writes.fate in (fates.STALLED, fates.OVERDUE)

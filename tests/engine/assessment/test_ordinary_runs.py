@@ -27,7 +27,12 @@ def titles(run):
         ("long-cut", "no-timeout:shop:redis", "No timeout from shop to redis", "`shop.py:36`"),
         ("cut", "no-timeout:shop:redis", "Hanging calls from shop to redis", "`shop.py:36`"),
         ("kill", "single-point:postgres", "Single point of failure in postgres", "several nodes"),
-        ("slow", "missed-limit:postgres:#7", "Slow calls from shop to postgres", "give its callers a timeout"),
+        (
+            "slow",
+            "missed-limit:postgres:#7",
+            "Slow calls from shop to postgres",
+            "give its callers a timeout",
+        ),
         ("data", "lost-writes:redis", "Lost writes in redis", "`appendonly yes, appendfsync always`"),
         ("nginx", "no-timeout:nginx:shop", "Hanging calls from nginx to shop", "`proxy_read_timeout 3s;`"),
         ("haproxy-pause", "no-timeout:lb:web", "Hanging calls from lb to web", "`timeout server 3s`"),

@@ -9,6 +9,8 @@ from engine import text
 from engine.judge.journey_result import EffectResult, JourneyResult
 from engine.verdict import Verdict
 
+__all__ = ["Fate", "Words", "Writes", "as_done", "described", "is_participle", "worst"]
+
 MIN_LATE = 1.0  # seconds beyond the usual delay; the measurement is no finer
 WRITE, STORED = "write", "stored"  # where the names give no noun, and no verb
 _NOUN = re.compile(r"[a-z]*[^\Wsxyzh\d_]|[a-z]*[aeou]y")  # whose plural is made by an s
