@@ -179,7 +179,7 @@ def summaries(incidents: Iterable[Incident]) -> list[Summary]:
 
 def mains(condition: Q) -> QuerySet[Incident]:
     """One incident for each cause. A part stands for itself if its main one is hidden or fails the condition."""
-    found = Incident.objects.filter(condition)
+    found: QuerySet[Incident] = Incident.objects.filter(condition)
     return found.exclude(part_of__in=found.values("pk"))
 
 
