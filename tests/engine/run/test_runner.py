@@ -137,8 +137,9 @@ def test_a_run_is_measured_told_and_judged(folder: Path) -> None:
     assert heard[-1].data["phase"] == "done"
     assert not [key for event in heard for key in undescribed({event.kind: event.data}, schema(Kinds))]
     (fault,) = result.faults
-    (row,) = fault.traffic
-    assert (row.of, row.stopped) == ("n2", True)
+    # A stall of the prober at the rollback adds rows for the other nodes.
+    (row,) = (row for row in fault.traffic if row.of == "n2")
+    assert row.stopped
     assert fault.injected_at < fault.healing_at <= row.resumed_at
     assert row.after == pytest.approx(max(row.resumed_at - fault.healed_at, 0.0), abs=1e-5)
     (outage,) = result.recovery.outages
