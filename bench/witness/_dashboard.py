@@ -15,6 +15,7 @@ from tests.support.deadline import until
 
 ACTIONS = ("kill", "slow", "cut", "data")
 RUN_LIMIT = 600  # seconds
+EXPLANATION = "#rollback, #next-step dl > div:not(:has(dt:text('Next step')))"  # advice claims nothing
 FIRST_SCREEN = {"width": 1440, "height": 900}
 
 
@@ -100,7 +101,7 @@ class Dashboard:
             page.locator("#verdict h1").inner_text(),
             page.locator("#verdict .pill").all_inner_texts(),
             {tile.locator("dt").inner_text(): tile.locator("dd").all_inner_texts() for tile in tiles},
-            "\n".join(page.locator("#next-step dl > div:not(:has(dt:text('Next step')))").all_inner_texts()),
+            "\n".join(page.locator(EXPLANATION).all_inner_texts()),
         )
 
     def _services(self) -> list[Json]:
