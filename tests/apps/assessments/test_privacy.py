@@ -37,7 +37,10 @@ def row(shop: Target) -> Finding:
     shop.refresh_from_db()
     assessment = services.begin(shop, CACHE_DOWN, by="root")
     log = {"service": "shop", "at": 6.0, "last_at": 7.0, "count": 9, "new": True}
-    log |= {"level": "error", "pattern": PLANTED, "text": TRACEBACK, "root": "/app", "source": PLANTED}
+    of_cache = f"{TRACEBACK} from cache".replace(
+        "requests", "caching"
+    )  # an HTTP client's would not be quoted
+    log |= {"level": "error", "pattern": PLANTED, "text": of_cache, "root": "/app", "source": PLANTED}
     while run := services.current_run(assessment):
         Run.objects.update(involved=of_services(["cache", "shop"]))
         result = result_of(run, HARD)
