@@ -71,6 +71,7 @@ def test_only_files_that_the_process_may_read_are_read() -> None:
             (folder / file).write_text("price")
             (folder / file).chmod(mode)
         with subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd=folder, user=65534, group=65534) as process:
+            until(lambda: Path(f"/proc/{process.pid}/cmdline").read_text())
             lines = map(Sources(process.pid).lines, ("open.py", "private.py", "closed/open.py"))
             assert list(lines) == [["price"], [], []]
 
