@@ -54,7 +54,7 @@ def test_markdown_that_is_too_long_for_a_comment_keeps_its_findings() -> None:
     gaps = tuple(replace(found.not_tested[0], service=f"service {i}") for i in range(1000))
     source = formats.markdown(replace(found, not_tested=gaps))
     assert len(source) < 65_536
-    assert "12 of 60 orders were charged twice" in source
+    assert "12 orders were charged twice" in source
     assert source.endswith("|\n\nThe rest is in the JSON report.\n")
 
 

@@ -76,7 +76,7 @@ def test_a_timeout_is_a_wait_and_fails_the_same_limit_as_an_error(
 
 @pytest.mark.parametrize(("took", "label"), [(5.0, "Users waited"), (0.01, "Down for users")])
 def test_a_connection_that_never_came_about_is_a_wait(tmp_path: Path, took: float, label: str) -> None:
-    result = judged(tmp_path, between(5, 10, (Status.CONNECTION, took)))
+    result = judged(tmp_path, between(5, 10, (Status.CONNECTION, took, 0)))
     assert impact_label(result.impact, result.impact_basis) == label
 
 
