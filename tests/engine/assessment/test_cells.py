@@ -45,7 +45,7 @@ def test_a_cell_repeats_the_figure_of_its_finding_and_the_recovery_time_of_its_r
     run = tried(plan, key, changes, "1")
     found = report(plan, [run])
     cell = found.cell("order", "api", "payments")
-    assert found.findings[0].text.startswith("13 of ")
+    assert found.findings[0].text.startswith("13 orders were charged twice")
     assert found.findings[0].text.endswith("were lost. The same run had 16 more such cases at other times.")
     assert formats.figures(cell)[:2] == ["16 duplicated (hanging)", "13 duplicated (lost response)"]
     (order,) = (journey for journey in run.result.journeys if journey.name == "order")
