@@ -241,7 +241,7 @@ def _recovery_spans(
         if spans:
             start = int(readings.scheduled[bad[0]])
         later = back[np.searchsorted(back, bad[0]) :]
-        spans.append((start, int(readings.completed[later[0]]) if len(later) else None))
+        spans.append((start, _first_answer(readings, later) if len(later) else None))
         bad = bad[np.searchsorted(bad, later[0]) :] if len(later) else bad[:0]
     return spans
 
@@ -256,7 +256,12 @@ def _from_healed(readings: Readings, steady: Flags, healed: int | None) -> int |
     if steady[after[0]]:
         return 0
     back = after[steady[after]]
-    return int(readings.completed[back[0]]) - healed if len(back) else None
+    return _first_answer(readings, back) - healed if len(back) else None
+
+
+def _first_answer(readings: Readings, steady: npt.NDArray[np.intp]) -> int:
+    """Returns when the first of these readings was answered. A backlog may answer a later request first."""
+    return int(readings.completed[steady].min())
 
 
 def resumed(traffic: Readings, injected: int, healing: int) -> Resumed:

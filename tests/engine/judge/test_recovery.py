@@ -55,6 +55,14 @@ def test_time_to_detect_and_recover_count_from_the_injection() -> None:
     assert found.uncertainty == 100 * MS
 
 
+def test_a_recovery_ends_with_its_outage_where_a_backlog_answers_a_later_request_first() -> None:
+    readings = made("..xxx" + "." * 20)
+    readings.completed[5:8] = 1500 * MS
+    found = measure_recovery(readings, STEADY, 150 * MS, 350 * MS, 1000 * MS)
+    assert found.back == outages(readings)[0].end_ns == 801 * MS
+    assert (found.from_injected, found.from_healed) == (651 * MS, 451 * MS)
+
+
 def test_a_relapse_starts_the_recovery_anew() -> None:
     found = measure_recovery(made("..xx.." + "x" + "..........."), STEADY, 150 * MS, 350 * MS, 500 * MS)
     assert found.from_injected == (700 + 1 - 150) * MS
