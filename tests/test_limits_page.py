@@ -115,7 +115,7 @@ def limits() -> dict[str, list[float]]:
             value("engine.drivers._ssh.config.MAX_DEPTH"),
             value(f"{formats}.ssh_config.MAX_HOSTS"),
         ],
-        "[calls]": [value("engine.run._each_call.tracing.MAX_CALLS")],
+        "[calls]": [value("engine.run._call_sweep.tracing.MAX_CALLS")],
         "commands of a probe": [value("engine.probes.command.MAX_RUNNING")],
         "output of a `load`": [
             value("engine.run.load_command.MAX_LINES"),

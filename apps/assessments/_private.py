@@ -5,7 +5,7 @@ from collections.abc import Collection
 from apps.runs._access import call_names
 from engine.assessment import rules
 from engine.assessment.plan_parts import CALLS
-from engine.journeys._each_call import checks
+from engine.journeys._call_tries import checks
 from engine.json_object import Json
 
 WITHHELD = "Only the team of the service sees its logs and code."

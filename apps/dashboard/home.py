@@ -11,7 +11,7 @@ from django.utils import timezone
 
 from apps import paging
 from apps.accounts.visibility import everything
-from apps.assessments._services import standing
+from apps.assessments._services import finding_counts
 from apps.assessments.models import Assessment
 from apps.dashboard import attention
 from apps.experiments import outgoing
@@ -72,12 +72,12 @@ def _targets() -> QuerySet[Target]:
         f"assessed_{name}": Subquery(assessed.values(name)[:1]) for name in ("pk", "verdict", "finished_at")
     }
     targets = Target.objects.select_related("environment").prefetch_related("nodes")
-    return targets.annotate(**last, **standing.counts(), first_trial=trials.oldest())
+    return targets.annotate(**last, **finding_counts.counts(), first_trial=trials.oldest())
 
 
 def _services(targets: list[Target], trials_by_target: dict[int, list[Trial]]) -> list[dict[str, object]]:
     summaries, scores = uptime.summaries(targets), trials.scores(targets, trials_by_target)
-    standings = standing.of(targets)
+    standings = finding_counts.of(targets)
     return [
         {
             "target": target,

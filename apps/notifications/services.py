@@ -22,7 +22,7 @@ from apps.notifications.models import Closing, Delivery, Notice, Route, Severity
 from engine import credentials
 from engine.errors import BadInput
 from engine.text import count
-from engine.wire._guards import quoted_bodies
+from engine.wire._errors import quoted_bodies
 
 GROUP_WAIT = timedelta(seconds=5)  # in which more may happen that is sent along
 RETRY_AFTER = tuple(timedelta(seconds=s) for s in (10, 60, 300, 900, 3600))

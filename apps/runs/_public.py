@@ -6,7 +6,7 @@ from typing import Any
 from apps.runs._access import call_names
 from apps.runs.veil import FAILED_REQUESTS, Veil, numbers_of
 from engine.json_object import Json
-from engine.wire._guards import quoted_bodies
+from engine.wire._errors import quoted_bodies
 
 
 class PublicVeil(Veil):

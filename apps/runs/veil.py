@@ -14,7 +14,7 @@ from apps.targets.hidden import NEUTRAL, is_hidden, neutral
 from engine.events import StoredEvent
 from engine.json_object import Json
 from engine.text import capitalize, uncapitalize
-from engine.wire._guards import quoted_bodies
+from engine.wire._errors import quoted_bodies
 
 LEFT_OUT = "Only its team sees the details"
 # Keys whose values are fixed words, or about the target alone

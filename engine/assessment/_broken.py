@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 from engine import text
 from engine.assessment import paths
-from engine.assessment._each_call import steps as each_call
+from engine.assessment._call_question import steps as each_call
 from engine.assessment._stopped import final_exits
 from engine.assessment.plan_parts import Plan, Step
 from engine.judge.result import Result

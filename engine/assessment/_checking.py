@@ -4,9 +4,9 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from engine import text
-from engine.assessment import _key_ends, sign
-from engine.assessment._each_call import outcomes as of_table
-from engine.assessment._each_call.observed import Part
+from engine.assessment import _key_suffixes, sign
+from engine.assessment._call_question import outcomes as of_table
+from engine.assessment._call_question.observed import Part
 from engine.assessment.kinds import CRASH, NO_TIMEOUT, severity
 from engine.assessment.observations import Observation
 from engine.assessment.questions import LIFECYCLE, MIN_CALLS, Trait, named
@@ -95,7 +95,7 @@ def _of_table(observation: Observation, part: Part) -> Checked:
 def _crashes(signs: list[Sign]) -> tuple[str, ...]:
     """Returns the keys of the crashes, if a traceback tells each from others."""
     keys = tuple(each.finding.key for each in signs if each.finding.kind == CRASH)
-    return keys if all(map(_key_ends.suffix, keys)) else ()
+    return keys if all(map(_key_suffixes.suffix, keys)) else ()
 
 
 def _with_causes(symptom: Sign, signs: list[Sign]) -> Sign:

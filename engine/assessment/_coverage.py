@@ -11,7 +11,7 @@ from engine.assessment.questions import Trait, named
 from engine.assessment.reading import Reading
 from engine.assessment.result import CLEAR, FOUND, NOT_TESTED, Cleared, KindState
 from engine.assessment.rules import DATA, REGISTRY, Rule
-from engine.journeys._each_call import checks
+from engine.journeys._call_tries import checks
 from engine.judge._call_table import blind_spots
 
 QUICK, SELECTED = "Not covered by this quick assessment", "Not covered by the selected faults"

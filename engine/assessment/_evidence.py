@@ -21,7 +21,7 @@ from engine.assessment.questions import Trait
 from engine.assessment.result import Excerpt, Finding
 from engine.assessment.rules._shared import pools
 from engine.assessment.rules.crash import is_abnormal
-from engine.journeys._each_call import checks
+from engine.journeys._call_tries import checks
 from engine.json_object import Json
 from engine.target import WORKER
 

@@ -3,7 +3,7 @@
 import re
 
 from engine import _frames
-from engine.assessment import _key_ends, _logged, _quotes, kinds, paths, rules
+from engine.assessment import _key_suffixes, _logged, _quotes, kinds, paths, rules
 from engine.assessment._logged import Source
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
@@ -66,8 +66,8 @@ def sources(
 def _last_words(finding: Finding, exits: list[Json], logs: list[Source]) -> list[Source]:
     """Returns at most one entry, if possible the traceback after which the finding's key is named."""
     logs = [log for log in logs if not _is_of_other_thread(log)]
-    suffix = _key_ends.suffix(finding.key)
-    own = [log for log in logs if suffix and _key_ends.suffix_for(log.trace) == suffix]
+    suffix = _key_suffixes.suffix(finding.key)
+    own = [log for log in logs if suffix and _key_suffixes.suffix_for(log.trace) == suffix]
     named = [log for exit in exits for log in _logged.last_words(own, exit)]
     return named[:1] or _logged.last_words(logs, exits[0])
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from engine import plugins, text
-from engine.assessment import _key_ends, kinds, rules
+from engine.assessment import _key_suffixes, kinds, rules
 from engine.assessment.plan_parts import NotTested
 from engine.assessment.questions import Trait
 from engine.assessment.reporting import concluded
@@ -105,7 +105,7 @@ def _finding(entry: dict[str, Any], place: str) -> Finding:
         sentence,
         run="",
         key=key(kind, service, dependency, is_in_doubt=entry.get("class") == RISK and bool(call))
-        + _key_ends.suffix(str(entry.get("key"))),
+        + _key_suffixes.suffix(str(entry.get("key"))),
         call=call,
         shown_by=tuple(map(str, shown_by)) if isinstance(shown_by, list) else (),
         step=_text(entry, "step", place),
@@ -174,7 +174,7 @@ def compared(report: Report, baseline: Report) -> Report:
 
 
 def _is_among(finding: Finding, keys: set[str]) -> bool:
-    return any(_key_ends.may_be_same(finding.key, key) for key in keys)
+    return any(_key_suffixes.may_be_same(finding.key, key) for key in keys)
 
 
 def _still_open(finding: Finding, report: Report) -> NotTested | None:

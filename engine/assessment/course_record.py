@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from engine._causes import Cause, cause_of
 from engine.assessment import paths
-from engine.assessment._each_call import steps as each_call
+from engine.assessment._call_question import steps as each_call
 from engine.assessment._pace import RAISE_LIMIT, Pacing
 from engine.assessment._stopped import first_stop
 from engine.assessment.plan_parts import CHECK, Plan, Step, Try

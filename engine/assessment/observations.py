@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from engine import units
 from engine.assessment import _pace, paths, questions
-from engine.assessment._each_call import observed
+from engine.assessment._call_question import observed
 from engine.assessment.plan_parts import CHECK, Plan, Step, Try
 from engine.assessment.question_answers import answers, left_exited
 from engine.assessment.questions import Trait

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from engine.assessment._each_call import steps as each_call
+from engine.assessment._call_question import steps as each_call
 from engine.assessment.plan_parts import PART, NotTested, Plan, Step
 from engine.assessment.questions import REGISTRY, Trait, named
 from engine.errors import BadInput, Problem, suggest

@@ -6,8 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 from engine.assessment import _quick, _seen_calls, plan_choice, questions
+from engine.assessment._call_question import steps as each_call
 from engine.assessment._commands import estimates
-from engine.assessment._each_call import steps as each_call
 from engine.assessment.plan_parts import (
     ALL_CALLS,
     CHANGES,

@@ -4,9 +4,9 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from engine.assessment import _key_ends
+from engine.assessment import _key_suffixes
 from engine.assessment._checking import Checked, check_all, last_runs
-from engine.assessment._key_ends import may_be_same as may_be_same
+from engine.assessment._key_suffixes import may_be_same as may_be_same
 from engine.assessment.observations import Observation, observations
 from engine.assessment.plan_parts import Plan, Try
 from engine.assessment.questions import Trait
@@ -97,7 +97,9 @@ def _causes(
 
 def _join_crashes(causes: dict[str, list[Sign]], covered: dict[str, list[str]]) -> None:
     """A crash whose traceback tells little or nothing joins one that it may be."""
-    for vague in [key for end in ("", _key_ends.LIBRARY) for key in causes if _key_ends.suffix(key) == end]:
+    for vague in [
+        key for end in ("", _key_suffixes.LIBRARY) for key in causes if _key_suffixes.suffix(key) == end
+    ]:
         if exact := next((key for key in causes if key != vague and may_be_same(key, vague)), None):
             causes[exact] += [
                 sign._replace(finding=replace(sign.finding, key=exact), directness=-1)

@@ -17,7 +17,7 @@ from engine.assessment import (
     reading,
     rules,
 )
-from engine.assessment._each_call import steps as each_call
+from engine.assessment._call_question import steps as each_call
 from engine.assessment.plan_parts import CONTINUE, NotTested, Plan, Try
 from engine.assessment.result import Report
 from engine.verdict import Verdict

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Annotated, Any, Self
 
-from engine.assessment import _key_ends, kinds, questions, rules
+from engine.assessment import _key_suffixes, kinds, questions, rules
 from engine.assessment.plan_parts import DEFECTS, FINDINGS, NotTested
 from engine.json_object import JsonObject
 from engine.judge._call_table import traced_calls
@@ -148,7 +148,7 @@ class Cleared(JsonObject):
     other_than: Annotated[tuple[str, ...], "keys of the crashes that it did show; it closes only others"] = ()
 
     def closes(self, finding: Finding) -> bool:
-        if any(_key_ends.may_be_same(finding.key, key) for key in self.other_than):
+        if any(_key_suffixes.may_be_same(finding.key, key) for key in self.other_than):
             return False
         if self.entries and not (finding.shown_by and {*finding.shown_by} <= {*self.entries}):
             return False

@@ -15,7 +15,7 @@ from engine.parameters import param
 from engine.target import Target
 from engine.target.clients import http_pool
 from engine.target.connection import revealed, sealed
-from engine.wire._guards import quoted_bodies
+from engine.wire._errors import quoted_bodies
 from engine.wire.http import Http as Pool
 from engine.wire.http import Response, encode
 from engine.wire.words import error_of, excerpt

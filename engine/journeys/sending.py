@@ -28,7 +28,7 @@ from engine.journeys.sites import LOOPBACK, Endpoint, Site, Sites, split_url
 from engine.journeys.templates import Template, Values
 from engine.samples import Status
 from engine.wire import NotConnected, Overload, WireError, expected
-from engine.wire._guards import quoted_bodies, statuses
+from engine.wire._errors import quoted_bodies, statuses
 from engine.wire.cookies import Cookies
 from engine.wire.http import is_canceled
 from engine.wire.http_body import Response

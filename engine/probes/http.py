@@ -11,7 +11,7 @@ from engine.probes import Probe, Reading, Session, nodes_param, unanswered
 from engine.target import Node
 from engine.target.connection import Connection
 from engine.wire import WANTS_CERTIFICATE, WANTS_LOGIN, WANTS_TLS, Diagnosis, Lost, WireError, expected
-from engine.wire._guards import statuses
+from engine.wire._errors import statuses
 from engine.wire.cookies import Cookies
 from engine.wire.http import ClosedMeanwhile, encode, with_usual_headers
 from engine.wire.http import Http as Pool

@@ -10,7 +10,7 @@ from engine.probes._management import ManagedSession, management
 from engine.target import Node
 from engine.target.connection import Connection
 from engine.wire import WANTS_PASSWORD, WANTS_TLS, WRONG_PASSWORD, Lost, WireError
-from engine.wire._guards import quoted_bodies
+from engine.wire._errors import quoted_bodies
 from engine.wire.once import ask
 
 MONITOR = 8222 - 4222  # from the default port of clients to that of the monitoring server

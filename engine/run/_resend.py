@@ -8,7 +8,7 @@ from typing import NamedTuple
 import orjson
 
 from engine.journeys import recorded
-from engine.journeys._each_call import checks
+from engine.journeys._call_tries import checks
 from engine.journeys._passes import rate_limits, trails
 from engine.journeys.player import Pass, Progress, is_past_redirect
 from engine.journeys.sending import Failure

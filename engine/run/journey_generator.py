@@ -45,7 +45,7 @@ from engine.target import Target
 from engine.text import join
 
 if TYPE_CHECKING:
-    from engine.run._each_call.sweep import Sweep
+    from engine.run._call_sweep.sweep import Sweep
 
 FLUSH_INTERVAL = 0.05  # seconds
 MAX_STALL_NS = NS // 4  # without running, after which a pass says more of this machine than of the service
@@ -110,7 +110,7 @@ class JourneyGenerator:
 
     def prepare_sweep(self, state: Path) -> None:
         """Loads the drivers, which only a run that fails each call needs here."""
-        from engine.run._each_call.sweep import Sweep
+        from engine.run._call_sweep.sweep import Sweep
 
         is_slowed = bool(self._pace and self._pace.max_rate)
         self._sweep = Sweep(self._tracks, self._directory, state, is_slowed=is_slowed)

@@ -21,7 +21,7 @@ from engine.inspection.checks import TIMEOUT, NodeSeen, unreachable
 from engine.judge.result import Result
 from engine.probes import Probe
 from engine.run import _exited_nodes, _host_watch, _own_resets, refusals, unused_addresses
-from engine.run._each_call.conducting import Conductor
+from engine.run._call_sweep.conducting import Conductor
 from engine.run._idle import Idle
 from engine.run._pace_watch import PaceWatch
 from engine.run.aborts import why_abort

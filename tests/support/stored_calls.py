@@ -11,7 +11,7 @@ from apps.runs.involved import of_services
 from apps.runs.models import Run
 from apps.targets.models import Target
 from engine.assessment import Options, Plan
-from engine.assessment._each_call.steps import arrow_of
+from engine.assessment._call_question.steps import arrow_of
 from engine.faults.fail_call import FailCall
 from engine.judge._call_table import COLUMNS, circumstance
 from engine.judge._call_table.traced_calls import CallArrow, CallProblem, CallResult, TracedCall

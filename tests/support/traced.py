@@ -4,7 +4,7 @@ from dataclasses import replace
 from itertools import count
 
 from engine.assessment.plan_parts import EACH_CALL, Step, Try
-from engine.journeys._each_call import CallLog
+from engine.journeys._call_tries import CallLog
 from engine.judge._call_table import rows_of
 from engine.judge._call_table.traced_calls import CallArrow
 from engine.target.disturbances import CALL_FAULTS, SERVER_ERROR

@@ -1,3 +1,3 @@
 """What assessments say about the services that they tested."""
 
-__all__ = ["standing"]
+__all__ = ["finding_counts"]

@@ -10,7 +10,7 @@ from django.utils.html import format_html, format_html_join
 from django.utils.safestring import SafeString
 
 from apps.assessments import _excerpts, _page, services
-from apps.assessments._services import standing
+from apps.assessments._services import finding_counts
 from apps.assessments.models import Assessment, Finding
 from apps.assessments.pages_matrix import fault_name
 from apps.targets.models import Target
@@ -69,8 +69,10 @@ def issue(request: HttpRequest, finding: result.Finding, row: Finding | None) ->
 
 
 @register.simple_tag
-def standing_of(target: Target) -> standing.Standing | None:
-    return standing.of(Target.objects.filter(pk=target.pk).annotate(**standing.counts())).get(target.pk)
+def standing_of(target: Target) -> finding_counts.Counts | None:
+    return finding_counts.of(Target.objects.filter(pk=target.pk).annotate(**finding_counts.counts())).get(
+        target.pk
+    )
 
 
 @register.filter

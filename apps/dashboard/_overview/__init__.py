@@ -5,7 +5,7 @@ from apps.dashboard._overview.applications import ApplicationRow
 from apps.dashboard._overview.changes import ChangeRow
 from apps.dashboard._overview.content import IncidentRow, Overview, UpcomingRun, of_page, period_of
 from apps.dashboard._overview.defects import DefectRow
-from apps.dashboard._overview.figures import KeyFigures
+from apps.dashboard._overview.key_figures import KeyFigures
 
 __all__ = [
     "ApplicationRow",

@@ -25,7 +25,7 @@ from apps.dashboard._overview.changes import (
     rows_of,
 )
 from apps.dashboard._overview.defects import DefectRow, describe
-from apps.dashboard._overview.figures import KeyFigures, Tile, of_runs, tiles
+from apps.dashboard._overview.key_figures import KeyFigures, Tile, of_runs, tiles
 from apps.dashboard._overview.services import Service, status_line, visible_services
 from apps.dashboard._overview.snapshots import Snapshots, Standing
 from apps.dashboard.models import Period

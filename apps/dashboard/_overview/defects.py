@@ -4,7 +4,7 @@ from dataclasses import dataclass, replace
 
 from apps.assessments import veiled
 from apps.assessments.models import Finding
-from engine.wire._guards import quoted_bodies
+from engine.wire._errors import quoted_bodies
 
 
 @dataclass(frozen=True)

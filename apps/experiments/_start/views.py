@@ -22,7 +22,7 @@ from apps.targets.models import Target
 from apps.targets.services import remembered
 from engine.errors import BadInput, EngineError, Refused
 from engine.experiment import Experiment as Definition
-from engine.experiment import _obstacles
+from engine.experiment import _preflight
 from engine.json_object import Json
 from engine.target import WORKER
 from engine.text import limit
@@ -103,7 +103,7 @@ def _rehearsed(recipe: Recipe, document: Json, by: By) -> Definition:
         ((fault, parameters),) = recipe.fault().items()
         near = [calls._watchable(row) for row in recipe.application.callers(service)]
         near += [recipe.called.to_engine()] if recipe.called else []
-        if obstacle := _obstacles.find(fault, parameters, target, near):
+        if obstacle := _preflight.find(fault, parameters, target, near):
             raise Refused(obstacle.message, obstacle.remedy, fix=obstacle.fix)
     return outgoing.bound(services.check(document, by=by)[0])
 

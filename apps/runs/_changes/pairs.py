@@ -2,11 +2,11 @@
 
 from typing import NamedTuple
 
-from apps.runs._changes.figures import COLUMNS, FIGURES, Measured, samples, too_few_runs
+from apps.runs._changes.metrics import COLUMNS, FIGURES, Measured, samples, too_few_runs
 from apps.runs._changes.reading import MAX_DELAY
 from apps.runs._changes.storing import CONCLUSIVE, COUNTED, compare_pending, outdated
 from apps.runs.models import Figures, Run
-from engine.judge._shifts import ENOUGH, MAX_STREAK, Shift, differ
+from engine.judge._change_points import ENOUGH, MAX_STREAK, Shift, differ
 
 
 class Decision(NamedTuple):

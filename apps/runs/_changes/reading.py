@@ -11,11 +11,11 @@ from django.db.models import OuterRef, Q, Subquery
 
 from apps.accounts.visibility import everything
 from apps.experiments.models import Experiment
-from apps.runs._changes.figures import FIGURES, too_few_runs
+from apps.runs._changes.metrics import FIGURES, too_few_runs
 from apps.runs._changes.storing import CONCLUSIVE, Comparison, compare_pending
 from apps.runs.models import Figures, Run
 from apps.targets.models import Target
-from engine.judge._shifts import Shift
+from engine.judge._change_points import Shift
 
 COLUMNS = ("comparison", "experiment", "experiment__name", "target", "run")
 NOT_COUNTED = Q(comparison={}, comparison__isnull=False)

@@ -13,10 +13,10 @@ from django.db.models import Q
 
 from apps.accounts.visibility import everything
 from apps.experiments.models import ExperimentVersion
-from apps.runs._changes.figures import COLUMNS, FIGURES, Measured, samples
+from apps.runs._changes.metrics import COLUMNS, FIGURES, Measured, samples
 from apps.runs.models import Figures
 from engine.json_object import Json
-from engine.judge._shifts import WINDOW, Sample, Shift, advance, suspect
+from engine.judge._change_points import WINDOW, Sample, Shift, advance, suspect
 
 BATCH = 500  # runs of one experiment that are compared at once
 CONCLUSIVE = Q(verdict__in=("held", "violated"))

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from engine.assessment import _key_ends, baseline, rules
+from engine.assessment import _key_suffixes, baseline, rules
 from engine.assessment.plan_parts import DEFECTS, FINDINGS, PART, TIPPING_POINT, Options
 from engine.assessment.result import Finding, Report
 from engine.errors import BadInput, Problem, suggest
@@ -12,7 +12,10 @@ from engine.verdict import Verdict
 def finding_of(key: str, report: Report) -> Finding:
     """Raises BadInput if the report lacks it, or does not say what showed it."""
     known = {finding.key: finding for finding in report.findings}
-    if key not in known and len(same := [each for each in known if _key_ends.may_be_same(key, each)]) == 1:
+    if (
+        key not in known
+        and len(same := [each for each in known if _key_suffixes.may_be_same(key, each)]) == 1
+    ):
         key = same[0]
     if key not in known:
         hint = suggest(key, known) if known else "it has no findings"

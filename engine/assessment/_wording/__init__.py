@@ -3,9 +3,9 @@
 from engine.assessment._wording.calls import call_lines, call_title, columns_of
 from engine.assessment._wording.cells import Label, defects_of, label
 from engine.assessment._wording.excerpts import distinct
-from engine.assessment._wording.figures import of_calls, of_data, of_recovery, ranged
 from engine.assessment._wording.gaps import Gaps, by_remedy, gap_lines, place
 from engine.assessment._wording.headline import summary
+from engine.assessment._wording.measurements import of_calls, of_data, of_recovery, ranged
 from engine.assessment._wording.plan_warnings import warnings_of
 
 __all__ = [

@@ -1,5 +1,5 @@
 from engine.assessment.questions import FAILOVER, Asking, Question, Scenario, Subject, Trait, _stores
-from engine.assessment.questions._kills import RECONNECT
+from engine.assessment.questions._node_faults import RECONNECT
 from engine.errors import Refused
 from engine.experiment.templates.promises import CLUSTER, shape_of
 from engine.experiment.until import Until

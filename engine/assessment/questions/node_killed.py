@@ -1,6 +1,6 @@
 from engine.assessment.questions import LEAST, Asking, Question, Scenario, Subject, Trait
 from engine.assessment.questions._effects import unchecked
-from engine.assessment.questions._kills import kills
+from engine.assessment.questions._node_faults import kills
 from engine.experiment.templates.promises import CLUSTER, SINGLE, shape_of
 from engine.experiment.until import Until
 from engine.target import WORKER

@@ -2,7 +2,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from engine import text
-from engine.assessment import _key_ends, _logged, kinds, paths
+from engine.assessment import _key_suffixes, _logged, kinds, paths
 from engine.assessment._stopped import stopped_by
 from engine.assessment.observations import Observation, probes_of
 from engine.assessment.outage_signs import is_back
@@ -144,7 +144,7 @@ def by_traceback(observation: Observation, exits: list[Json]) -> dict[str, list[
             log for log in fatal if min(abs(log.row[key] - row["at"]) for key in ("at", "last_at")) < AT_ONCE
         ]
         for log in _logged.last_words(near if groups else near or fatal, row):
-            suffix = _key_ends.suffix_for(log.trace)
+            suffix = _key_suffixes.suffix_for(log.trace)
         groups.setdefault(suffix, []).append(row)
     return groups
 

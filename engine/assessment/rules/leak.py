@@ -2,7 +2,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from engine import text
-from engine.assessment import _key_ends, kinds, paths
+from engine.assessment import _key_suffixes, kinds, paths
 from engine.assessment.observations import Observation
 from engine.assessment.questions import SPEAKS_HTTP, Trait
 from engine.assessment.rules import RECOVERY, Clear, Found, History, Outcome, Rule
@@ -116,7 +116,7 @@ def _exhausted(observation: Observation, service: str) -> Found | None:
     taken = growth.sentence(service) if growth else f"{service} took all connections of a pool"
     quote = f", with “{error}”" if error else ""
     call = service, observation.dependency
-    causes = key(kinds.NO_TIMEOUT, *call), key("stale-connection", *call) + _key_ends.SILENCE
+    causes = key(kinds.NO_TIMEOUT, *call), key("stale-connection", *call) + _key_suffixes.SILENCE
     return Found(
         service,
         f"{taken} {observation.circumstance}, and never gave them back. {still_failed(observation)}{quote}",

@@ -3,7 +3,7 @@ from collections.abc import Iterator
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
 from engine.assessment.rules import DATA, Clear, Found, History, NotMeasured, Outcome, Rule
-from engine.journeys._each_call import checks
+from engine.journeys._call_tries import checks
 from engine.judge.journey_effects import as_done
 
 

@@ -2,7 +2,7 @@ import re
 from dataclasses import replace
 
 from engine import text
-from engine.assessment import _key_ends, _libraries, _logged, kinds, paths
+from engine.assessment import _key_suffixes, _libraries, _logged, kinds, paths
 from engine.assessment.call_signs import NO_TIMEOUT
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
@@ -56,10 +56,10 @@ class StaleConnection(Rule):
         if observation.hit_nothing:
             return Clear()
         if not observation.has(Trait.SILENCES_OPEN):
-            return _ending_in(_key_ends.RESET, _after_reset(observation))
+            return _ending_in(_key_suffixes.RESET, _after_reset(observation))
         if not (dead := observation.calls and observation.calls.dead):
             return NotMeasured("Stale connections: the caller's sockets were not seen")
-        return _ending_in(_key_ends.SILENCE, _after_silence(observation, dead))
+        return _ending_in(_key_suffixes.SILENCE, _after_silence(observation, dead))
 
 
 def _ending_in(suffix: str, outcome: Outcome) -> Outcome:

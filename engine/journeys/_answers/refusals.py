@@ -9,7 +9,7 @@ from engine._causes import Reason, reworded
 from engine.journeys import templates
 from engine.journeys._answers import signs
 from engine.journeys._content import html_pages
-from engine.wire._guards import quoted_bodies
+from engine.wire._errors import quoted_bodies
 from engine.wire.http_body import Response
 from engine.wire.http_content import text_of
 from engine.wire.words import MAX_READ, error_of, excerpt, message_in

@@ -8,7 +8,7 @@ from email.utils import parsedate_to_datetime
 
 from engine._causes import Cause, cause_of
 from engine.journeys import keeping
-from engine.wire._guards import statuses
+from engine.wire._errors import statuses
 from engine.wire.http_body import Response
 
 PATIENCE = 70.0  # seconds that a run waits for a limiter: the usual window is a minute

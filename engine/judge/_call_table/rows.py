@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator, Sequence
 
 from engine import text
-from engine.journeys._each_call import FILE_NAME, ArrowState, Call, CallLog, Try, checks
+from engine.journeys._call_tries import FILE_NAME, ArrowState, Call, CallLog, Try, checks
 from engine.json_object import Json
 from engine.judge._call_table import blind_spots, words
 from engine.judge._call_table import traced_calls as types

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, replace
 from typing import Annotated
 
-from engine.journeys._each_call import entry_of
+from engine.journeys._call_tries import entry_of
 from engine.json_object import JsonObject
 from engine.judge.journey_result import FailedRequest
 

@@ -1,7 +1,7 @@
 """The result of a try in words."""
 
 from engine import text
-from engine.journeys._each_call import OPEN_CONNECTIONS, Try, checks
+from engine.journeys._call_tries import OPEN_CONNECTIONS, Try, checks
 from engine.judge._call_table.blind_spots import SHORTENED
 from engine.judge._call_table.traced_calls import (
     COMPRESSED,

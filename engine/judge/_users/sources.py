@@ -10,7 +10,7 @@ from engine.json_object import Json
 from engine.judge import probe_recovery
 from engine.judge._users.audience import user_probes
 from engine.judge._users.basis import PROCESS_CHECKS, basis_of, checks_a_process
-from engine.judge._users.figures import measured
+from engine.judge._users.totals import measured
 from engine.judge._users.words import words_of
 from engine.judge.readings import Integers, Readings, timed_out
 from engine.judge.recording import Instrument, Recording

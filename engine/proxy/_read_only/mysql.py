@@ -7,7 +7,7 @@ import re
 import zlib
 from contextlib import suppress
 
-from engine.proxy._exchanges import mysql
+from engine.proxy._call_tracing import mysql
 from engine.proxy._read_only.session import ENCRYPTED, Session
 
 _SIGNAL = (

@@ -4,7 +4,7 @@ from typing import ClassVar
 
 from engine.clock import NS
 from engine.proxy import _cuts, _http_errors, chain
-from engine.proxy._exchanges import (
+from engine.proxy._call_tracing import (
     COMPRESSED,
     ENCRYPTED,
     Exchange,

@@ -22,7 +22,7 @@ from engine.journeys import keeping, recorded
 from engine.journeys._passes import logins
 from engine.journeys.player import Player
 from engine.run import _own_resets, journey_generator
-from engine.wire._guards.quoted_bodies import without_bodies
+from engine.wire._errors.quoted_bodies import without_bodies
 from engine.wire.http_body import Response
 from tests.engine.journeys.application import JOURNEY, LOGIN, ORDER, Answer, Application, Asked
 from tests.engine.journeys.test_player import play

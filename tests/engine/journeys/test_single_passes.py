@@ -6,9 +6,9 @@ from unittest import mock
 
 import pytest
 
-from engine.run._each_call import tracing
-from engine.run._each_call.trying import Trier
-from engine.run._each_call.visitor import Visitor
+from engine.run._call_sweep import tracing
+from engine.run._call_sweep.trying import Trier
+from engine.run._call_sweep.visitor import Visitor
 from engine.run._track import Track
 from tests.engine.journeys.application import Answer
 from tests.engine.journeys.test_player import player_of

@@ -22,7 +22,7 @@ from engine.lab.systems.mysql import GRANTS, MYSQL, SMALL
 from engine.probes import REGISTRY, tcp
 from engine.target import Node
 from engine.target.connection import Connection
-from engine.wire._guards import handshakes
+from engine.wire._errors import handshakes
 from engine.wire.mysql import Mysql
 from tests.support.deadline import DEADLINE, until, until_async
 from tests.support.root import needs_root

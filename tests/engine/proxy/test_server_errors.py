@@ -20,7 +20,7 @@ from engine.lab.programs import MARIADB_CLIENT
 from engine.lab.systems import REGISTRY
 from engine.parameters import build
 from engine.proxy import _http_errors, effect
-from engine.proxy._exchanges import COMPRESSED, Reader
+from engine.proxy._call_tracing import COMPRESSED, Reader
 from engine.target.disturbances import SERVER_ERROR
 from tests.engine.lab.test_systems import need
 from tests.engine.proxy.test_fail_call import traced

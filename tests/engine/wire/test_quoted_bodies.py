@@ -2,7 +2,7 @@
 
 import pytest
 
-from engine.wire._guards import quoted_bodies
+from engine.wire._errors import quoted_bodies
 
 BODY = "anna@example.org: not found"
 

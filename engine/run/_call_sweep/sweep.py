@@ -6,13 +6,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from engine.clock import NS, now_ns
-from engine.journeys._each_call import OPEN_CONNECTIONS, Try, checks, entry_of, recording
+from engine.journeys._call_tries import OPEN_CONNECTIONS, Try, checks, entry_of, recording
 from engine.judge._call_table import traced_calls
-from engine.run._each_call import tracing
-from engine.run._each_call.arrows import Arrow, ArrowSpec, Recorder
-from engine.run._each_call.tracing import Key, Traced
-from engine.run._each_call.trying import Trier
-from engine.run._each_call.visitor import Stop, Visitor
+from engine.run._call_sweep import tracing
+from engine.run._call_sweep.arrows import Arrow, ArrowSpec, Recorder
+from engine.run._call_sweep.tracing import Key, Traced
+from engine.run._call_sweep.trying import Trier
+from engine.run._call_sweep.visitor import Stop, Visitor
 from engine.run._track import Track
 from engine.target.disturbances import REQUEST_LOST, RESPONSE_CUT, RESPONSE_LOST, SERVER_ERROR
 

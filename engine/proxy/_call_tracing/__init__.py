@@ -3,9 +3,9 @@
 An exchange is what a caller sends, and what comes back before it sends again. Its name has no value and no header.
 """
 
-from engine.proxy._exchanges.names import COMPRESSED, ENCRYPTED, Named, Refusal, Rewrite, of_request
-from engine.proxy._exchanges.reader import Reader
-from engine.proxy._exchanges.tracer import Aim, Exchange, TraceOrder, tracer_of
+from engine.proxy._call_tracing.names import COMPRESSED, ENCRYPTED, Named, Refusal, Rewrite, of_request
+from engine.proxy._call_tracing.reader import Reader
+from engine.proxy._call_tracing.tracer import Aim, Exchange, TraceOrder, tracer_of
 
 __all__ = [
     "COMPRESSED",

@@ -6,9 +6,9 @@ from pathlib import Path
 
 from engine.clock import NS, now_ns
 from engine.experiment import Experiment
-from engine.journeys._each_call import FILE_NAME, CallLog
+from engine.journeys._call_tries import FILE_NAME, CallLog
 from engine.judge._call_table import rows_of, traced_calls
-from engine.run._each_call.arrows import ArrowSpec
+from engine.run._call_sweep.arrows import ArrowSpec
 from engine.run._idle import Idle
 from engine.run.injector import Injector
 from engine.run.journey_process import JourneyProcess

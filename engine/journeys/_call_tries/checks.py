@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from engine.journeys._each_call.recording import Call, Try
+from engine.journeys._call_tries.recording import Call, Try
 from engine.target.disturbances import REQUEST_LOST, SERVER_ERROR
 
 TRIES = 3  # that must agree

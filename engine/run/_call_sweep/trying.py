@@ -5,14 +5,14 @@ from collections.abc import Collection, Sequence
 from itertools import count
 
 from engine.clock import NS, now_ns
-from engine.journeys._each_call import Try, checks
+from engine.journeys._call_tries import Try, checks
 from engine.journeys.player import is_past_redirect
 from engine.judge._call_table import blind_spots, traced_calls
 from engine.proxy import _cuts
-from engine.proxy._exchanges import ENCRYPTED, Aim
-from engine.run._each_call.arrows import Arrow, Recorder, exchanges
-from engine.run._each_call.tracing import Key, Traced
-from engine.run._each_call.visitor import PATIENCE, POLL_INTERVAL, Stop, Visit, Visitor
+from engine.proxy._call_tracing import ENCRYPTED, Aim
+from engine.run._call_sweep.arrows import Arrow, Recorder, exchanges
+from engine.run._call_sweep.tracing import Key, Traced
+from engine.run._call_sweep.visitor import PATIENCE, POLL_INTERVAL, Stop, Visit, Visitor
 from engine.target.disturbances import RESPONSE_CUT
 
 ISOLATION = 0.35  # seconds, which is longer than the logs are polled

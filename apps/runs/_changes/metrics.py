@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from engine.json_object import Json
-from engine.judge._shifts import MIN_SECONDS, Sample
+from engine.judge._change_points import MIN_SECONDS, Sample
 from engine.text import seconds, share, shown
 
 COLUMNS = (

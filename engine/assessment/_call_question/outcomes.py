@@ -5,13 +5,13 @@ from dataclasses import replace
 
 from engine import text
 from engine.assessment import _breakers, _logged, kinds, paths
-from engine.assessment._each_call import steps
-from engine.assessment._each_call.observed import Part
+from engine.assessment._call_question import steps
+from engine.assessment._call_question.observed import Part
 from engine.assessment.observations import Observation
 from engine.assessment.plan_parts import LOST_RESPONSE, PART
 from engine.assessment.result import Cleared
 from engine.assessment.rules import Found, NotMeasured, crash
-from engine.journeys._each_call import checks
+from engine.journeys._call_tries import checks
 from engine.judge._call_table import blind_spots, circumstance, traced_calls
 
 DIRECTNESS = 5  # above that of any other question: it names the call

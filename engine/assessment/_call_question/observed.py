@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from engine.assessment._each_call.steps import rows_of
+from engine.assessment._call_question.steps import rows_of
 from engine.judge._call_table import rows, traced_calls
 from engine.judge.journey_result import FAILED, UNAFFECTED, JourneyUnderFault
 from engine.judge.result import Fault, Result

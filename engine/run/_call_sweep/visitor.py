@@ -9,12 +9,12 @@ from typing import Literal
 from engine.clock import NS, now_ns
 from engine.journeys import RATE
 from engine.journeys._answers import LOSSES, Shapes
-from engine.journeys._each_call import Reply, checks
+from engine.journeys._call_tries import Reply, checks
 from engine.journeys._passes import logins, trails
 from engine.journeys.player import Pass, Progress
 from engine.journeys.recorded import FailedPass
 from engine.journeys.sending import Failure
-from engine.run._each_call.texts import UsualTexts
+from engine.run._call_sweep.texts import UsualTexts
 from engine.run._track import Track
 from engine.samples import Status
 from engine.wire.http_body import Response

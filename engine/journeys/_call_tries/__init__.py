@@ -1,7 +1,7 @@
 """What a run records when it fails each call of its journeys in turn, and the four checks on one such try."""
 
-from engine.journeys._each_call import checks
-from engine.journeys._each_call.recording import (
+from engine.journeys._call_tries import checks
+from engine.journeys._call_tries.recording import (
     FILE_NAME,
     OPEN_CONNECTIONS,
     ArrowState,

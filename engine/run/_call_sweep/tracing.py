@@ -10,10 +10,10 @@ from statistics import median
 
 from engine.clock import NS, now_ns
 from engine.journeys import templates
-from engine.journeys._each_call import Call
-from engine.proxy._exchanges import Exchange, smtp
-from engine.run._each_call.arrows import Arrow, exchanges
-from engine.run._each_call.visitor import POLL_INTERVAL, Visit, Visitor
+from engine.journeys._call_tries import Call
+from engine.proxy._call_tracing import Exchange, smtp
+from engine.run._call_sweep.arrows import Arrow, exchanges
+from engine.run._call_sweep.visitor import POLL_INTERVAL, Visit, Visitor
 from engine.target.disturbances import CALL_FAULTS, REQUEST_LOST, RESPONSE_CUT, RESPONSE_LOST, SERVER_ERROR
 
 TRACES, MAX_PASSES = 3, 10

@@ -2,13 +2,13 @@
 
 import struct
 
-from engine.proxy._exchanges.mongodb import MongoDb
-from engine.proxy._exchanges.mysql import CompressedMySql, MySql
-from engine.proxy._exchanges.names import ENCRYPTED, Named, Refusal, of_request
-from engine.proxy._exchanges.postgres import Postgres
-from engine.proxy._exchanges.protocol import Protocol
-from engine.proxy._exchanges.redis import Redis
-from engine.proxy._exchanges.smtp import Smtp
+from engine.proxy._call_tracing.mongodb import MongoDb
+from engine.proxy._call_tracing.mysql import CompressedMySql, MySql
+from engine.proxy._call_tracing.names import ENCRYPTED, Named, Refusal, of_request
+from engine.proxy._call_tracing.postgres import Postgres
+from engine.proxy._call_tracing.protocol import Protocol
+from engine.proxy._call_tracing.redis import Redis
+from engine.proxy._call_tracing.smtp import Smtp
 from engine.proxy.calls import MAX_GAP, Calls
 
 PROTOCOLS: tuple[type[Protocol], ...] = (Redis, Smtp, MongoDb, Postgres, CompressedMySql, MySql)

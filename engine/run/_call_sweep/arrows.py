@@ -10,9 +10,9 @@ import orjson
 
 from engine import undo
 from engine.errors import EngineError
-from engine.journeys._each_call import FILE_NAME, ArrowState
+from engine.journeys._call_tries import FILE_NAME, ArrowState
 from engine.json_object import Json
-from engine.proxy._exchanges import Aim, Exchange
+from engine.proxy._call_tracing import Aim, Exchange
 
 
 class ArrowSpec(TypedDict):

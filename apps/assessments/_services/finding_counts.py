@@ -8,7 +8,7 @@ from django.db.models import Func, IntegerField, Max, OuterRef, Q, Subquery
 from apps.assessments.models import Assessment, Finding
 
 
-class Standing(NamedTuple):
+class Counts(NamedTuple):
     """Counts the findings that name a service as their entry, as their dependency, or as the one to change."""
 
     total: int
@@ -30,11 +30,11 @@ def counts() -> dict[str, Subquery]:
     return {f"findings_{name}": Subquery(rows.values(number=number)) for name, rows in counted.items()}
 
 
-def of(targets: Iterable[Any]) -> dict[int, Standing]:
+def of(targets: Iterable[Any]) -> dict[int, Counts]:
     """Takes services with their `counts`, and returns those that an assessment has tested, by key."""
     measured = _measured()
     return {
-        target.pk: Standing(*(getattr(target, f"findings_{name}") for name in Standing._fields))
+        target.pk: Counts(*(getattr(target, f"findings_{name}") for name in Counts._fields))
         for target in targets
         if target.findings_total or target.pk in measured
     }

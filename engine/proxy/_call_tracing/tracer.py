@@ -5,7 +5,7 @@ from collections import deque
 from itertools import takewhile
 from typing import NotRequired, TypedDict
 
-from engine.proxy._exchanges.names import Named
+from engine.proxy._call_tracing.names import Named
 from engine.proxy.toxics import Toxic
 
 MAX_EXCHANGES = 5000

@@ -2,7 +2,7 @@
 
 from abc import ABC, abstractmethod
 
-from engine.proxy._exchanges.names import Named
+from engine.proxy._call_tracing.names import Named
 
 MAX_STATEMENTS = 2000  # prepared ones that a connection remembers
 

@@ -1,7 +1,7 @@
 import re
 
-from engine.proxy._exchanges.names import Named, Refusal
-from engine.proxy._exchanges.protocol import Protocol
+from engine.proxy._call_tracing.names import Named, Refusal
+from engine.proxy._call_tracing.protocol import Protocol
 
 START = "DATA (start)"  # the name of the command that announces the mail
 MESSAGE = "DATA"  # the name of the exchange that carries the mail
