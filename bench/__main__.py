@@ -1,4 +1,4 @@
-"""Runs benchmarks: `python -m bench [NAME …]`, or all of them. Each is a module here whose name has no underscore."""
+"""Runs benchmarks: `python -m bench [NAME …]`, or all of them."""
 
 import pkgutil
 import subprocess
@@ -7,8 +7,14 @@ import sys
 import bench
 
 
+def benchmarks() -> list[str]:
+    """Each public module of a subject is a benchmark, and so is each public package beside the subjects."""
+    modules = {module.name for module in pkgutil.iter_modules(bench.__path__)}
+    return sorted(name for name in modules - set(bench.SUBJECTS) if not name.startswith("_"))
+
+
 def main(wanted: list[str]) -> int:
-    names = [m.name for m in pkgutil.iter_modules(bench.__path__) if not m.name.startswith("_")]
+    names = benchmarks()
     if unknown := sorted(set(wanted) - set(names)):
         print(
             f"There is no claim called {', '.join(unknown)}; there are: {', '.join(names)}", file=sys.stderr

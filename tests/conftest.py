@@ -11,15 +11,15 @@ from _pytest import runner
 
 from engine.garbage import on_large_stack
 from tests.promises.releases import RELEASES
-from tests.support.board import tables
-from tests.support.root import needs_root
+from tests.support.dashboard.board import tables
+from tests.support.harness.root import needs_root
 
 pytest_plugins = [
-    "tests.support.costs",
-    "tests.support.hangs",
-    "tests.support.systems",
-    "tests.support.kernel_nodes",
-    "tests.support.docker_engine",
+    "tests.support.harness.costs",
+    "tests.support.harness.hangs",
+    "tests.support.databases.systems",
+    "tests.support.network.kernel_nodes",
+    "tests.support.hosts.docker_engine",
 ]
 
 # fixtures that start one

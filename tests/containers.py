@@ -24,11 +24,11 @@ from engine.host.namespaces import enter_network
 from engine.json_object import Json
 from engine.lab.programs import NGINX
 from tests.deployment import ADMIN, Client
-from tests.support import docker_engine
-from tests.support import kubernetes_real as real
-from tests.support import laptop as one
-from tests.support.bare_machine import NAME, PASSWORD
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
+from tests.support.hosts import docker_engine
+from tests.support.hosts import laptop as one
+from tests.support.hosts.bare_machine import NAME, PASSWORD
+from tests.support.kubernetes import real
 
 DEPLOY = ROOT / "deploy"
 NEW_TOKEN = ("shell", "-v0", "-c", ADMIN)

@@ -25,8 +25,8 @@ from typing import Any
 import httpx
 
 from engine import ROOT
-from tests.support.bare_machine import NAME, PASSWORD, Machine, steps
-from tests.support.deadline import DEADLINE, until
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.hosts.bare_machine import NAME, PASSWORD, Machine, steps
 from tests.upgrade import version_before
 
 FIRST, SECOND = "10.0.0.1", "10.0.0.2"

@@ -12,9 +12,9 @@ from playwright.sync_api import FloatRect, Page, expect, sync_playwright
 
 from engine import ROOT
 from engine.inspection.sources.processes import PORTS
-from tests.support.board import Board, clear
-from tests.support.deadline import until
-from tests.support.valkey import Server
+from tests.support.dashboard.board import Board, clear
+from tests.support.databases.valkey import Server
+from tests.support.harness.deadline import until
 from tests.whole.conftest import DEADLINE, FLAGS, log_in
 
 IMAGES = ROOT / "docs" / "images"

@@ -8,7 +8,6 @@ import pytest
 import yaml
 
 import bench
-from bench import failover
 from bench.releases._cases import Case, load
 from bench.releases._install import INSTALLERS
 from bench.releases._table import Outcome, Row
@@ -18,10 +17,14 @@ from engine.assessment import questions, rules
 
 def test_every_bench_can_be_imported() -> None:
     """In a process of its own, since some change the environment or Django's settings."""
-    names = [f"bench.{module.name}" for module in pkgutil.iter_modules(bench.__path__)]
-    names += [f"bench.failover.{module.name}" for module in pkgutil.iter_modules(failover.__path__)]
+    names = [
+        f"bench.{folder}.{module.name}"
+        for folder in (*bench.SUBJECTS, "failover")
+        for module in pkgutil.iter_modules([ROOT / "bench" / folder])
+    ]
+    names += [f"bench.{module.name}" for module in pkgutil.iter_modules([ROOT / "bench"])]
     names.append("bench.releases.__main__")
-    assert {"bench.idle", "bench.failover.patroni"} <= set(names)
+    assert {"bench.overhead.idle", "bench.failover.patroni"} <= set(names)
     command = [sys.executable, "-c", f"import django; django.setup(); import {', '.join(names)}"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=120)
     assert done.returncode == 0, done.stderr

@@ -12,7 +12,7 @@ import pytest
 
 from engine import ROOT, state
 from engine.__main__ import main
-from tests.support.wardens import end_warden
+from tests.support.runs.wardens import end_warden
 
 NODES = [
     {"name": name, "address": f"127.0.0.1:{i}", "driver": {"memory": {}}} for i, name in enumerate("abc", 1)
@@ -20,8 +20,8 @@ NODES = [
 SERVICE = {"name": "sim", "kind": "memory", "nodes": NODES}
 ENGINE = (sys.executable, "-m", "engine")
 PATIENT = """
-import runpy, tests.support.patience
-tests.support.patience.bear_stalls()
+import runpy, tests.support.harness.patience
+tests.support.harness.patience.bear_stalls()
 runpy.run_module("engine", run_name="__main__")
 """
 SIGPIPE_STATUS = 141

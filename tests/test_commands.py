@@ -44,7 +44,7 @@ PHASES = [
 def project(tmp_path: Path) -> Path:
     """The Makefile and the scripts, with a test for each folder and each mix of marks that they tell apart."""
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
-    for file in ("Makefile", "tests/support/costs.py"):
+    for file in ("Makefile", "tests/support/harness/costs.py"):
         shutil.copy(ROOT / file, tmp_path)
     for installer in ("package", "npm"):
         (tmp_path / ".ci" / installer).write_text('#!/bin/sh\necho "$1" >> installed\n')

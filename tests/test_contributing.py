@@ -1,4 +1,4 @@
-"""The examples of CONTRIBUTING.md do what it says, on real processes."""
+"""The guides for contributors name what exists, and their examples work on real processes."""
 
 import os
 import re
@@ -19,13 +19,23 @@ from engine.lab.cluster import Cluster
 from engine.parameters import build
 from engine.registry import Registry
 from engine.target import Node, Target
-from tests.support.deadline import DEADLINE
-from tests.support.sshd import Sshd
+from tests.support.harness.deadline import DEADLINE
+from tests.support.hosts.sshd import Sshd
 
-EXAMPLES = dict(
-    re.findall(r"`(engine/\S+\.py)`\n\n```python\n(.*?)```", (ROOT / "CONTRIBUTING.md").read_text(), re.S)
+START = ROOT / "CONTRIBUTING.md"
+READMES = sorted(
+    path
+    for pattern in ("engine/**/README.md", "tests/README.md", "tests/*/README.md", "bench/README.md")
+    for path in ROOT.glob(pattern)
 )
+GUIDES = {
+    str(path.relative_to(ROOT)): path.read_text() for path in (START, *READMES, ROOT / "docs/architecture.md")
+}
+EXAMPLES = dict(re.findall(r"(?s)`(engine/\S+\.py)`\n\n```python\n(.*?)```", "".join(GUIDES.values())))
 MAX_LINES = 30  # of code
+TOP_FOLDERS = r"apps|bench|chaosboard|deploy|docs|engine|examples|static|templates|tests|\.ci|\.github"
+PATH = re.compile(rf"(?<![\w/.-])(?:{TOP_FOLDERS})/[\w./-]*[\w/]")
+LINK = re.compile(r"\]\((?!https?:)([^)#]*)#?([^)]*)\)")
 
 # A server whose main process listens, and whose worker answers.
 SERVER = """
@@ -63,6 +73,41 @@ def server() -> Iterator[Node]:
 def greeting(node: Node, timeout: float = DEADLINE) -> bytes:
     with socket.create_connection((node.host, node.port), timeout) as connection:
         return connection.recv(5)
+
+
+def anchors(page: Path) -> list[str]:
+    headings = re.findall(r"(?m)^#+ (.*)", page.read_text())
+    return [re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings]
+
+
+def test_the_map_has_each_app() -> None:
+    mapped = re.findall(r"(?m)^\| `apps/(\w+)/` \|", START.read_text())
+    assert sorted(mapped) == sorted(path.parent.name for path in ROOT.glob("apps/*/apps.py"))
+
+
+def test_the_first_page_links_to_each_readme() -> None:
+    linked = {ROOT / file for file, _ in LINK.findall(START.read_text())}
+    assert set(READMES) - linked == set()
+
+
+@pytest.mark.parametrize("guide", GUIDES)
+def test_the_paths_that_a_guide_names_exist(guide: str) -> None:
+    named = {path for path in PATH.findall(GUIDES[guide]) if "NAME" not in path} - EXAMPLES.keys()
+    assert [path for path in sorted(named) if not (ROOT / path).exists()] == []
+
+
+@pytest.mark.parametrize("guide", GUIDES)
+def test_the_links_of_a_guide_lead_to_a_file_and_its_heading(guide: str) -> None:
+    for file, anchor in LINK.findall(GUIDES[guide]):
+        page = (ROOT / guide).parent / file if file else ROOT / guide
+        assert page.exists()
+        assert not anchor or anchor in anchors(page)
+
+
+def test_the_make_targets_that_the_guides_name_exist() -> None:
+    named = set(re.findall(r"(?m)(?:^|`)make ([a-z-]+)", "".join(GUIDES.values())))
+    assert "test" in named
+    assert named <= set(re.findall(r"(?m)^([a-z-]+):", (ROOT / "Makefile").read_text()))
 
 
 @pytest.mark.parametrize("path", EXAMPLES)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from engine import ROOT
-from tests.support.deadline import DEADLINE
+from tests.support.harness.deadline import DEADLINE
 
 HANGING = """
 import threading, pytest
@@ -33,7 +33,7 @@ def test_also_while_it_cleans_up():
 def test_tests_that_hang_fail_one_after_the_other_with_their_stacks(tmp_path: Path) -> None:
     (tmp_path / "test_hanging.py").write_text(HANGING)
     done = subprocess.run(
-        [sys.executable, "-m", "pytest", "-p", "tests.support.hangs", "--hang-after", "2"],
+        [sys.executable, "-m", "pytest", "-p", "tests.support.harness.hangs", "--hang-after", "2"],
         cwd=tmp_path,
         env={**os.environ, "PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"},
         capture_output=True,

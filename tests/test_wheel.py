@@ -16,10 +16,10 @@ import pytest
 from chaosboard import ports
 from engine import ROOT, VERSION, undo
 from engine.host.processes import holder
-from tests.support.board import clear
-from tests.support.deadline import until
-from tests.support.installed import Installed
-from tests.support.unprivileged_user import another_user
+from tests.support.dashboard.board import clear
+from tests.support.harness.deadline import until
+from tests.support.harness.unprivileged_user import another_user
+from tests.support.hosts.installed import Installed
 
 pytestmark = pytest.mark.systems
 

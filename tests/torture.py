@@ -33,15 +33,16 @@ from chaosboard import processes
 from engine import undo
 from engine.undo import LEASE
 from engine.undo.recorded_fault import STANDING
-from tests.support import small_disk, victims
-from tests.support.board import Board, Command, clear
-from tests.support.deadline import until
-from tests.support.isolation import go_apart
-from tests.support.machine import traces
-from tests.support.stock_victims import Postgres
-from tests.support.torture_scenes import scenes
-from tests.support.unprivileged_user import another_user
-from tests.support.victims import Victim
+from tests.support.dashboard.board import Board, Command, clear
+from tests.support.faults.machine import traces
+from tests.support.harness.deadline import until
+from tests.support.harness.isolation import go_apart
+from tests.support.harness.unprivileged_user import another_user
+from tests.support.hosts import small_disk
+from tests.support.targets import victims
+from tests.support.targets.stock_victims import Postgres
+from tests.support.targets.torture_scenes import scenes
+from tests.support.targets.victims import Victim
 
 PARTS = ("worker-runs", "worker-control", "beat", "web", "redis", "warden", "links")
 # that one carries the traffic of the services

@@ -26,7 +26,7 @@ from bench.applications._unleash import UNLEASH
 from bench.recall._build import SetupError
 from engine.errors import EngineError
 from engine.lab import CannotRun
-from tests.support.wardens import end_warden
+from tests.support.runs.wardens import end_warden
 
 APPLICATIONS = {
     each.name: each for each in (MEDIAWIKI, REDMINE, PRETIX, PARSE, REGISTRY, SYNAPSE, UNLEASH, KEYCLOAK)

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from bench.applications._stack import WEB_USER, Stack
 from engine.lab.programs import NGINX, POSTGRES, VALKEY
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 NGINX_CONF = """\
 user {user};

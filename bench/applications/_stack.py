@@ -16,7 +16,7 @@ import psutil
 from bench.recall._build import SetupError
 from engine import ROOT
 from engine.host import networks
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 WEB_USER = "www-data"
 START_LIMIT = 180  # seconds

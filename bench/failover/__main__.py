@@ -12,15 +12,15 @@ from pathlib import Path
 
 from playwright.sync_api import Page, sync_playwright
 
-from bench import _network as network
 from bench import failover
+from bench._shared import network
 from bench.failover import System
 from bench.failover._stopwatch import Stopwatch
 from engine.inspection.sources.processes import PORTS
 from engine.json_object import Json
 from engine.lab import rights
-from tests.support.board import Board, clear
-from tests.support.deadline import DEADLINE, until
+from tests.support.dashboard.board import Board, clear
+from tests.support.harness.deadline import DEADLINE, until
 
 TEMPLATE = "Leader fails"
 TOLERANCE = 0.5  # seconds

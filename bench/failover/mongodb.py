@@ -14,7 +14,7 @@ from engine.host import marked
 from engine.lab import rights
 from engine.lab.cluster import STOP_GRACE, servers_in
 from engine.lab.systems.mongodb import MONGOD
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 MEMBERS = {"alpha": 27101, "beta": 27102, "gamma": 27103}
 PASSWORD = "orders-pw"

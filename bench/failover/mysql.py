@@ -12,7 +12,7 @@ import asyncmy
 from bench.failover import System, servers
 from engine.lab import rights
 from engine.lab.systems.mysql import MYSQL
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 PORTS = {"source": 3306, "replica": 3307}
 PASSWORD = "app-pass"

@@ -14,7 +14,7 @@ import httpx
 
 from bench.failover import System, servers
 from engine.lab.systems.opensearch import OPENSEARCH, java_of
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 NODES = {"alpha": 9201, "bravo": 9202, "charlie": 9203}  # the transport port is 100 higher
 JAVA_OPTIONS = "-Xms384m -Xmx384m -XX:TieredStopAtLevel=1 -Xshare:auto"

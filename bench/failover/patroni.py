@@ -10,8 +10,8 @@ from typing import Any
 from bench.failover import System, servers
 from engine.lab.programs import ETCD, HAPROXY, POSTGRES
 from engine.lab.systems.patroni import STREAMING
-from tests.support.deadline import until
-from tests.support.patroni import PASSWORD, PATRONI, ask, connect
+from tests.support.databases.patroni import PASSWORD, PATRONI, ask, connect
+from tests.support.harness.deadline import until
 
 MEMBERS = {"pg1": (5441, 8008), "pg2": (5442, 8009), "pg3": (5443, 8010)}  # PostgreSQL's port, and the API's
 ENTRY = 5000

@@ -13,7 +13,7 @@ from bench.failover import System, servers
 from engine.lab import rights
 from engine.lab.programs import RABBITMQ
 from engine.lab.systems.rabbitmq import ERLANG_FLAGS
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 NODES = {"ant": 5672, "bee": 5673, "cat": 5674}
 USER, PASSWORD = "shop", "shop-pw"

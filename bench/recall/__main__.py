@@ -22,7 +22,7 @@ from bench.recall._stack import Stack
 from bench.recall._table import Outcome, Row, describe, meets_goal, table, totals
 from engine import ROOT
 from engine.lab import CannotRun
-from tests.support.wardens import end_warden
+from tests.support.runs.wardens import end_warden
 
 LIMIT = 1800  # seconds for one assessment
 PROBLEMS = {0: "", 1: "", 2: "inconclusive"}  # by the exit status of assess

@@ -19,7 +19,7 @@ from bench.recall._cases import FIXED, SHARED, Case
 from engine.host import ports
 from engine.lab.programs import POSTGRES
 from engine.lab.systems.postgres import connect
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 PORTS = ("WEB", "DB", "REDIS", "API")
 SERVERS = {

@@ -19,10 +19,10 @@ from engine.host import ports
 from engine.json_object import Json
 from engine.lab.systems import REGISTRY
 from engine.parameters import build
-from tests.support import mysql, postgres, valkey
-from tests.support.logins import Authority, started
-from tests.support.systems import running
-from tests.support.wardens import end_warden
+from tests.support.databases import mysql, postgres, valkey
+from tests.support.databases.logins import Authority, started
+from tests.support.databases.systems import running
+from tests.support.runs.wardens import end_warden
 
 LIBRARIES = [
     "flask==3.1.0",

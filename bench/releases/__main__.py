@@ -21,7 +21,7 @@ from bench.releases._install import install
 from bench.releases._running import assess, prove, start
 from bench.releases._table import CLOSED, FOUND, Outcome, Row, table
 from engine.lab import CannotRun
-from tests.support.wardens import end_warden
+from tests.support.runs.wardens import end_warden
 
 STOPPED = Outcome(problem="stopped")
 

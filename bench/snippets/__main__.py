@@ -14,12 +14,12 @@ from contextlib import contextmanager
 from itertools import groupby
 from pathlib import Path
 
-from bench import fixes
+from bench.assessments import fixes
 from bench.snippets import _loaders
 from engine.assessment import _libraries
 from engine.host import ports
 from engine.lab import systems
-from tests.support.systems import running
+from tests.support.databases.systems import running
 
 TIMEOUT = 300  # seconds for one program
 

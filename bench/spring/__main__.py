@@ -18,7 +18,7 @@ from bench.recall._build import SetupError
 from bench.spring import _checks
 from bench.spring._service import BOOT, STORE, URL, Service, build, order_arguments
 from engine.assessment._libraries import libraries
-from tests.support.wardens import end_warden
+from tests.support.runs.wardens import end_warden
 
 Claim = tuple[str, bool]  # what was seen, and whether that is right
 PARTS = ("discovery", "stock", "commits-first", "checks")

@@ -12,7 +12,7 @@ from contextlib import contextmanager, suppress
 import psutil
 
 from bench.spring._service import URL, Service
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 PATIENCE = 40  # seconds for an answer
 OUTAGE = 20  # seconds in which the table is away

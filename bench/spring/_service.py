@@ -17,7 +17,7 @@ from bench.applications._application import PASSWORD
 from bench.applications._stack import Stack
 from engine.lab.programs import POSTGRES
 from engine.lab.systems import kafka
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 BOOT = "4.2.0"
 URL = "http://localhost:8080"

@@ -19,8 +19,8 @@ from bench.stores._setups import STORES, Setup
 from engine import ROOT
 from engine.host import ports
 from engine.json_object import Json
-from tests.support.deadline import until
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import until
+from tests.support.runs.wardens import end_warden
 
 HERE = Path(__file__).parent
 ENGINE = [sys.executable, "-m", "engine"]

@@ -8,9 +8,9 @@ from typing import NamedTuple
 import redis
 
 from engine.json_object import Json
-from tests.support import mysql, postgres, valkey
-from tests.support.deadline import until
-from tests.support.pgbouncer import pgbouncer
+from tests.support.databases import mysql, postgres, valkey
+from tests.support.databases.pgbouncer import pgbouncer
+from tests.support.harness.deadline import until
 
 TABLE = "CREATE TABLE orders (ref varchar(80))"
 # What the master user of Amazon RDS for MySQL has of the rights that matter here

@@ -12,9 +12,9 @@ from bench.trust import programs
 from bench.trust.programs import CLIENTS
 from engine import ROOT
 from engine.host import ports
-from tests.support import https
-from tests.support.logins import started
-from tests.support.wardens import end_warden
+from tests.support.databases.logins import started
+from tests.support.runs.wardens import end_warden
+from tests.support.servers import https
 
 CALLS = {
     "requests": 3,

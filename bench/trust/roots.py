@@ -16,9 +16,9 @@ from pathlib import Path
 from bench.recall._build import run
 from bench.trust import programs
 from bench.trust.setups import PRIVATE, PUBLIC, STRANGE, Setup, all_setups
-from tests.support import https
-from tests.support.heartbeat import heartbeat
-from tests.support.trusting import ERROR, alone, plain_environ, trusting
+from tests.support.faults.heartbeat import heartbeat
+from tests.support.programs.trusting import ERROR, alone, plain_environ, trusting
+from tests.support.servers import https
 
 HOSTS = (PUBLIC, PRIVATE, STRANGE)
 NAMED = "api.example.test"  # on loopback, by the namespace's own /etc/hosts

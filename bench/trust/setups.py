@@ -5,7 +5,7 @@ from typing import NamedTuple
 from bench.trust import programs
 from bench.trust.programs import CLIENTS
 from engine import ROOT
-from tests.support.trusting import CURL
+from tests.support.programs.trusting import CURL
 
 PUBLIC, PRIVATE, STRANGE = "public", "private", "strange"  # the hosts, by who has signed their certificate
 STORE = "-Djavax.net.ssl.trustStore"

@@ -10,8 +10,8 @@ from playwright.sync_api import Page
 from bench.witness._application import Application
 from bench.witness._screen import Screen
 from engine.json_object import Json
-from tests.support.board import Board
-from tests.support.deadline import until
+from tests.support.dashboard.board import Board
+from tests.support.harness.deadline import until
 
 ACTIONS = ("kill", "slow", "cut", "data")
 RUN_LIMIT = 600  # seconds

@@ -15,8 +15,8 @@ from bench.witness._application import Application
 from bench.witness._client import Witness, send
 from bench.witness._dashboard import FIRST_SCREEN, Choice, Dashboard
 from engine.json_object import Json
-from tests.support.board import PORTS, Board
-from tests.support.deadline import until
+from tests.support.dashboard.board import PORTS, Board
+from tests.support.harness.deadline import until
 from tests.whole.conftest import FLAGS, log_in
 
 SETTLE_LIMIT = 180  # seconds

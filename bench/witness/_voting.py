@@ -18,7 +18,7 @@ from bench.witness._client import Request
 from engine import ROOT
 from engine.json_object import Json
 from engine.lab.programs import NGINX, POSTGRES, VALKEY, Program
-from tests.support import docker_engine
+from tests.support.hosts import docker_engine
 
 COMPOSE = Program("Docker Compose", ("docker-compose",), "", "docker-compose")
 NGINX_CONF = f"""\

@@ -14,9 +14,9 @@ from apps.targets.models import Target
 from engine import drivers
 from engine.errors import BadInput, Refused
 from engine.target import Node
-from tests.support import factories
-from tests.support.addresses import answering, silent, state
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
+from tests.support.rows import factories
+from tests.support.servers.addresses import answering, silent, state
 
 __all__ = ["answering", "silent", "state"]
 pytestmark = pytest.mark.django_db

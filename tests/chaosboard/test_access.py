@@ -18,9 +18,9 @@ from apps.runs.models import Run
 from chaosboard.api import api
 from chaosboard.asgi import application
 from chaosboard.celery import app
-from tests.support import factories
-from tests.support.addresses import state
-from tests.support.websocket import DEADLINE, Browser
+from tests.support.dashboard.websocket import DEADLINE, Browser
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = pytest.mark.usefixtures("state")

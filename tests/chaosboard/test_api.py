@@ -13,8 +13,8 @@ from engine import undo
 from engine.document import dump
 from engine.faults.kill import Kill
 from engine.target import Node
-from tests.support import factories
-from tests.support.addresses import answering, silent, state
+from tests.support.rows import factories
+from tests.support.servers.addresses import answering, silent, state
 
 __all__ = ["answering", "silent", "state"]
 pytestmark = pytest.mark.django_db

@@ -18,7 +18,7 @@ from apps.schedules.models import Schedule
 from apps.targets.models import Target
 from chaosboard.api import lists
 from chaosboard.asgi import application
-from tests.support import factories
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 LISTS = ("services", "experiments", "schedules", "histories", "approvals")

@@ -9,8 +9,8 @@ import pytest
 
 from engine import ROOT
 from engine.lab.programs import POSTGRES
-from tests.support.deployment import Deployment
-from tests.support.postgres import empty_database
+from tests.support.dashboard.deployment import Deployment
+from tests.support.databases.postgres import empty_database
 
 DOCUMENT = (ROOT / "docs" / "deployment.md").read_text()
 DATABASE = "postgres://chaosboard:PASSWORD@127.0.0.1/chaosboard"

@@ -8,8 +8,8 @@ import pytest
 
 from chaosboard import ports, processes
 from engine.lab.health import healthy
-from tests.support.board import Command, clear
-from tests.support.deadline import DEADLINE, until
+from tests.support.dashboard.board import Command, clear
+from tests.support.harness.deadline import DEADLINE, until
 
 pytestmark = pytest.mark.systems
 

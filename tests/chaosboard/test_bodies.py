@@ -15,9 +15,9 @@ from apps.histories.models import History
 from apps.reports.models import Attachment
 from apps.runs import queue
 from chaosboard.asgi import application
-from tests.support import factories
-from tests.support.addresses import state
-from tests.support.websocket import Browser
+from tests.support.dashboard.websocket import Browser
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db

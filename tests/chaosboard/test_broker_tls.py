@@ -18,7 +18,7 @@ from chaosboard.supervisor.parts import redis_problem
 from engine import ROOT
 from engine.host import ports
 from engine.lab.programs import VALKEY
-from tests.support.logins import started
+from tests.support.databases.logins import started
 
 
 @pytest.fixture(scope="module")

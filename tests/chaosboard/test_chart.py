@@ -11,7 +11,7 @@ import yaml
 
 from engine import ROOT, VERSION
 from engine.json_object import Json
-from tests.support.kubernetes_chart import CHART, HELM
+from tests.support.kubernetes.chart import CHART, HELM
 
 pytestmark = pytest.mark.systems
 RIGHTS = yaml.safe_load((CHART / "values.yaml").read_text())["rights"]

@@ -11,10 +11,10 @@ import pytest
 import yaml
 
 from engine import ROOT
-from tests.support import kubernetes_real as real
-from tests.support.deadline import until
-from tests.support.kubernetes_chart import HELM, NAME, Release
-from tests.support.kubernetes_shop import FOLDER
+from tests.support.harness.deadline import until
+from tests.support.kubernetes import real
+from tests.support.kubernetes.chart import HELM, NAME, Release
+from tests.support.kubernetes.shop import FOLDER
 
 pytestmark = pytest.mark.systems
 # Its variables don't name Redis, so only its connection tells of it.

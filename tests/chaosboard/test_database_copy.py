@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from engine import state
-from tests.support.board import tables
-from tests.support.deployment import Deployment
-from tests.support.postgres import empty_database
+from tests.support.dashboard.board import tables
+from tests.support.dashboard.deployment import Deployment
+from tests.support.databases.postgres import empty_database
 
 pytestmark = pytest.mark.systems
 
@@ -26,7 +26,7 @@ def rows(board: Deployment) -> Any:
 
 
 def test_every_row_is_copied_and_new_ones_can_follow(laptop: Deployment) -> None:
-    laptop.run("from tests.support.large_board import fill; fill(3, 20)")
+    laptop.run("from tests.support.rows.large_board import fill; fill(3, 20)")
     laptop.manage("user", "anna")
     before = rows(laptop)
     with empty_database() as url:

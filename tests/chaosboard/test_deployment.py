@@ -17,11 +17,11 @@ from chaosboard.supervisor import links, parts
 from engine import ROOT
 from engine import state as files
 from engine.lab.health import healthy
-from tests.support.deadline import DEADLINE, until
-from tests.support.deployment import Deployment
-from tests.support.postgres import empty_database
-from tests.support.root import needs_root
-from tests.support.valkey import Server
+from tests.support.dashboard.deployment import Deployment
+from tests.support.databases.postgres import empty_database
+from tests.support.databases.valkey import Server
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.harness.root import needs_root
 
 DEPLOY = ROOT / "deploy"
 PARTS = {part.name for part in (*parts.board(Path(), "", 0), links.part(Path()))}

@@ -42,10 +42,11 @@ from engine.judge.result import Result
 from engine.run import runner
 from tests.chaosboard.test_access import OPEN, api_calls, headers_of, pages
 from tests.chaosboard.test_teams import BACKEND, PK, fill
-from tests.support import factories, planted, two_teams
-from tests.support.addresses import state
-from tests.support.two_teams import HOST, NAME, SHOP
-from tests.support.websocket import Browser
+from tests.support.dashboard import two_teams
+from tests.support.dashboard.two_teams import HOST, NAME, SHOP
+from tests.support.dashboard.websocket import Browser
+from tests.support.rows import factories, planted
+from tests.support.servers.addresses import state
 from tests.whole.test_mcp import apart
 
 __all__ = ["state"]

@@ -17,7 +17,7 @@ from chaosboard.supervisor import fork_server, parts
 from chaosboard.supervisor.forks import Forked, ForkServer
 from chaosboard.supervisor.part import Keeper, Part
 from engine import ROOT
-from tests.support.deadline import DEADLINE, until
+from tests.support.harness.deadline import DEADLINE, until
 
 SLEEPER = "import time; print('here', flush=True); time.sleep(600)"
 STOPPING = threading.Event()

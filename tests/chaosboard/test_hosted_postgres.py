@@ -19,7 +19,7 @@ from engine.lab.systems.postgres import connect
 from engine.target.client_options import postgres_options
 from engine.target.connection import Connection, from_url
 from tests.engine.probes.test_logins import authority, folder, postgres
-from tests.support.logins import Authority, started
+from tests.support.databases.logins import Authority, started
 
 __all__ = ["authority", "folder", "postgres"]
 
@@ -46,7 +46,7 @@ from django.db import connection
 from django.test import Client
 from apps.audit.models import Entry
 from apps.targets.models import Target
-from tests.support import factories
+from tests.support.rows import factories
 
 settings.MIGRATION_MODULES = {app.label: None for app in apps.get_app_configs()}  # much faster
 call_command("migrate", run_syncdb=True, verbosity=0)

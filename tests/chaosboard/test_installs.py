@@ -19,9 +19,9 @@ from apps.runs import services as runs
 from apps.targets.models import Node, Target
 from engine import _venv, extras
 from engine._venv import visitors
-from tests.support import factories
-from tests.support.deadline import until
-from tests.support.monitoring import monitoring
+from tests.support.dashboard.monitoring import monitoring
+from tests.support.harness.deadline import until
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 MODULES = ("asyncmy", "kubernetes", "weasyprint")

@@ -7,7 +7,7 @@ from chaosboard.supervisor.preparation import CannotStart
 from engine.drivers.docker import Docker
 from engine.host import container_flags, networks, standing
 from engine.target.capabilities import Contained
-from tests.support.laptop import documented
+from tests.support.hosts.laptop import documented
 
 PLAIN = {
     "HostConfig": {"NetworkMode": "bridge", "CgroupnsMode": "private"},

@@ -18,8 +18,8 @@ from chaosboard import ports, processes
 from chaosboard.supervisor.links import LinkKeeper
 from chaosboard.supervisor.links import part as links_part
 from engine import ROOT, proxy
-from tests.support.board import Command, clear, tables
-from tests.support.deadline import DEADLINE, until
+from tests.support.dashboard.board import Command, clear, tables
+from tests.support.harness.deadline import DEADLINE, until
 
 pytestmark = pytest.mark.systems
 

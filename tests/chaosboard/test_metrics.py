@@ -8,8 +8,8 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from apps.runs.models import Injection
 from chaosboard import metrics
-from tests.support import factories
-from tests.support.addresses import state
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db

@@ -11,8 +11,8 @@ from schemathesis.checks import not_a_server_error
 
 from apps.accounts.models import Token
 from apps.runs import queue
-from tests.support import factories
-from tests.support.addresses import state
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 THOROUGH = settings(

@@ -12,7 +12,7 @@ from chaosboard.celery import app
 from chaosboard.supervisor import parts
 from chaosboard.supervisor.part import Keeper
 from engine import ROOT
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 AT_ONCE = 4
 APP = """

@@ -6,9 +6,9 @@ from django.test import Client
 from django.test.utils import CaptureQueriesContext
 
 from apps.dashboard import attention, board_state, latest
-from tests.support import large_board
-from tests.support.addresses import state
-from tests.support.pages import MAX_OVERVIEW_QUERIES, OVERVIEWS, of_first_rows
+from tests.support.dashboard.pages import MAX_OVERVIEW_QUERIES, OVERVIEWS, of_first_rows
+from tests.support.rows import large_board
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db

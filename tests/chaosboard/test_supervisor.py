@@ -15,7 +15,7 @@ from chaosboard import processes
 from chaosboard.supervisor import preparation
 from chaosboard.supervisor.part import GivenUp, Keeper, Part
 from chaosboard.supervisor.preparation import CannotStart
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 SLEEPER = "import sys, time; print('here', flush=True); time.sleep(600)"
 BROKEN = "raise SystemExit('the oven is cold')"

@@ -8,8 +8,8 @@ from django.utils import timezone
 from apps.runs import retention
 from apps.runs.models import Run
 from tests.chaosboard.test_api import Script, api, places
-from tests.support import factories
-from tests.support.addresses import state
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["api", "state"]
 pytestmark = pytest.mark.django_db

@@ -31,8 +31,8 @@ from apps.targets.models import Environment, Node, Target
 from engine.document import dump
 from engine.judge.result import Result
 from tests.chaosboard.test_access import API, OPEN, api_calls, needed, pages
-from tests.support import factories, stored_assessments
-from tests.support.addresses import state
+from tests.support.rows import factories, stored_assessments
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("state")]

@@ -5,7 +5,7 @@ from django.conf import settings
 from apps.runs.models import Run
 from chaosboard import tasks
 from chaosboard.celery import app
-from tests.support import factories
+from tests.support.rows import factories
 
 
 def test_a_tick_that_fails_keeps_no_other_from_its_turn(monkeypatch, db):

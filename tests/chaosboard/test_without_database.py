@@ -8,8 +8,8 @@ from django.db import OperationalError, connection
 from django.test import Client
 
 from engine import state as files
-from tests.support import factories
-from tests.support.addresses import state
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db

@@ -19,9 +19,9 @@ from engine.faults.pause import Pause
 from engine.inspection.doctor import examine
 from engine.inspection.doctor_command import doctor
 from engine.target import Node
-from tests.support.doctor_scene import NEED_NAME_SERVER
-from tests.support.root import needs_root
-from tests.support.unprivileged_user import another_user
+from tests.support.faults.doctor_scene import NEED_NAME_SERVER
+from tests.support.harness.root import needs_root
+from tests.support.harness.unprivileged_user import another_user
 
 
 @pytest.fixture(autouse=True)
@@ -45,7 +45,9 @@ def test_doctor_agrees_with_the_injection_into_a_real_process(folder: Path, root
     python = [*([] if root else another_user()), sys.executable, "-m"]
     report = json.loads(subprocess.check_output([*python, "engine", "doctor", "--json"], cwd=ROOT))
     assert not list(folder.iterdir())
-    refusals = json.loads(subprocess.check_output([*python, "tests.support.doctor_scene", folder], cwd=ROOT))
+    refusals = json.loads(
+        subprocess.check_output([*python, "tests.support.faults.doctor_scene", folder], cwd=ROOT)
+    )
     found = {fault["name"]: fault for fault in report["faults"]}
     for fault in map(found.pop, NEED_NAME_SERVER):
         assert (fault["available"], bool(fault["needs"])) == (root, not root)

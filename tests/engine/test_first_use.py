@@ -14,7 +14,7 @@ import psutil
 import pytest
 
 from engine import ROOT
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 PINS = """\
 base[more]==1.0  # the start needs it

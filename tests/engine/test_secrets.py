@@ -17,7 +17,7 @@ from engine.journeys.masking import masked
 from engine.journeys.player import Player
 from engine.parameters import dump
 from engine.target import Target
-from tests.support.web_server import WebServer, server
+from tests.support.servers.web_server import WebServer, server
 
 __all__ = ["server"]
 

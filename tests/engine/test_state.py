@@ -9,8 +9,8 @@ import pytest
 
 from engine import ROOT
 from engine import state as files
-from tests.support.root import needs_root
-from tests.support.unprivileged_user import another_user
+from tests.support.harness.root import needs_root
+from tests.support.harness.unprivileged_user import another_user
 
 LOOK = """
 import fcntl, os, sys

@@ -23,7 +23,8 @@ from chaosboard.celery import app
 from chaosboard.supervisor import parts
 from engine import ROOT, state
 from tests.promises.releases import environment, python
-from tests.support import factories, results
+from tests.support.records import results
+from tests.support.rows import factories
 
 pytestmark = [pytest.mark.django_db, pytest.mark.filterwarnings("ignore:.* is deprecated")]
 RESULT = {

@@ -30,7 +30,7 @@ from engine.probes.rabbitmq import Rabbitmq
 from engine.target import Node, Target
 from engine.verdict import Verdict
 from engine.wire import postgres
-from tests.support.postgres import empty_database
+from tests.support.databases.postgres import empty_database
 
 pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated")
 

@@ -16,8 +16,8 @@ from engine.host.processes import listeners
 from tests.promises import assessing_board
 from tests.promises.releases import RELEASES, environment, python
 from tests.promises.test_stored_data import differences, end, verdicts, web_server
-from tests.support.deadline import until
-from tests.support.root import needs_root
+from tests.support.harness.deadline import until
+from tests.support.harness.root import needs_root
 
 pytestmark = [needs_root, pytest.mark.parametrize("release", RELEASES[2:], indirect=True)]
 KEY = "hard-dependency:shop:ratings"

@@ -19,10 +19,10 @@ from engine import ROOT
 from engine.host import ports
 from tests.promises import new_board, old_board
 from tests.promises.releases import RELEASES, environment, python
-from tests.support import postgres, valkey
-from tests.support.board import tables
-from tests.support.deadline import until
-from tests.support.schema import schema_of
+from tests.support.dashboard.board import tables
+from tests.support.dashboard.schema import schema_of
+from tests.support.databases import postgres, valkey
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 

@@ -19,7 +19,7 @@ from tests.promises import unsealed_board
 from tests.promises.releases import environment, python
 from tests.promises.test_stored_data import end
 from tests.promises.unsealed_board import HOOK, JWT, PARTNER, SESSION, TOKEN
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 pytestmark = [pytest.mark.systems, pytest.mark.parametrize("release", ["0.2.0"], indirect=True)]
 SECRETS = {HOOK, JWT, PARTNER, SESSION, TOKEN}

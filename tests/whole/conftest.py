@@ -14,8 +14,8 @@ from playwright.sync_api import Browser, Page, expect, sync_playwright
 
 from chaosboard import ports, processes
 from engine.host.processes import listeners
-from tests.support.board import Board, clear
-from tests.support.deadline import until
+from tests.support.dashboard.board import Board, clear
+from tests.support.harness.deadline import until
 
 
 @pytest.fixture(scope="package")

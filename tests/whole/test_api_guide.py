@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from engine import ROOT
-from tests.support.board import Board
+from tests.support.dashboard.board import Board
 from tests.whole.conftest import Server
 from tests.whole.test_mcp import token
 

@@ -12,9 +12,9 @@ from playwright.sync_api import Locator, Page, expect
 from engine.host import ports
 from engine.lab.cluster import Cluster
 from engine.lab.systems.shop import Shop
-from tests.support.board import Board
-from tests.support.deadline import until
-from tests.support.systems import passable, running
+from tests.support.dashboard.board import Board
+from tests.support.databases.systems import passable, running
+from tests.support.harness.deadline import until
 from tests.whole.conftest import log_in
 from tests.whole.test_every_page import photograph
 from tests.whole.test_from_discovery_to_verdict import move_away, text

@@ -9,7 +9,7 @@ from xml.etree import ElementTree
 import pytest
 
 from engine import ROOT
-from tests.support.board import Board
+from tests.support.dashboard.board import Board
 from tests.whole.test_mcp import token
 
 pytestmark = pytest.mark.systems

@@ -2,8 +2,8 @@
 
 from playwright.sync_api import Page, expect
 
-from tests.support.board import Board
-from tests.support.webhook import receiving
+from tests.support.dashboard.board import Board
+from tests.support.servers.webhook import receiving
 from tests.whole.conftest import log_in
 
 

@@ -9,8 +9,8 @@ import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from engine.faults import REGISTRY as FAULTS
-from tests.support.board import Board
-from tests.support.root import needs_root
+from tests.support.dashboard.board import Board
+from tests.support.harness.root import needs_root
 from tests.whole.conftest import Server, log_in
 
 pytestmark = pytest.mark.browser

@@ -12,9 +12,9 @@ from playwright.sync_api import Page, ViewportSize
 from engine import ROOT
 from tests.chaosboard.test_urls import names
 from tests.support import HISTORIES
-from tests.support.board import Board
-from tests.support.deadline import until
-from tests.support.pages import addresses
+from tests.support.dashboard.board import Board
+from tests.support.dashboard.pages import addresses
+from tests.support.harness.deadline import until
 from tests.whole.conftest import Server, log_in
 from tests.whole.test_histories import axe, looked_at, serious, upload
 
@@ -23,7 +23,7 @@ __all__ = ["axe", "looked_at"]
 DESKTOP: ViewportSize = {"width": 1440, "height": 900}
 TELEPHONE: ViewportSize = {"width": 390, "height": 844}
 STORE_CALLS = """
-from tests.support import factories, stored_calls
+from tests.support.rows import factories, stored_calls
 print(stored_calls.stored(factories.target("traced")).pk)
 """
 NO_PAGES = {

@@ -10,8 +10,8 @@ import pytest
 from playwright.sync_api import Browser, Page, Route, expect
 
 from engine import ROOT
-from tests.support.board import Board
-from tests.support.explained import LOCATION
+from tests.support.dashboard.board import Board
+from tests.support.rows.explained import LOCATION
 from tests.whole.conftest import log_in
 from tests.whole.test_histories import axe, looked_at, serious
 from tests.whole.test_mcp import apart, call, over_http, token
@@ -19,7 +19,7 @@ from tests.whole.test_mcp import apart, call, over_http, token
 __all__ = ["axe", "looked_at"]
 pytestmark = [pytest.mark.browser, pytest.mark.systems]
 STORE = """
-from tests.support import explained, factories, stored_assessments
+from tests.support.rows import explained, factories, stored_assessments
 row = stored_assessments.finished(factories.target("explained"), None).findings.get()
 print(explained.explain(row).pk, row.target_id)
 """

@@ -6,8 +6,8 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from engine.lab.cluster import Cluster
-from tests.support.board import Board
-from tests.support.deadline import until
+from tests.support.dashboard.board import Board
+from tests.support.harness.deadline import until
 from tests.whole.conftest import STAY_LIVE, log_in
 
 pytestmark = [pytest.mark.browser, pytest.mark.systems]

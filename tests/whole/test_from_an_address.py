@@ -11,9 +11,9 @@ from playwright.sync_api import Locator, Page, expect
 
 from engine.exchange.browser import record
 from tests.apps.journeys.notes import Notes, notes
-from tests.support.board import Board, clear
-from tests.support.notes_app import PASSWORD
-from tests.support.recordings import save_a_note
+from tests.support.dashboard.board import Board, clear
+from tests.support.programs.notes_app import PASSWORD
+from tests.support.programs.recordings import save_a_note
 from tests.whole.conftest import log_in
 from tests.whole.test_every_page import DESKTOP, TELEPHONE, photograph
 

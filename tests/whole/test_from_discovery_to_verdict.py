@@ -8,9 +8,9 @@ from playwright.sync_api import Locator, Page, expect
 
 from engine.lab.cluster import Cluster
 from engine.lab.systems.shop import Shop
-from tests.support.board import Board
-from tests.support.deadline import until
-from tests.support.systems import passable, running, visit
+from tests.support.dashboard.board import Board
+from tests.support.databases.systems import passable, running, visit
+from tests.support.harness.deadline import until
 from tests.whole.conftest import log_in
 
 pytestmark = [pytest.mark.browser, pytest.mark.systems]

@@ -10,9 +10,9 @@ import psutil
 import pytest
 
 from engine import ROOT
-from tests.support import small_disk
-from tests.support.board import Board, clear
-from tests.support.deadline import until
+from tests.support.dashboard.board import Board, clear
+from tests.support.harness.deadline import until
+from tests.support.hosts import small_disk
 from tests.whole.conftest import Server
 
 pytestmark = pytest.mark.systems

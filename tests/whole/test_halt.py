@@ -3,7 +3,7 @@
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.support.board import Board
+from tests.support.dashboard.board import Board
 from tests.whole.conftest import log_in
 
 pytestmark = [pytest.mark.browser, pytest.mark.systems]

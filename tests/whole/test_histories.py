@@ -11,8 +11,8 @@ from playwright.sync_api import Page, expect
 
 from engine import ROOT
 from tests.support import HISTORIES
-from tests.support.board import Board
-from tests.support.deadline import until
+from tests.support.dashboard.board import Board
+from tests.support.harness.deadline import until
 from tests.whole.conftest import DEADLINE, log_in
 
 AXE = ROOT / "tests" / "clients" / "node_modules" / "axe-core" / "axe.min.js"

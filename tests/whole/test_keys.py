@@ -2,7 +2,7 @@
 
 from playwright.sync_api import Page, expect
 
-from tests.support.board import Board
+from tests.support.dashboard.board import Board
 from tests.whole.conftest import log_in
 
 

@@ -10,10 +10,10 @@ import pytest
 
 from engine import ROOT
 from engine.drivers._docker.nodes import PROJECT, SERVICE
-from tests.support import laptop
-from tests.support.board import tables
-from tests.support.deadline import until
-from tests.support.docker_engine import DockerEngine
+from tests.support.dashboard.board import tables
+from tests.support.harness.deadline import until
+from tests.support.hosts import laptop
+from tests.support.hosts.docker_engine import DockerEngine
 
 
 @pytest.fixture

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.support.board import Board
-from tests.support.deadline import until
+from tests.support.dashboard.board import Board
+from tests.support.harness.deadline import until
 from tests.whole.conftest import Server, last_event, points, serving
 
 pytestmark = [pytest.mark.browser, pytest.mark.main_job]

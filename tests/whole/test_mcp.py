@@ -15,8 +15,8 @@ from mcp import Client, StdioServerParameters
 from mcp.client.streamable_http import create_mcp_http_client, streamable_http_client
 
 from engine import ROOT
-from tests.support.board import Board
-from tests.support.deadline import DEADLINE
+from tests.support.dashboard.board import Board
+from tests.support.harness.deadline import DEADLINE
 
 pytestmark = pytest.mark.systems
 DOCUMENT = """

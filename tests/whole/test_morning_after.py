@@ -13,9 +13,9 @@ from playwright.sync_api import expect
 from engine.host import ports
 from engine.host.processes import listeners
 from engine.lab.programs import VALKEY
-from tests.support import mail_server, webhook
-from tests.support.board import Board, clear
-from tests.support.deadline import until
+from tests.support.dashboard.board import Board, clear
+from tests.support.harness.deadline import until
+from tests.support.servers import mail_server, webhook
 from tests.whole.conftest import log_in
 from tests.whole.test_histories import axe, looked_at, serious
 

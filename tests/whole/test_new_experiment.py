@@ -6,8 +6,8 @@ import pytest
 from playwright.sync_api import expect
 
 from tests.support import web_shop
-from tests.support.board import Board, clear
-from tests.support.root import needs_root
+from tests.support.dashboard.board import Board, clear
+from tests.support.harness.root import needs_root
 from tests.whole.conftest import DEADLINE, log_in
 from tests.whole.test_histories import axe, looked_at, serious
 

@@ -13,8 +13,8 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from chaosboard import ports
 from engine import ROOT
-from tests.support.board import Board
-from tests.support.deadline import DEADLINE, until
+from tests.support.dashboard.board import Board
+from tests.support.harness.deadline import DEADLINE, until
 from tests.whole.conftest import Server
 from tests.whole.test_mcp import token
 

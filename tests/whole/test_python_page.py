@@ -11,12 +11,12 @@ import pytest
 
 from chaosboard import ports
 from engine import ROOT
-from tests.support.wardens import end_warden
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 
 PAGE = (ROOT / "docs" / "plugins.md").read_text().partition("\n## Write a plug-in")[0]
-PATIENCE = "from tests.support.patience import bear_stalls; bear_stalls()\n"
+PATIENCE = "from tests.support.harness.patience import bear_stalls; bear_stalls()\n"
 
 
 def test_the_example_prints_what_the_page_shows(tmp_path: Path) -> None:

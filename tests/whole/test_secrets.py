@@ -14,9 +14,9 @@ import yaml
 from chaosboard import processes
 from engine import ROOT
 from engine.host import ports
-from tests.support.board import Board
-from tests.support.deadline import until
-from tests.support.logins import service, started
+from tests.support.dashboard.board import Board
+from tests.support.databases.logins import service, started
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 SECRET = "k7-hidden-9q"

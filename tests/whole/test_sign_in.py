@@ -4,8 +4,8 @@ import re
 
 from playwright.sync_api import Page, expect
 
-from tests.support.board import Board
-from tests.support.deadline import until
+from tests.support.dashboard.board import Board
+from tests.support.harness.deadline import until
 from tests.whole.conftest import Server
 from tests.whole.test_histories import axe, looked_at, serious
 

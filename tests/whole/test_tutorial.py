@@ -11,8 +11,8 @@ import pytest
 
 from chaosboard import ports
 from engine import ROOT
-from tests.support.proxies import end_proxies
-from tests.support.wardens import end_warden
+from tests.support.network.proxies import end_proxies
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 
@@ -23,7 +23,7 @@ PORTS = ("8091", "8092", "8093")
 COMMAND = """chaosboard() { python3 -c '
 from chaosboard.command import main
 from engine.assessment import question_answers
-from tests.support.patience import bear_stalls
+from tests.support.harness.patience import bear_stalls
 bear_stalls()
 question_answers.MIN_STALL = 60.0
 raise SystemExit(main())' "$@"; }

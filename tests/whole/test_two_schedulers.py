@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from engine import ROOT
-from tests.support.board import tables
+from tests.support.dashboard.board import tables
 
 SLOTS = 12
 PREPARE = """

@@ -16,10 +16,10 @@ from engine import ROOT
 from engine.inspection.sources.processes import PORTS
 from engine.lab import programs
 from engine.lab.health import healthy
-from tests.support.board import clear, tables
-from tests.support.deadline import DEADLINE, until
-from tests.support.root import needs_root
-from tests.support.unprivileged_user import another_user
+from tests.support.dashboard.board import clear, tables
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.harness.root import needs_root
+from tests.support.harness.unprivileged_user import another_user
 
 pytestmark = [pytest.mark.systems, needs_root]
 

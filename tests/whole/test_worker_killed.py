@@ -8,8 +8,8 @@ import psutil
 import pytest
 
 from engine.undo import LEASE
-from tests.support.board import Board
-from tests.support.deadline import until
+from tests.support.dashboard.board import Board
+from tests.support.harness.deadline import until
 from tests.whole.conftest import Server
 
 pytestmark = pytest.mark.systems

@@ -123,7 +123,7 @@ def _outlier_bound(earlier: Sequence[float], sign: int) -> float:
     usual = median(earlier)
     deviations = [sign * (value - usual) for value in earlier]
     spread = max(*deviations, 2 * median(map(abs, deviations)))
-    return spread * (1.4 + 16 / len(earlier))  # set with bench/changes.py
+    return spread * (1.4 + 16 / len(earlier))  # set with bench/verdicts/changes.py
 
 
 def _are_apart(earlier: Sequence[float], streak: Sequence[float]) -> bool:

@@ -12,7 +12,7 @@ from django.utils import timezone
 from apps.accounts.models import Token
 from apps.accounts.roles import Role, role_of
 from apps.audit.models import Entry
-from tests.support import factories
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 PASSWORD = "copper lantern walks"

@@ -10,9 +10,9 @@ from django.urls import resolve
 from apps.accounts.roles import Role, role_of
 from apps.audit.models import Entry
 from chaosboard.access import needed
-from tests.support import factories, large_board
-from tests.support.addresses import state
-from tests.support.pages import of_first_rows
+from tests.support.dashboard.pages import of_first_rows
+from tests.support.rows import factories, large_board
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 NOT_FOR_ONE = ("/api/", "docs", "status:")  # or the same for all users

@@ -15,10 +15,10 @@ from apps.accounts.roles import Role, board_role_of, role_of
 from apps.audit.models import Entry
 from chaosboard import ports
 from chaosboard.checks import single_sign_on_is_complete
-from tests.support import factories
-from tests.support.deadline import DEADLINE
-from tests.support.identity_provider import CLIENT, SECRET
-from tests.support.logins import started
+from tests.support.databases.logins import started
+from tests.support.harness.deadline import DEADLINE
+from tests.support.rows import factories
+from tests.support.servers.identity_provider import CLIENT, SECRET
 
 pytestmark = pytest.mark.django_db
 EVA = {"sub": "17", "email": "Eva@example.org", "email_verified": True, "preferred_username": "eva"}
@@ -27,7 +27,7 @@ EVA = {"sub": "17", "email": "Eva@example.org", "email_verified": True, "preferr
 @pytest.fixture(scope="module")
 def issuer() -> Iterator[str]:
     port = ports.choose(1)[0]
-    with started([sys.executable, "-m", "tests.support.identity_provider", str(port)], port):
+    with started([sys.executable, "-m", "tests.support.servers.identity_provider", str(port)], port):
         yield f"http://127.0.0.1:{port}"
 
 

@@ -13,8 +13,8 @@ from apps.notifications.services import notify
 from apps.runs.models import Run
 from apps.status.models import StatusPage
 from apps.targets.models import Environment, Target
-from tests.support import factories
-from tests.support.addresses import state
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("state")]

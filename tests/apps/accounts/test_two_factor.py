@@ -14,7 +14,7 @@ from django.test import Client
 
 from apps.accounts.models import Token
 from apps.audit.models import Entry
-from tests.support import factories
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 PASSWORD = "copper lantern walks"

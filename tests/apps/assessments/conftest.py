@@ -9,8 +9,8 @@ from apps.assessments.models import Assessment
 from apps.notifications.models import Route, Severity
 from apps.runs.models import Run
 from apps.targets.models import Target
-from tests.support import stored_assessments
-from tests.support.addresses import state as state
+from tests.support.rows import stored_assessments
+from tests.support.servers.addresses import state as state
 
 
 @pytest.fixture

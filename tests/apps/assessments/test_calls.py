@@ -24,8 +24,8 @@ from engine.judge._call_table import circumstance
 from engine.judge._call_table.traced_calls import CallProblem, TracedCall
 from engine.text import shorten
 from tests.apps.assessments.test_privacy import viewer
-from tests.support import stored_calls
-from tests.support.stored_calls import FIXED, HANDLED, INSERT, WEAK, call
+from tests.support.rows import stored_calls
+from tests.support.rows.stored_calls import FIXED, HANDLED, INSERT, WEAK, call
 
 pytestmark = pytest.mark.systems
 KEY = "duplicate-effect:shop:db"

@@ -14,9 +14,9 @@ from apps.targets.models import Environment, Target
 from engine.assessment import Options
 from engine.errors import Refused
 from tests.apps.assessments.conftest import client_of, let_pass
-from tests.support import factories
-from tests.support.assessed import Taken
-from tests.support.stored_assessments import CACHE_DOWN, perform
+from tests.support.records.assessed import Taken
+from tests.support.rows import factories
+from tests.support.rows.stored_assessments import CACHE_DOWN, perform
 
 QUICK = Options(quick=True)
 CHARGED_TWICE = Taken(duplicated={"charged": 3})

@@ -19,8 +19,8 @@ from engine.errors import Refused
 from engine.judge.journey_result import OwnLoad
 from engine.judge.result import Result
 from tests.apps.assessments.conftest import let_pass
-from tests.support import factories
-from tests.support.stored_assessments import BROKEN, CACHE_DOWN, HARD, end, perform, refused
+from tests.support.rows import factories
+from tests.support.rows.stored_assessments import BROKEN, CACHE_DOWN, HARD, end, perform, refused
 
 DOWN = Options(only=("down",))  # of cache, then of db
 

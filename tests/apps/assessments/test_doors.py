@@ -16,8 +16,8 @@ from apps.assessments.models import Assessment
 from apps.targets.models import Environment, Target
 from chaosboard import command
 from chaosboard.management.commands import assess
-from tests.support.assessed import BOTH, Changes, Taken
-from tests.support.stored_assessments import BROKEN, HARD, perform
+from tests.support.records.assessed import BOTH, Changes, Taken
+from tests.support.rows.stored_assessments import BROKEN, HARD, perform
 
 pytestmark = pytest.mark.systems
 

@@ -11,9 +11,9 @@ from apps.assessments.models import Assessment, Finding
 from apps.targets.models import Target
 from engine.assessment import Options, formats
 from engine.assessment.result import Excerpt
-from tests.support import factories
-from tests.support.explained import LOCATION, TRACE, TRACEBACK, explain
-from tests.support.stored_assessments import HARD, finished, perform
+from tests.support.rows import factories
+from tests.support.rows.explained import LOCATION, TRACE, TRACEBACK, explain
+from tests.support.rows.stored_assessments import HARD, finished, perform
 
 NEW_FIELDS = {"evidence": [], "location": None, "cause": "", "missing": "", "library": "", "code": []}
 

@@ -20,8 +20,8 @@ from engine.assessment import Options
 from engine.assessment.result import Finding as Found
 from engine.errors import BadInput, Refused
 from tests.apps.assessments.conftest import let_pass
-from tests.support.assessed import Changes, Taken
-from tests.support.stored_assessments import CACHE_DOWN, HARD, end, finished, perform, result_of
+from tests.support.records.assessed import Changes, Taken
+from tests.support.rows.stored_assessments import CACHE_DOWN, HARD, end, finished, perform, result_of
 
 pytestmark = pytest.mark.systems
 

@@ -23,8 +23,8 @@ from engine.assessment import Options, Plan
 from engine.errors import Refused
 from engine.judge.result import Result
 from tests.apps.assessments.conftest import client_of, let_pass
-from tests.support import factories
-from tests.support.stored_assessments import BROKEN, CACHE_DOWN, HARD, perform
+from tests.support.rows import factories
+from tests.support.rows.stored_assessments import BROKEN, CACHE_DOWN, HARD, perform
 
 pytestmark = pytest.mark.systems
 

@@ -8,9 +8,9 @@ import pytest
 from apps.accounts.models import Token
 from apps.assessments.models import Assessment
 from apps.journeys import services as journeys
-from tests.support import factories
-from tests.support.assessed import Taken
-from tests.support.stored_assessments import perform
+from tests.support.records.assessed import Taken
+from tests.support.rows import factories
+from tests.support.rows.stored_assessments import perform
 from tests.whole.test_api_guide import OF_ASSESSMENTS, follow
 
 pytestmark = pytest.mark.systems

@@ -16,7 +16,7 @@ from engine.assessment import Options, Plan, questions
 from engine.assessment.questions import Asking, Scenario, Subject
 from engine.errors import Refused
 from tests.apps.assessments.test_schedules import fire
-from tests.support.stored_assessments import CACHE_DOWN, HARD, perform
+from tests.support.rows.stored_assessments import CACHE_DOWN, HARD, perform
 
 Upgrade = Callable[[], None]
 

@@ -18,9 +18,10 @@ from apps.targets.models import Environment, Target
 from engine.assessment import Options, tipping
 from engine.assessment.result import Finding as Found
 from engine.judge.call_result import CallsOfJourney
-from tests.support import assessed, factories
-from tests.support.addresses import state
-from tests.support.stored_assessments import BROKEN, HARD, perform, shop
+from tests.support.records import assessed
+from tests.support.rows import factories
+from tests.support.rows.stored_assessments import BROKEN, HARD, perform, shop
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db

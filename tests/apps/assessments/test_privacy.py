@@ -20,9 +20,9 @@ from apps.status.models import StatusPage
 from apps.targets.models import Target
 from engine.assessment.result import Excerpt
 from tests.apps.assessments.conftest import client_of
-from tests.support import factories
-from tests.support.explained import LOCATION, PLANTED, TRACEBACK, explain
-from tests.support.stored_assessments import CACHE_DOWN, HARD, end, result_of
+from tests.support.rows import factories
+from tests.support.rows.explained import LOCATION, PLANTED, TRACEBACK, explain
+from tests.support.rows.stored_assessments import CACHE_DOWN, HARD, end, result_of
 
 pytestmark = pytest.mark.systems
 

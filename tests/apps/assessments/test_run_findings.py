@@ -26,8 +26,9 @@ from apps.targets.models import Environment, Target
 from engine.judge.result import Result
 from engine.verdict import Verdict
 from tests.apps.assessments.conftest import client_of, let_pass
-from tests.support import factories, released_runs
-from tests.support.stored_assessments import CACHE_DOWN, HARD, perform
+from tests.support.records import released_runs
+from tests.support.rows import factories
+from tests.support.rows.stored_assessments import CACHE_DOWN, HARD, perform
 
 KILL = [{"at": "0s", "for": "4s", "kill": {}}]
 

@@ -13,8 +13,9 @@ from apps.runs.models import Run
 from apps.targets.models import Target
 from engine.assessment import reporting
 from tests.apps.reports.test_evidence import words
-from tests.support import assessed, factories
-from tests.support.stored_assessments import CACHE_DOWN, finished, perform
+from tests.support.records import assessed
+from tests.support.rows import factories
+from tests.support.rows.stored_assessments import CACHE_DOWN, finished, perform
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from apps.schedules.models import Freeze, Schedule, Slot
 from apps.targets.models import Environment, Target
 from apps.targets.services import delete_target
 from engine.errors import BadInput, Refused
-from tests.support.stored_assessments import CACHE_DOWN, HARD, perform
+from tests.support.rows.stored_assessments import CACHE_DOWN, HARD, perform
 
 pytestmark = pytest.mark.systems
 

@@ -17,8 +17,8 @@ from apps.runs import retention
 from apps.runs import services as runs
 from apps.schedules import services as schedules
 from apps.status.models import StatusPage
-from tests.support import factories
-from tests.support.addresses import state
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("state")]

@@ -13,9 +13,9 @@ from apps.live import presence
 from apps.targets.models import Node
 from engine import ROOT
 from engine import state as files
-from tests.support import factories
-from tests.support.addresses import state
-from tests.support.valkey import Server
+from tests.support.databases.valkey import Server
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db

@@ -13,8 +13,9 @@ from apps.reports.trials import MAX_RUNS
 from apps.runs.models import Figures, Injection
 from apps.schedules.models import Schedule
 from apps.targets.models import Node
-from tests.support import factories, results
-from tests.support.addresses import state
+from tests.support.records import results
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db

@@ -33,8 +33,8 @@ from apps.weekly.models import Subscription
 from tests.apps.assessments.conftest import client_of
 from tests.apps.dashboard.test_home import RESULT
 from tests.apps.runs.test_changes import ran
-from tests.support import factories, large_board
-from tests.support.stored_defects import defect
+from tests.support.rows import factories, large_board
+from tests.support.rows.stored_defects import defect
 
 pytestmark = pytest.mark.django_db
 DAY = timedelta(days=1)

@@ -10,8 +10,8 @@ from django.test import Client
 
 from apps.dashboard import parts
 from apps.runs.services import halt
-from tests.support import factories
-from tests.support.addresses import state
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db

@@ -8,8 +8,8 @@ from django.urls import reverse
 
 from apps.dashboard import service_map
 from apps.runs.models import Event, Injection
-from tests.support import factories
-from tests.support.addresses import state
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db

@@ -19,9 +19,9 @@ from engine.inspection.discovery import of_endpoints
 from engine.inspection.formats import manifests, yaml_stream
 from engine.inspection.formats.reading import Reading
 from engine.json_object import Json
-from tests.support import factories
-from tests.support.kubernetes_fixtures import server, state
-from tests.support.kubernetes_workloads import Live, deployment, env, live, service
+from tests.support.kubernetes.fixtures import server, state
+from tests.support.kubernetes.workloads import Live, deployment, env, live, service
+from tests.support.rows import factories
 
 __all__ = ["live", "server", "state"]
 pytestmark = pytest.mark.django_db(transaction=True)

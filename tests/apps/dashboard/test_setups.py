@@ -21,9 +21,10 @@ from apps.targets.models import Target
 from apps.targets.services import save_target
 from tests.apps.journeys.application import Application, serving
 from tests.apps.journeys.notes import Notes, notes
-from tests.support import factories, valkey
-from tests.support.addresses import state
-from tests.support.notes_app import PASSWORD
+from tests.support.databases import valkey
+from tests.support.programs.notes_app import PASSWORD
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["notes", "state"]
 pytestmark = pytest.mark.django_db(transaction=True)

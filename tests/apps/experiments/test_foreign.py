@@ -18,7 +18,7 @@ from engine.host import ports
 from engine.host.processes import listeners
 from tests.apps.experiments.conftest import make_target
 from tests.apps.experiments.test_pages import fields_of
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 FILES = ROOT / "tests" / "engine" / "exchange" / "files"
 STOPPED = (FILES / "chaos_toolkit" / "01-container-stopped.json").read_text().replace(":21110", ":9100")

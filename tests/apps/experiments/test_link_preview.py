@@ -7,7 +7,7 @@ from typing import Any
 
 from django.test import Client
 
-from tests.support import factories
+from tests.support.rows import factories
 
 DRAW = "/experiments/draw/"
 PREVIEW = "/experiments/preview/"

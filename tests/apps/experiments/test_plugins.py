@@ -6,7 +6,7 @@ import pytest
 
 from engine import plugins
 from engine.faults import REGISTRY as FAULTS
-from tests.support.plugins import package
+from tests.support.harness.plugins import package
 
 pytestmark = pytest.mark.django_db
 

@@ -14,7 +14,7 @@ from apps.targets.models import Node, Target
 from engine.target import MAX_NODES
 from tests.apps.experiments.conftest import kill_document, make_target
 from tests.apps.experiments.test_link_preview import PREVIEW, partition
-from tests.support import factories
+from tests.support.rows import factories
 
 
 def service(nodes: int) -> Target:

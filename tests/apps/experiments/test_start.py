@@ -11,8 +11,8 @@ from apps.runs.models import Run
 from apps.targets.models import Environment, Target
 from tests.apps.experiments.conftest import kill_document, make_target
 from tests.apps.experiments.test_templates import sent
-from tests.support import factories
-from tests.support.addresses import state
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["sent", "state"]
 START = "/experiments/start/"

@@ -15,7 +15,7 @@ from engine.host import mounts
 from tests.apps.experiments.conftest import kill_document, make_target
 from tests.apps.experiments.test_pages import ADD, fields_of
 from tests.engine.experiment.test_templates import ORDER
-from tests.support.addresses import Victim, state, victim
+from tests.support.servers.addresses import Victim, state, victim
 
 __all__ = ["state", "victim"]
 

@@ -8,7 +8,7 @@ from apps.runs.involved import of_services
 from apps.runs.models import Run
 from apps.targets.models import Target
 from tests.apps.assessments.conftest import client_of
-from tests.support import factories
+from tests.support.rows import factories
 
 LOST = {"name": "set", "verdict": "violated", "headline": "1,169 of 1,200 acknowledged writes lost"}
 KEPT = {"name": "set", "verdict": "held", "headline": "no write lost"}

@@ -11,7 +11,7 @@ from engine.judge.stored_history import own_checker
 from engine.judge.story import stories
 from engine.verdict import Story
 from tests.apps.histories.conftest import HISTORIES
-from tests.support import results
+from tests.support.records import results
 
 
 def story(which: str) -> Story:

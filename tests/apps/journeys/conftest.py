@@ -4,7 +4,7 @@ import pytest
 
 from apps.targets.models import Target
 from tests.apps.journeys.application import Application, add_service, serving
-from tests.support.addresses import state
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 

@@ -15,9 +15,9 @@ import redis
 from chaosboard import ports
 from engine import ROOT
 from engine.host.processes import listeners
-from tests.support import valkey
-from tests.support.deadline import until
-from tests.support.notes_app import PASSWORD
+from tests.support.databases import valkey
+from tests.support.harness.deadline import until
+from tests.support.programs.notes_app import PASSWORD
 
 
 class Notes(NamedTuple):

@@ -9,7 +9,7 @@ from functools import cache
 from http.server import ThreadingHTTPServer
 from threading import Lock
 
-from tests.support import notes_app
+from tests.support.programs import notes_app
 
 lock = Lock()
 

@@ -24,8 +24,8 @@ from engine.experiment import journeys as documents
 from engine.json_object import Json
 from engine.target import Node, Target
 from tests.apps.journeys.application import add_service
-from tests.support.deadline import until
-from tests.support.monitoring import monitoring
+from tests.support.dashboard.monitoring import monitoring
+from tests.support.harness.deadline import until
 
 Answer = tuple[int, dict[str, str], str]
 PASSWORD = "correct-horse"

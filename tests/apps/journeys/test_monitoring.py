@@ -5,8 +5,8 @@ from apps.journeys import services
 from apps.journeys.models import Journey
 from apps.monitors.models import Incident
 from tests.apps.journeys.application import ORDER, Application, add_service
-from tests.support.deadline import until
-from tests.support.monitoring import monitoring
+from tests.support.dashboard.monitoring import monitoring
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.django_db(transaction=True)
 

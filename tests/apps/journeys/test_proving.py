@@ -19,7 +19,8 @@ from tests.apps.assessments.conftest import client_of
 from tests.apps.journeys.application import ORDER, PASSWORD, Application
 from tests.apps.journeys.notes import Notes, notes
 from tests.apps.journeys.test_pages import added
-from tests.support import factories, notes_app
+from tests.support.programs import notes_app
+from tests.support.rows import factories
 
 __all__ = ["notes"]
 

@@ -15,7 +15,7 @@ from apps.runs.services import execute
 from apps.targets.models import Target
 from engine.judge.result import Result
 from tests.apps.journeys.application import ORDER, Application, add_service
-from tests.support import factories
+from tests.support.rows import factories
 
 SECRET = re.compile(r".{0,60}(?:crimson|\bbasket|billed|/orders|/login).{0,60}", re.IGNORECASE)
 

@@ -15,7 +15,7 @@ from engine.document import dump
 from engine.errors import BadInput
 from engine.json_object import Json
 from tests.apps.journeys.application import ORDER, PASSWORD, add_service
-from tests.support import factories
+from tests.support.rows import factories
 
 
 def with_effect(**source: Any) -> Json:

@@ -2,7 +2,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.valkey import Server
+from tests.support.databases.valkey import Server
 
 
 @pytest.fixture

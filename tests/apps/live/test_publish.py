@@ -5,7 +5,7 @@ import redis
 
 from apps.live.publish import PREFIX, TIMEOUT, Publisher, publish
 from engine.host import ports
-from tests.support.deadline import shortest, until
+from tests.support.harness.deadline import shortest, until
 
 
 def test_a_message_goes_to_the_subscribers(server) -> None:

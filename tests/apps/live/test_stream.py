@@ -11,7 +11,7 @@ from apps.live.consumer import NOT_ALLOWED, EventStream
 from apps.live.feed import MIN_INTERVAL, Feed
 from apps.live.publish import publish
 from apps.live.relay import MAILBOX_SIZE, Mailbox, Message, Relay
-from tests.support.websocket import DEADLINE, Browser
+from tests.support.dashboard.websocket import DEADLINE, Browser
 
 
 class Stored:

@@ -1,7 +1,7 @@
 import pytest
 
 from tests.apps.monitors.stack import Stack
-from tests.support.addresses import answering, gone, silent, state, victim
+from tests.support.servers.addresses import answering, gone, silent, state, victim
 
 __all__ = ["answering", "gone", "silent", "state", "victim"]
 

@@ -10,7 +10,7 @@ from apps.notifications.models import Route, Severity
 from apps.runs.models import Injection, Run
 from apps.targets.models import Environment, Target
 from engine.inspection import Health
-from tests.support import factories
+from tests.support.rows import factories
 
 PORTS = {"nginx": [11], "shop": [21, 22], "cache": [31], "worker": [None], "wiki": [51]}
 NEEDS = {"nginx": "shop", "shop": "cache", "worker": "cache"}

@@ -17,10 +17,10 @@ from apps.monitors.models import Certificate
 from apps.notifications.models import Notice, Route, Severity
 from apps.targets.models import Environment, Node, Target
 from chaosboard import metrics
-from tests.support.certificate_chains import Issuer, serve_with
-from tests.support.deadline import until
-from tests.support.logins import Authority
-from tests.support.monitoring import monitoring
+from tests.support.dashboard.monitoring import monitoring
+from tests.support.databases.logins import Authority
+from tests.support.harness.deadline import until
+from tests.support.inputs.certificate_chains import Issuer, serve_with
 
 pytestmark = pytest.mark.django_db(transaction=True)
 

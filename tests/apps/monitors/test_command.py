@@ -11,7 +11,7 @@ import psutil
 import pytest
 
 from apps.monitors.management.commands.monitor import MIN_LIFE
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 

@@ -10,7 +10,7 @@ from engine.drivers._docker.nodes import PROJECT, Containers
 from engine.inspection import probe_for
 from engine.probes._checks.node_checks import CheckedSession
 from engine.target import Node, nowhere
-from tests.support.docker_engine import DockerEngine, docker_engine
+from tests.support.hosts.docker_engine import DockerEngine, docker_engine
 
 __all__ = ["docker_engine"]
 

@@ -11,7 +11,7 @@ from apps.monitors import latency, recorder, rollup, uptime
 from apps.monitors.models import Bucket
 from apps.targets.models import Node
 from engine.inspection import Health
-from tests.support import factories
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 

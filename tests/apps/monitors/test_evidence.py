@@ -16,7 +16,7 @@ from apps.monitors.models import Incident
 from apps.notifications.models import Notice
 from apps.targets.models import Node, Target
 from tests.apps.monitors.stack import Stack
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 SECRET = "tr0ub4dor-horse"
 PROGRAM = """

@@ -9,7 +9,7 @@ from apps.monitors.models import Incident
 from apps.notifications.models import Route
 from apps.targets.models import Target
 from tests.apps.monitors.stack import Stack
-from tests.support import factories
+from tests.support.rows import factories
 
 
 def details(client: Client, service: str = "shop") -> dict:

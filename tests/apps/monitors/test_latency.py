@@ -10,7 +10,7 @@ from apps.monitors import latency, rollup
 from apps.monitors.incidents import ServiceCheck
 from apps.monitors.models import Bucket
 from engine.inspection import Health, NodeCheck
-from tests.support import factories
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 NOW = datetime(2026, 12, 24, 12, tzinfo=UTC)

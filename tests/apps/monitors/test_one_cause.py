@@ -12,7 +12,7 @@ from apps.notifications.models import Notice, Route, Severity
 from apps.targets.models import Target
 from engine.host._overload import Gauge, Overload
 from tests.apps.monitors.stack import Stack
-from tests.support import factories
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 ERRORS = {"nginx1": "errors", "shop1": "errors", "shop2": "errors", "worker1": "down"}

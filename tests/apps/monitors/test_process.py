@@ -15,9 +15,9 @@ from apps.monitors.recorder import Recorder
 from apps.monitors.rollup import store
 from apps.targets.models import Node, Target
 from engine.inspection import Health
-from tests.support import factories
-from tests.support.deadline import until
-from tests.support.monitoring import monitoring as monitoring_thread
+from tests.support.dashboard.monitoring import monitoring as monitoring_thread
+from tests.support.harness.deadline import until
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db(transaction=True)
 

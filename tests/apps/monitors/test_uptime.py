@@ -17,8 +17,8 @@ from apps.notifications.models import Route, Severity
 from apps.runs.models import Injection
 from apps.targets.models import Target
 from engine.inspection import Health, NodeCheck
-from tests.support import factories
-from tests.support.addresses import state
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db

@@ -13,7 +13,7 @@ from requests.adapters import HTTPAdapter
 from apps.notifications import services
 from apps.notifications.models import Route
 from engine.wire import web
-from tests.support.webhook import Receiver, receiving
+from tests.support.servers.webhook import Receiver, receiving
 
 
 @pytest.fixture

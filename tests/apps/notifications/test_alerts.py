@@ -21,9 +21,9 @@ from apps.runs.models import Injection
 from apps.targets.models import Target
 from apps.targets.services import delete_target
 from tests.apps.notifications.conftest import route_to, send_all
-from tests.support import factories
-from tests.support.addresses import state
-from tests.support.webhook import Receiver
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
+from tests.support.servers.webhook import Receiver
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db

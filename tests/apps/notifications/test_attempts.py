@@ -16,9 +16,9 @@ from apps.notifications._attempts import claims
 from apps.notifications.models import Closing, Delivery, Severity
 from engine.wire import web
 from tests.apps.notifications.conftest import route_to, send_all
-from tests.support.deadline import DEADLINE, until
-from tests.support.mail_server import sink
-from tests.support.webhook import Receiver
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.servers.mail_server import sink
+from tests.support.servers.webhook import Receiver
 
 pytestmark = pytest.mark.usefixtures("db", "receiver")
 

@@ -13,7 +13,7 @@ from apps.notifications import services
 from apps.notifications._providers import AddressForm
 from apps.notifications.models import Delivery, Severity
 from tests.apps.notifications.conftest import route_to, send_all
-from tests.support.mail_server import Sink, sink
+from tests.support.servers.mail_server import Sink, sink
 
 pytestmark = pytest.mark.django_db
 

@@ -16,9 +16,9 @@ from apps.notifications.message import Entry, Message, size
 from apps.notifications.models import Delivery, Severity
 from engine.errors import BadInput
 from tests.apps.notifications.conftest import route_to, send_all
-from tests.support.addresses import state
-from tests.support.mail_server import sink
-from tests.support.webhook import Receiver
+from tests.support.servers.addresses import state
+from tests.support.servers.mail_server import sink
+from tests.support.servers.webhook import Receiver
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db

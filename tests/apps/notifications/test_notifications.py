@@ -18,9 +18,9 @@ from apps.schedules import services as schedules
 from apps.schedules.models import Schedule
 from apps.targets.models import Environment
 from engine.events import Event
-from tests.support import factories
-from tests.support.addresses import state
-from tests.support.mail_server import sink
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
+from tests.support.servers.mail_server import sink
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db

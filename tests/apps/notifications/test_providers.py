@@ -9,9 +9,9 @@ from apps.notifications import addresses, services
 from apps.notifications._events import About, Event
 from apps.notifications.models import Closing, Notice, Route, Severity
 from tests.apps.notifications.conftest import route_to, send_all
-from tests.support import factories
-from tests.support.mail_server import sink
-from tests.support.webhook import Receiver
+from tests.support.rows import factories
+from tests.support.servers.mail_server import sink
+from tests.support.servers.webhook import Receiver
 
 pytestmark = pytest.mark.usefixtures("db", "receiver")
 

@@ -15,9 +15,9 @@ from apps.schedules import services
 from apps.schedules.models import Freeze, Schedule
 from apps.targets.models import Environment, Target
 from tests.apps.notifications.conftest import route_to, send_all
-from tests.support import factories
-from tests.support.addresses import state
-from tests.support.webhook import Receiver
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
+from tests.support.servers.webhook import Receiver
 
 __all__ = ["state"]
 pytestmark = pytest.mark.usefixtures("db", "state")

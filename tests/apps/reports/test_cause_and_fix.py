@@ -13,8 +13,8 @@ from chaosboard.management.commands.run_experiment import Command
 from engine import state
 from tests.apps.reports.test_contents import _state
 from tests.apps.reports.test_first_screen import part
-from tests.support import factories
-from tests.support.ordinary_runs import record
+from tests.support.records.ordinary_runs import record
+from tests.support.rows import factories
 
 __all__ = ["_state"]
 pytestmark = pytest.mark.django_db

@@ -8,7 +8,8 @@ from apps.experiments.services import save_experiment
 from apps.runs import bulk_actions
 from apps.runs.models import Figures, Run
 from tests.apps.reports.test_contents import finished, interval, result
-from tests.support import factories, results
+from tests.support.records import results
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 

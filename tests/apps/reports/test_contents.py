@@ -20,7 +20,10 @@ from engine.judge.result import Recovery, Result, not_started
 from engine.judge.stored_history import own_checker
 from engine.judge.story import stories
 from engine.text import bound
-from tests.support import HISTORIES, factories, report_files, results
+from tests.support import HISTORIES
+from tests.support.dashboard import report_files
+from tests.support.records import results
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 

@@ -11,7 +11,7 @@ from apps.notifications.models import Notice, Route, Severity
 from apps.reports import exports, pdf, services
 from engine.events import Event
 from tests.apps.reports.test_contents import _state, finished, interval, result
-from tests.support import planted
+from tests.support.rows import planted
 
 __all__ = ["_state"]
 pytestmark = pytest.mark.django_db

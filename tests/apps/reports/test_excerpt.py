@@ -6,7 +6,7 @@ import pytest
 
 from apps.reports._evidence import excerpt
 from tests.engine.assessment.test_causes import logged
-from tests.support.ordinary_runs import record
+from tests.support.records.ordinary_runs import record
 
 CANCELED = "ERROR failed to get shipping quote: rpc error: code = Canceled desc = context canceled"
 TIMEOUT = "ERROR redis: i/o timeout"

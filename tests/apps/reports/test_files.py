@@ -18,8 +18,10 @@ from engine.errors import Refused
 from engine.faults import REGISTRY as FAULTS
 from engine.judge.headline import reasons
 from engine.judge.result import Result
-from tests.support import factories, report_files, results
-from tests.support.addresses import state
+from tests.support.dashboard import report_files
+from tests.support.records import results
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 EXPORTED = ("json", "csv", "junit", "html", "pdf")

@@ -14,7 +14,7 @@ from engine.judge.result import Cause, Fault, Operations, Outage, Recovery, Resu
 from engine.verdict import Judgement, Verdict
 from tests.apps.reports.test_contents import _state, finished
 from tests.apps.reports.test_evidence import words
-from tests.support import factories, planted
+from tests.support.rows import factories, planted
 
 __all__ = ["_state"]
 pytestmark = pytest.mark.django_db

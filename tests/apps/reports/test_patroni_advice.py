@@ -6,7 +6,7 @@ import pytest
 
 from apps.reports.recommendations import advice
 from tests.apps.reports.test_files import report
-from tests.support import results
+from tests.support.records import results
 
 CHANGE = {"lost_at": 1.0, "elected_at": 18.0, "from": "n1", "to": "n2"}
 

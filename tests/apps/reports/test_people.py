@@ -14,8 +14,8 @@ from apps.reports import views
 from apps.reports.exports import FORMATS
 from apps.reports.models import SIGNER, Attachment, Note, Share
 from apps.runs.models import Run
-from tests.support import factories
-from tests.support.addresses import state
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("state")]

@@ -6,7 +6,7 @@ from apps.reports.resilience import Trial, score, worth
 from apps.reports.trials import area
 from apps.runs.metrics import evidence
 from engine.judge.result import Result
-from tests.support import results
+from tests.support.records import results
 
 AREAS = {"kill": "processes", "pause": "processes", "latency": "network"}
 

@@ -24,7 +24,8 @@ from apps.targets.models import Target
 from chaosboard.management.commands.run_experiment import Command
 from engine import events, text
 from engine.run.run_command import _print_findings
-from tests.support import factories, released_runs
+from tests.support.records import released_runs
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 

@@ -12,7 +12,8 @@ from apps.runs.models import Figures, Outcome, Run
 from apps.targets.models import Target
 from apps.weekly.summary import week
 from engine.judge.journey_result import JourneyResult
-from tests.support import factories, results
+from tests.support.records import results
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 

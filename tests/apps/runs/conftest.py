@@ -4,7 +4,7 @@ from pathlib import Path
 import pytest
 
 from apps.runs import queue, worker_shutdown
-from tests.support import factories
+from tests.support.rows import factories
 
 
 @pytest.fixture(autouse=True)

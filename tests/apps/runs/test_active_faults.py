@@ -10,7 +10,7 @@ from engine.drivers.memory import Memory
 from engine.faults.kill import Kill
 from engine.target import Node
 from engine.target.capabilities import ReadBack
-from tests.support import factories
+from tests.support.rows import factories
 
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("sent")]
 

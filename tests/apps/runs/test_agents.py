@@ -28,11 +28,11 @@ from engine.faults import REGISTRY as FAULTS
 from engine.target import Node
 from engine.undo import remote, warden
 from engine.wire import agent as wire_agent
-from tests.support import factories
-from tests.support.deadline import until
-from tests.support.systemd_host import MODES, Booted
-from tests.support.valkey import Server
-from tests.support.wardens import end_warden
+from tests.support.databases.valkey import Server
+from tests.support.harness.deadline import until
+from tests.support.hosts.systemd_host import MODES, Booted
+from tests.support.rows import factories
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 NOWHERE = "postgres://nobody@127.0.0.1:1/nothing"

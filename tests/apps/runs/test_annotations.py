@@ -8,9 +8,9 @@ from django.utils import timezone
 from apps.notifications.models import Notice, Route
 from apps.runs import annotations, transitions
 from apps.runs.models import Run
-from tests.support import factories
-from tests.support.results import fault
-from tests.support.web_server import WebServer, server
+from tests.support.records.results import fault
+from tests.support.rows import factories
+from tests.support.servers.web_server import WebServer, server
 
 __all__ = ["server"]
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("sent")]

@@ -14,8 +14,8 @@ from apps.experiments.models import Experiment
 from apps.runs.models import Approval, Run
 from apps.schedules import services as schedules
 from apps.targets.models import Environment
-from tests.support import factories
-from tests.support.addresses import state
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("state")]

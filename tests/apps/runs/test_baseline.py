@@ -7,7 +7,7 @@ from apps.runs.models import Figures
 from engine.errors import BadInput
 from engine.judge.result import Recovery, Result, Users
 from tests.apps.runs.test_commands import status, worker  # noqa: F401
-from tests.support import factories
+from tests.support.rows import factories
 
 
 def figures(**row: Any) -> Figures:

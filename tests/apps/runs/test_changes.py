@@ -12,8 +12,8 @@ from apps.runs import _changes, metrics
 from apps.runs.bulk_actions import archive
 from apps.runs.models import Figures, Run
 from engine.judge.result import Result
-from tests.support import factories
-from tests.support.steady_services import RECOVERY_TIMES
+from tests.support.records.steady_services import RECOVERY_TIMES
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 DAY = timedelta(days=1)

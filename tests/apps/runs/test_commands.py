@@ -13,7 +13,7 @@ from apps.runs import queue, services
 from apps.runs.models import Run
 from engine.document import dump
 from engine.judge.result import Result
-from tests.support import factories
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db(transaction=True)
 

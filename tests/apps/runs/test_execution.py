@@ -25,8 +25,8 @@ from engine.judge.result import Result
 from engine.parameters import build
 from engine.run import runner
 from engine.verdict import Verdict
-from tests.support import factories
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
+from tests.support.rows import factories
 
 pytestmark = [pytest.mark.django_db(transaction=True), pytest.mark.usefixtures("sent")]
 VERDICT = ("verdict", {"verdict": "held", "headline": "It held.", "ending": "finished"})

@@ -13,7 +13,8 @@ from apps.runs.retention import Row, Rules
 from engine.errors import BadInput, Refused
 from engine.judge.result import Result, Versions
 from engine.run import runner
-from tests.support import factories, results
+from tests.support.records import results
+from tests.support.rows import factories
 
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("sent")]
 NOW = datetime(2026, 11, 24, tzinfo=UTC)

@@ -12,7 +12,7 @@ from engine import undo
 from engine.errors import BadInput, Refused
 from engine.faults import REGISTRY as FAULTS
 from engine.parameters import build
-from tests.support import factories
+from tests.support.rows import factories
 
 
 def hurt(state: Path, run: Run) -> undo.UndoRecord:

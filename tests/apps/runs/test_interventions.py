@@ -9,7 +9,7 @@ from apps.runs.models import Intervention, Run
 from apps.runs.recorder import Recorder
 from engine.errors import BadInput, Refused
 from engine.run.interventions import Extension, Note
-from tests.support import factories
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db(transaction=True)
 

@@ -13,7 +13,7 @@ from apps.runs import retention
 from apps.runs._access import log_patterns
 from apps.runs.models import Run
 from tests.apps.runs.test_veil import Scene, as_blue, scene
-from tests.support import planted
+from tests.support.rows import planted
 
 __all__ = ["as_blue", "scene"]
 pytestmark = pytest.mark.django_db

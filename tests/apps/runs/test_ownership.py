@@ -5,11 +5,11 @@ import pytest
 from apps.runs import services
 from apps.runs.models import Run
 from engine.run import runner
-from tests.support import factories
-from tests.support.addresses import state
-from tests.support.ownership import at, start, stored
-from tests.support.patience import bear_stalls
-from tests.support.wardens import end_warden
+from tests.support.dashboard.ownership import at, start, stored
+from tests.support.harness.patience import bear_stalls
+from tests.support.rows import factories
+from tests.support.runs.wardens import end_warden
+from tests.support.servers.addresses import state
 
 __all__ = ["start", "state"]
 pytestmark = [pytest.mark.django_db(transaction=True), pytest.mark.systems]

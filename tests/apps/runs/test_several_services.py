@@ -24,7 +24,7 @@ from engine.faults.pause import Pause
 from tests.apps.assessments.conftest import client_of
 from tests.apps.assessments.test_schedules import fire
 from tests.apps.experiments.test_pages import fields_of
-from tests.support import factories
+from tests.support.rows import factories
 
 FAULTS = [
     {"for": "5s", "service": "ledger", "pause": {"nodes": ["vault"]}},

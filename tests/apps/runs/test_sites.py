@@ -15,7 +15,7 @@ from apps.runs import bulk_actions, halt, injections, lost_hosts, queue, rejudge
 from apps.runs.models import Halt, Injection, Run
 from engine import state as files
 from engine.errors import Refused
-from tests.support import factories
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db(transaction=True)
 

@@ -8,7 +8,7 @@ from apps.reports import comparison_page
 from apps.runs import _changes, _notices
 from engine.judge.journey_result import JourneyResult
 from tests.apps.runs.test_changes import ran, result
-from tests.support import factories
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 

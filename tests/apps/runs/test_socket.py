@@ -14,9 +14,9 @@ from apps.runs import recorder, services, transitions
 from apps.runs.models import Run
 from apps.runs.recorder import Recorder
 from chaosboard.asgi import application
-from tests.support import factories
-from tests.support.valkey import Server
-from tests.support.websocket import DEADLINE, Browser
+from tests.support.dashboard.websocket import DEADLINE, Browser
+from tests.support.databases.valkey import Server
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db(transaction=True)
 HOST = "localhost"

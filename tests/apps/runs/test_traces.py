@@ -13,9 +13,9 @@ from apps.runs import annotations, transitions
 from apps.runs.models import Run
 from chaosboard import telemetry
 from engine import ROOT
-from tests.support import factories
-from tests.support.results import fault
-from tests.support.web_server import WebServer, server
+from tests.support.records.results import fault
+from tests.support.rows import factories
+from tests.support.servers.web_server import WebServer, server
 
 __all__ = ["server"]
 pytestmark = pytest.mark.django_db

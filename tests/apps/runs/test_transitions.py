@@ -10,7 +10,7 @@ from apps.runs import queue, services, transitions
 from apps.runs.models import Event, Injection, Run
 from engine.errors import BadInput, Refused
 from engine.events import Event as Reported
-from tests.support import factories
+from tests.support.rows import factories
 
 
 @pytest.mark.django_db

@@ -22,7 +22,8 @@ from engine.errors import BadInput
 from engine.events import Event
 from engine.text import shorten
 from tests.apps.runs.test_halt import hurt
-from tests.support import factories, planted, two_teams
+from tests.support.dashboard import two_teams
+from tests.support.rows import factories, planted
 
 pytestmark = pytest.mark.django_db
 BACKEND = "django.contrib.auth.backends.ModelBackend"

@@ -7,7 +7,7 @@ import pytest
 from apps.runs import services, transitions
 from apps.runs.models import Halt
 from apps.targets.models import Target
-from tests.support import factories
+from tests.support.rows import factories
 
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("sent")]
 

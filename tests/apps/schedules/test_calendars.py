@@ -13,7 +13,7 @@ from apps.notifications.models import Notice, Route
 from apps.schedules import calendars, services
 from apps.schedules.models import Freeze, FreezeCalendar, Schedule
 from engine.errors import BadInput
-from tests.support.web_server import WebServer, server
+from tests.support.servers.web_server import WebServer, server
 
 __all__ = ["server"]
 

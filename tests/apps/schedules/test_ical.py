@@ -16,7 +16,7 @@ from apps.schedules import calendars, ical
 from apps.schedules.models import Freeze, Schedule
 from engine.errors import BadInput
 from tests.apps.schedules.test_calendars import BERLIN, add, calendar
-from tests.support.web_server import WebServer, server
+from tests.support.servers.web_server import WebServer, server
 
 __all__ = ["server"]
 

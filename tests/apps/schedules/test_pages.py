@@ -5,7 +5,7 @@ from apps.experiments.models import Experiment
 from apps.schedules.models import Schedule, Slot
 from apps.schedules.services import save_schedule
 from engine.errors import BadInput
-from tests.support import factories
+from tests.support.rows import factories
 
 FIELDS = {"cron": "30 2 * * 1-5", "timezone": "Europe/Berlin", "catch_up": "skip", "enabled": "on"}
 

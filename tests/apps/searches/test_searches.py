@@ -13,8 +13,8 @@ from apps.searches.models import Search
 from apps.targets.models import Environment
 from engine import state as files
 from engine.errors import Refused
-from tests.support import factories
-from tests.support.addresses import state
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("state")]

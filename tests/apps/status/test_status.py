@@ -15,8 +15,8 @@ from apps.schedules.models import Schedule
 from apps.status.models import StatusPage
 from apps.targets.models import Target
 from engine.inspection import Health
-from tests.support import factories
-from tests.support.addresses import state
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = pytest.mark.django_db

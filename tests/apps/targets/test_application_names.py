@@ -11,7 +11,7 @@ from apps.dashboard._overview import Overview
 from apps.monitors.models import Bucket, Incident
 from apps.monitors.rollup import floor
 from apps.targets.models import Node, Target
-from tests.support import factories
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 

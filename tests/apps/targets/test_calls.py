@@ -18,7 +18,7 @@ from engine.inspection._dependencies.call_learning import Dependency, Learnt
 from engine.target import Node
 from engine.target import Target as EngineTarget
 from tests.apps.assessments.conftest import client_of
-from tests.support import factories
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.usefixtures("state")
 PAY = "pay.invalid:443"

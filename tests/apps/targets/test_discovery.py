@@ -9,7 +9,7 @@ from django.urls import reverse
 
 from apps.targets.models import Target
 from engine.inspection.sources.processes import PORTS
-from tests.support.addresses import Victim
+from tests.support.servers.addresses import Victim
 
 pytestmark = pytest.mark.django_db
 

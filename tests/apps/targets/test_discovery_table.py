@@ -15,7 +15,8 @@ from engine.inspection.sources.processes import PORTS
 from engine.target import Node
 from engine.target import Target as Service
 from tests.apps.targets.test_discovery import arrows, submitted
-from tests.support import factories, web_shop
+from tests.support import web_shop
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 ADD = "/services/discovery/add/"

@@ -15,8 +15,8 @@ from apps.targets.services import save_target
 from engine.errors import BadInput
 from engine.inspection import Check
 from engine.run.monitor import Monitor
-from tests.support import factories
-from tests.support.deadline import until_async
+from tests.support.harness.deadline import until_async
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 

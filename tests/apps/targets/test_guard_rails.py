@@ -13,8 +13,8 @@ from apps.runs.services import request_run
 from apps.targets.models import Environment
 from apps.targets.services import save_target
 from engine.errors import BadInput, Refused
-from tests.support import factories
-from tests.support.addresses import state
+from tests.support.rows import factories
+from tests.support.servers.addresses import state
 
 __all__ = ["state"]
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("state")]

@@ -15,8 +15,8 @@ from engine.errors import Refused
 from engine.inspection import discover
 from engine.inspection.sources.processes import PORTS
 from engine.target import Target as EngineTarget
-from tests.support.addresses import state
-from tests.support.ownership import at, document, owner, start, stored
+from tests.support.dashboard.ownership import at, document, owner, start, stored
+from tests.support.servers.addresses import state
 
 __all__ = ["start", "state"]
 pytestmark = pytest.mark.django_db

@@ -11,8 +11,8 @@ from django.urls import reverse
 from apps.dashboard import parts
 from apps.targets.models import Target
 from apps.targets.reading import read
-from tests.support import factories
-from tests.support.logins import Authority
+from tests.support.databases.logins import Authority
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 

@@ -16,12 +16,12 @@ from engine.drivers._docker.nodes import PROJECT, SERVICE
 from engine.host.processes import listeners
 from engine.inspection.sources.processes import PORTS
 from engine.lab.programs import HAPROXY
-from tests.support.addresses import another, victim  # noqa: F401 - fixtures
-from tests.support.cache_pair import SERVER, CachePair
-from tests.support.deadline import until
-from tests.support.docker_engine import root_file_system
-from tests.support.kubernetes_fixtures import server, state  # noqa: F401 - fixtures
-from tests.support.monitoring import monitoring
+from tests.support.dashboard.monitoring import monitoring
+from tests.support.databases.cache_pair import SERVER, CachePair
+from tests.support.harness.deadline import until
+from tests.support.hosts.docker_engine import root_file_system
+from tests.support.kubernetes.fixtures import server, state  # noqa: F401 - fixtures
+from tests.support.servers.addresses import another, victim  # noqa: F401 - fixtures
 
 pytestmark = pytest.mark.django_db(transaction=True)
 BALANCER = """

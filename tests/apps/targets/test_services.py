@@ -8,10 +8,10 @@ from apps.targets import services
 from apps.targets.models import Environment, Node, Target
 from engine.errors import BadInput, Refused
 from engine.experiment import Experiment
-from tests.support import factories
-from tests.support.addresses import Victim
-from tests.support.shapes import misshapen
-from tests.support.web_server import WebServer, server
+from tests.support.inputs.shapes import misshapen
+from tests.support.rows import factories
+from tests.support.servers.addresses import Victim
+from tests.support.servers.web_server import WebServer, server
 
 __all__ = ["server"]
 

@@ -6,7 +6,7 @@ import pytest
 from django.core.management import call_command
 
 from apps.targets import unusable
-from tests.support import factories
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db
 WARNING = (

@@ -12,7 +12,7 @@ from apps.targets.models import Target
 from engine.errors import BadInput
 from engine.inspection import Discovered
 from engine.target import Target as EngineTarget
-from tests.support.workers import Start, start, worker
+from tests.support.targets.workers import Start, start, worker
 
 __all__ = ["start"]
 pytestmark = pytest.mark.django_db

@@ -7,9 +7,9 @@ from apps.weekly import services
 from apps.weekly.models import Delivery, Subscription
 from apps.weekly.summary import week
 from tests.apps.runs.test_changes import ran
-from tests.support import factories
-from tests.support.mail_server import sink
-from tests.support.stored_defects import defect
+from tests.support.rows import factories
+from tests.support.rows.stored_defects import defect
+from tests.support.servers.mail_server import sink
 
 pytestmark = pytest.mark.django_db
 MONDAY = datetime(2026, 11, 23, 8, tzinfo=UTC)

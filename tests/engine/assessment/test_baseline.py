@@ -10,7 +10,7 @@ from engine.assessment import baseline, formats
 from engine.assessment.reporting import report
 from engine.assessment.result import Report
 from engine.errors import BadInput
-from tests.support.assessed import BOTH, Changes, Taken, assessed, example_report
+from tests.support.records.assessed import BOTH, Changes, Taken, assessed, example_report
 
 HARD_CACHE = {"api -> cache#down": Taken(failing=BOTH)}
 

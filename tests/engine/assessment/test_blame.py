@@ -23,7 +23,7 @@ from tests.engine.assessment.test_course import (
     small_plan,
 )
 from tests.engine.assessment.test_reading import BROWSE, HANG, ORDER, STORM, gaps, keys
-from tests.support.assessed import BOTH, Taken, assessed, shop_plan, step, tried, with_effects
+from tests.support.records.assessed import BOTH, Taken, assessed, shop_plan, step, tried, with_effects
 
 PLAN = shop_plan()
 

@@ -7,7 +7,7 @@ import pytest
 from engine.assessment.reporting import report
 from engine.run._call_sweep.texts import UsualTexts
 from engine.wire.http_body import Response
-from tests.support.traced import GOOD, plan_with_calls, traced_run
+from tests.support.records.traced import GOOD, plan_with_calls, traced_run
 
 PLAN = plan_with_calls()
 CUT = "POST /charges", "response-cut"

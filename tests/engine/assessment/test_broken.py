@@ -11,7 +11,7 @@ from engine.judge.journey_result import OwnLoad, RequestCost
 from engine.judge.result import Outage, Recovery, Stopped
 from tests.engine.assessment.test_course import DB, REFUSED, WORKS, driven, small_plan
 from tests.engine.assessment.test_recorded import recording
-from tests.support.assessed import BOTH, Taken, step
+from tests.support.records.assessed import BOTH, Taken, step
 
 CALLERS = ("shop", "api", "worker")
 

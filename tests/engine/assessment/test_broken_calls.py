@@ -10,8 +10,8 @@ from engine.faults._links.open_connections import NOTHING_TO_HIT
 from engine.judge.call_result import DeadConnections
 from engine.judge.journey_result import OwnLoad
 from engine.target import Node
-from tests.support.applications import planned
-from tests.support.assessed import BOTH, Taken, assessed, shop_plan, step
+from tests.support.records.applications import planned
+from tests.support.records.assessed import BOTH, Taken, assessed, shop_plan, step
 
 WAITING = Taken(33, BOTH, 0.01, waiting=32.8, dead=DeadConnections(2, kept_for=32.8))
 

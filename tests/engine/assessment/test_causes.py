@@ -13,7 +13,7 @@ from engine.collectors._log_lines import level_of
 from engine.collectors._log_reader import LogReader
 from engine.judge.call_result import DeadConnections
 from engine.judge.result import Outage, Recovery
-from tests.support.assessed import BOTH, Taken, assessed, result, shop_plan, step, tried, with_effects
+from tests.support.records.assessed import BOTH, Taken, assessed, result, shop_plan, step, tried, with_effects
 
 Row = dict[str, Any]
 PACKAGES = "/srv/.venv/lib/python3.11/site-packages"

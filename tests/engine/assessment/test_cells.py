@@ -4,7 +4,7 @@ import pytest
 
 from engine.assessment import _wording, formats
 from engine.assessment.reporting import report
-from tests.support.assessed import BOTH, Taken, assessed, example_report, shop_plan, tried
+from tests.support.records.assessed import BOTH, Taken, assessed, example_report, shop_plan, tried
 
 
 def test_a_sound_application_has_no_red_cell_although_requests_fail() -> None:

@@ -16,9 +16,9 @@ from tests.engine.assessment.test_causes import logged, traceback
 from tests.engine.assessment.test_course import REFUSED
 from tests.engine.assessment.test_reading import BROWSE, HANG, ORDER, gaps, keys
 from tests.engine.assessment.test_recorded import recorded
-from tests.support.assessed import BOTH, Taken, with_effects
-from tests.support.ordinary_runs import record
-from tests.support.traced import FAILED, plan_with_calls, traced_run
+from tests.support.records.assessed import BOTH, Taken, with_effects
+from tests.support.records.ordinary_runs import record
+from tests.support.records.traced import FAILED, plan_with_calls, traced_run
 
 STUCK = Taken(failing=ORDER, stuck=ORDER)
 STILL_BROKEN = Try(CHECK, "2", REFUSED)

@@ -8,8 +8,8 @@ from engine.assessment import planning
 from engine.assessment._slowing import slowed
 from engine.assessment.plan_parts import Try
 from engine.assessment.reporting import report
-from tests.support.applications import planned, shop
-from tests.support.assessed import BOTH, Taken, result, shop_plan, step
+from tests.support.records.applications import planned, shop
+from tests.support.records.assessed import BOTH, Taken, result, shop_plan, step
 
 ORDER = ["order"]
 

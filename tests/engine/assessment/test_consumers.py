@@ -8,8 +8,8 @@ from engine.assessment._libraries import advice
 from engine.assessment.plan_parts import Try
 from engine.assessment.reporting import report
 from engine.experiment import Experiment
-from tests.support.applications import planned, shop
-from tests.support.assessed import BOTH, SERVICES, Taken, result, shop_plan, step
+from tests.support.records.applications import planned, shop
+from tests.support.records.assessed import BOTH, SERVICES, Taken, result, shop_plan, step
 
 KILL = step("api", "db", ["consumer-killed"] * 3)
 CONTROLLER = ("com.example.Orders", "org.springframework.web.method.support.InvocableHandlerMethod")

@@ -11,7 +11,7 @@ from engine.assessment.plan_parts import CHECK
 from engine.assessment.reporting import report
 from engine.judge.result import FailedStart, Gap, Outage, Recovery, Result
 from engine.verdict import Judgement, Verdict
-from tests.support.assessed import BOTH, Changes, Taken, shop_plan, step, tried
+from tests.support.records.assessed import BOTH, Changes, Taken, shop_plan, step, tried
 
 DB, CACHE = "api -> db", "api -> cache"
 RESTART = "(restart api)"

@@ -7,8 +7,8 @@ import pytest
 from engine.assessment import Options, Plan, _continuation, course, formats, questions, rules
 from engine.assessment.reporting import report
 from engine.errors import BadInput
-from tests.support.applications import planned
-from tests.support.assessed import BOTH, WEAK, Taken, assessed, shop_plan, tried
+from tests.support.records.applications import planned
+from tests.support.records.assessed import BOTH, WEAK, Taken, assessed, shop_plan, tried
 
 
 def states(key, changes):

@@ -9,7 +9,7 @@ from engine.assessment import baseline, reading
 from engine.assessment._commands import verification
 from engine.assessment.reporting import report
 from tests.engine.assessment.test_causes import logged, traceback
-from tests.support.assessed import BOTH, Taken, shop_plan, tried
+from tests.support.records.assessed import BOTH, Taken, shop_plan, tried
 
 PLAN = shop_plan()
 DOWN, KEY = "api -> payments#down", "crash:api:payments"

@@ -12,9 +12,9 @@ from engine.errors import BadInput
 from engine.judge.journey_result import FailedRequest
 from engine.verdict import Verdict
 from tests.engine.assessment.test_causes import logged, traceback
-from tests.support.applications import planned
-from tests.support.assessed import BOTH, Taken, tried
-from tests.support.traced import CALLS, FAILED, GOOD, plan_with_calls, traced_run
+from tests.support.records.applications import planned
+from tests.support.records.assessed import BOTH, Taken, tried
+from tests.support.records.traced import CALLS, FAILED, GOOD, plan_with_calls, traced_run
 
 PLAN = plan_with_calls()
 LOST = "POST /charges", "response-lost"

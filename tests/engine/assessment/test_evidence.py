@@ -13,7 +13,7 @@ from engine.assessment import _libraries, formats
 from engine.assessment._commands.sarif import Checkout
 from engine.assessment.reporting import report
 from engine.assessment.result import Excerpt, Report
-from tests.support.assessed import BOTH, WEAK, Taken, example_report, shop_plan, tried
+from tests.support.records.assessed import BOTH, WEAK, Taken, example_report, shop_plan, tried
 
 HANG, DOWN = "api -> recommendations#hanging", "api -> db#down"
 

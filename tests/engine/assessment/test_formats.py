@@ -9,7 +9,7 @@ from markdown_it import MarkdownIt
 from engine.assessment import baseline, formats
 from engine.assessment.reporting import report
 from engine.assessment.result import Report
-from tests.support.assessed import example_report, shop_plan
+from tests.support.records.assessed import example_report, shop_plan
 
 ODD = "<b>a</b> | *b* _c_ [d](e) `f` ~~g~~ &amp; \\ @team #12 :tada: https://example.test\n# h\x1b[2J\x00"
 

@@ -6,7 +6,7 @@ import pytest
 
 from engine.assessment.reporting import report
 from engine.judge.result import Outage, Recovery
-from tests.support.assessed import BOTH, Taken, shop_plan, tried
+from tests.support.records.assessed import BOTH, Taken, shop_plan, tried
 
 PLAN = shop_plan()
 DOWN, SLOW, HANG = "api -> db#down", "api -> db#slow", "api -> recommendations#hanging"

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from bench import fixes
+from bench.assessments import fixes
 from bench.snippets import stores, unloaded
 from engine import kinds
 from engine.assessment import rules

@@ -13,8 +13,18 @@ from engine.errors import Refused
 from engine.target import Target
 from engine.verdict import Judgement, Verdict
 from tests.engine.assessment.test_silent_defects import answering
-from tests.support.applications import planned, service
-from tests.support.assessed import ABANDONED, BOTH, DRAINED, STARTED, Taken, result, shop_plan, step, tried
+from tests.support.records.applications import planned, service
+from tests.support.records.assessed import (
+    ABANDONED,
+    BOTH,
+    DRAINED,
+    STARTED,
+    Taken,
+    result,
+    shop_plan,
+    step,
+    tried,
+)
 
 EXIT = {"status": 1, "how": "exited with status 1", "back_at": 6.5}
 START, DEPLOY = step("api", "cache", ["cold-start"]), step("api", "api", ["deploy"])

@@ -9,8 +9,8 @@ from engine.assessment._runs import RunRecord, findings_of, not_measured, why_no
 from engine.judge import recording
 from engine.judge.result import Operations, Result
 from engine.verdict import Judgement, Verdict
-from tests.support import released_runs
-from tests.support.ordinary_runs import record
+from tests.support.records import released_runs
+from tests.support.records.ordinary_runs import record
 
 
 def changed(run, **parts):

@@ -14,8 +14,8 @@ from engine.judge.result import Judgement, Result
 from engine.verdict import Verdict
 from tests.engine.assessment.test_course import CACHE, small_plan
 from tests.engine.assessment.test_planning import usual
-from tests.support.applications import planned
-from tests.support.assessed import BOTH, Taken, tried
+from tests.support.records.applications import planned
+from tests.support.records.assessed import BOTH, Taken, tried
 
 DOWN = f"{CACHE}#down"
 PLAN = replace(small_plan(), steps=(small_plan().step(DOWN),))

@@ -7,7 +7,7 @@ from typing import Any
 import psutil
 import pytest
 
-from bench.planning import services
+from bench.assessments.planning import services
 from engine.assessment import planning
 from engine.experiment import Experiment
 from engine.host import processes, tcp_listeners

@@ -12,7 +12,7 @@ from engine.assessment.questions import Questions
 from engine.errors import BadInput, Refused, Unreachable
 from engine.experiment import Experiment, Step
 from engine.json_object import Json
-from tests.support.applications import ORDER, planned, service, shop
+from tests.support.records.applications import ORDER, planned, service, shop
 
 usual = cache(planned)
 CALLS = ("api -> db", "api -> queue", "mailer -> queue", "api -> pay", "api -> ads", "ads -> model")

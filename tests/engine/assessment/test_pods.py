@@ -6,7 +6,7 @@ import pytest
 
 from engine.assessment import formats, reading
 from engine.assessment.reporting import report
-from tests.support.assessed import BOTH, Taken, shop_plan, step, tried
+from tests.support.records.assessed import BOTH, Taken, shop_plan, step, tried
 
 PODS = ("n1", "n2", "n3")
 KILLING = "Container api failed liveness probe, will be restarted"

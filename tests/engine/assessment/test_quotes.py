@@ -7,7 +7,7 @@ import pytest
 from engine.assessment.reporting import report
 from engine.assessment.result import Finding
 from tests.engine.assessment.test_causes import FLASK, PACKAGES, THREAD, Row, changed, logged, traceback
-from tests.support.assessed import BOTH, DRAINED, Taken, shop_plan, step, tried
+from tests.support.records.assessed import BOTH, DRAINED, Taken, shop_plan, step, tried
 
 PLAN = shop_plan()
 DB, CACHE, ADVICE = (f"api -> {name}#down" for name in ("db", "cache", "recommendations"))

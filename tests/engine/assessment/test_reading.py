@@ -12,7 +12,7 @@ from engine.assessment.result import Report
 from engine.judge.journey_result import EffectResult
 from engine.judge.result import Gap, Outage
 from engine.verdict import Verdict
-from tests.support.assessed import (
+from tests.support.records.assessed import (
     BOTH,
     Changes,
     Taken,

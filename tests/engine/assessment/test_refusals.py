@@ -7,8 +7,8 @@ import pytest
 from engine.assessment.reporting import report
 from engine.judge.journey_result import FailedRequest
 from tests.engine.assessment.test_causes import logged, traceback
-from tests.support.applications import ORDER, planned, service
-from tests.support.assessed import BOTH, Taken, shop_plan, step, tried, with_effects
+from tests.support.records.applications import ORDER, planned, service
+from tests.support.records.assessed import BOTH, Taken, shop_plan, step, tried, with_effects
 
 STORED = {"name": "stored", "service": "db", "sql": 'select ref FROM "Shop".orders where paid'}
 READ_BACK = [*ORDER["steps"], {"get": "/orders", "contains": "{mark}"}]

@@ -8,7 +8,7 @@ import pytest
 from engine.assessment import formats, reading
 from engine.assessment.reporting import report
 from engine.assessment.result import Report
-from tests.support.assessed import BOTH, Taken, assessed, shop_plan, tried
+from tests.support.records.assessed import BOTH, Taken, assessed, shop_plan, tried
 
 BLIND = {"api -> db#down": Taken(failing=BOTH, blind=True)}
 LENIENT = replace(shop_plan(), fail_on="defects")

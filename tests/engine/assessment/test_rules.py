@@ -15,7 +15,8 @@ from engine.assessment.plan_parts import CHECK, Try
 from engine.assessment.reporting import report
 from engine.assessment.result import Report
 from engine.verdict import Verdict
-from tests.support.assessed import (
+from tests.support.harness.plugins import package
+from tests.support.records.assessed import (
     ABANDONED,
     BOTH,
     DRAINED,
@@ -28,7 +29,6 @@ from tests.support.assessed import (
     tried,
     with_effects,
 )
-from tests.support.plugins import package
 
 
 def unread(plan, run):
@@ -159,8 +159,8 @@ ASSESS = """
 from dataclasses import replace
 from engine.__main__ import main
 from engine.assessment import Options, formats, reporting
-from tests.support.applications import planned
-from tests.support.assessed import Taken, assessed, shop_plan
+from tests.support.records.applications import planned
+from tests.support.records.assessed import Taken, assessed, shop_plan
 
 assert main(["list", "plugins"]) == 0
 plan = replace(shop_plan(), steps=planned(Options(only=("api -> db#flapping",))).steps)

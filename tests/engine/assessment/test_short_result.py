@@ -9,7 +9,7 @@ from engine.assessment._commands import estimates
 from engine.assessment.plan_parts import CHECK
 from engine.assessment.result import Excerpt, Report
 from engine.journeys._passes import capacity_search
-from tests.support.assessed import example_report
+from tests.support.records.assessed import example_report
 
 WEAK = example_report()
 FRAMES = "".join(

@@ -8,7 +8,7 @@ from engine.assessment import formats
 from engine.assessment.reporting import report
 from engine.judge.journey_result import FailedRequest
 from tests.engine.assessment.test_incidents import DOWN, PLAN, defects, twice
-from tests.support.assessed import BOTH, Taken, tried
+from tests.support.records.assessed import BOTH, Taken, tried
 
 ERRORS, EMPTY = "api -> payments#errors", Taken(emptied=["browse"])
 

@@ -9,7 +9,7 @@ from engine.assessment import reading, tipping
 from engine.assessment.plan_parts import Plan, Try
 from engine.assessment.reporting import report
 from engine.experiment import Experiment
-from tests.support.assessed import JOURNEYS, Taken, result, shop_plan, step, tried
+from tests.support.records.assessed import JOURNEYS, Taken, result, shop_plan, step, tried
 
 NEVER = 99.0
 

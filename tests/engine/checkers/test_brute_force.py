@@ -1,11 +1,11 @@
-"""Every checker against brute force: a few of the many histories of `python -m tests.support.brute_force`."""
+"""Every checker against brute force: a few of the many histories of `python -m tests.support.inputs.brute_force`."""
 
 from collections import Counter
 from pathlib import Path
 
 import pytest
 
-from tests.support import brute_force
+from tests.support.inputs import brute_force
 
 
 @pytest.mark.parametrize("kind", list(brute_force.kinds()), ids=lambda kind: kind.name)

@@ -15,7 +15,7 @@ from engine.history import History, Op
 from engine.samples import Outcome
 from engine.specs import REGISTRY as SPECS
 from engine.verdict import Verdict
-from tests.support import tiny
+from tests.support.inputs import tiny
 
 OK, FAIL, INFO = Outcome
 

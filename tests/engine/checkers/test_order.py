@@ -9,7 +9,7 @@ from engine.history import History, Op
 from engine.samples import Outcome
 from engine.specs import REGISTRY
 from engine.verdict import Verdict
-from tests.support import tiny
+from tests.support.inputs import tiny
 
 SPEC: Any = REGISTRY.get("register")()
 

@@ -7,7 +7,7 @@ from engine.clock import NS
 from engine.history import History, Op
 from engine.samples import Outcome
 from engine.verdict import Verdict
-from tests.support import tiny
+from tests.support.inputs import tiny
 
 OK, FAIL, INFO = Outcome
 

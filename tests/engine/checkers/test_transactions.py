@@ -17,7 +17,7 @@ from engine.history.columns import column
 from engine.samples import Outcome
 from engine.specs import REGISTRY as SPECS
 from engine.verdict import Verdict
-from tests.support import tiny
+from tests.support.inputs import tiny
 
 OK, FAIL, INFO = Outcome
 WRITES = {"list-append": "append", "rw-register": "w"}

@@ -13,7 +13,7 @@ from engine.history import History, Op
 from engine.samples import Outcome
 from engine.specs import REGISTRY
 from engine.verdict import Verdict
-from tests.support import tiny
+from tests.support.inputs import tiny
 
 OK, FAIL, INFO = Outcome
 State = tuple[int, int, Any]  # a lower bound of the version, the version itself or -1, and the value

@@ -15,11 +15,11 @@ from engine.probes.mariadb import Mariadb as MariadbProbe
 from engine.probes.postgres import Postgres as PostgresProbe
 from engine.target import Target
 from tests.engine.probes.test_probes import look
-from tests.support import postgres
-from tests.support.deadline import until
-from tests.support.logins import service
-from tests.support.sessions import call, leaders, prepared
-from tests.support.systems import running
+from tests.support.databases import postgres
+from tests.support.databases.logins import service
+from tests.support.databases.systems import running
+from tests.support.harness.deadline import until
+from tests.support.runs.sessions import call, leaders, prepared
 
 pytestmark = pytest.mark.systems
 TABLES = "SELECT count(*) FROM pg_tables WHERE tablename LIKE 'chaosboard%'"

@@ -15,10 +15,10 @@ from engine import ROOT
 from engine.host import ports
 from engine.verdict import Verdict
 from tests.engine.workloads.test_workloads import assert_whole, judged, recorded
-from tests.support.deadline import until
-from tests.support.http_answers import page
-from tests.support.run_processes import target
-from tests.support.tcp_server import request, serving
+from tests.support.harness.deadline import until
+from tests.support.inputs.http_answers import page
+from tests.support.runs.run_processes import target
+from tests.support.servers.tcp_server import request, serving
 
 pytestmark = pytest.mark.systems
 

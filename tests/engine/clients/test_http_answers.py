@@ -8,9 +8,9 @@ import pytest
 
 from engine.clients import Dataset, Failed, Unknown
 from engine.clients._http_templates import fill_body, fill_path, find
-from tests.support.key_value_server import KeyValueServer, Reply, key_value_server
-from tests.support.logins import service
-from tests.support.sessions import call, prepared
+from tests.support.databases.logins import service
+from tests.support.runs.sessions import call, prepared
+from tests.support.servers.key_value_server import KeyValueServer, Reply, key_value_server
 
 
 @pytest.fixture

@@ -31,15 +31,17 @@ from engine.wire import WANTS_PASSWORD, WRONG_PASSWORD
 from tests.engine.drivers.test_postgres import by_another
 from tests.engine.refusals.sweep import workloads_of
 from tests.engine.workloads.test_workloads import assert_whole, judged, recorded
-from tests.support import effect_sweep, logins, operations
-from tests.support.deadline import until, until_async
-from tests.support.injections import injected, prepared
-from tests.support.injections import state as state
-from tests.support.mysql import APP, ROOT, Pair, running_pair, sql
-from tests.support.patience import bear_stalls
-from tests.support.sessions import call, leaders
-from tests.support.sessions import prepared as dataset_of
-from tests.support.wardens import end_warden
+from tests.support.databases import logins
+from tests.support.databases.mysql import APP, ROOT, Pair, running_pair, sql
+from tests.support.faults import effect_sweep
+from tests.support.faults.injections import injected, prepared
+from tests.support.faults.injections import state as state
+from tests.support.harness.deadline import until, until_async
+from tests.support.harness.patience import bear_stalls
+from tests.support.runs import operations
+from tests.support.runs.sessions import call, leaders
+from tests.support.runs.sessions import prepared as dataset_of
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 CLIENTS = 4

@@ -23,10 +23,10 @@ from engine.lab.systems.etcd import Etcd
 from engine.lab.systems.nats import Nats
 from engine.lab.systems.zookeeper import Zookeeper
 from engine.target import Target
-from tests.support.deadline import until
-from tests.support.logins import service, started
-from tests.support.sessions import TIMEOUT, call, prepared
-from tests.support.systems import running
+from tests.support.databases.logins import service, started
+from tests.support.databases.systems import running
+from tests.support.harness.deadline import until
+from tests.support.runs.sessions import TIMEOUT, call, prepared
 
 pytestmark = pytest.mark.systems
 SYSTEMS = {"etcd": Etcd, "nats": Nats, "zookeeper": Zookeeper}

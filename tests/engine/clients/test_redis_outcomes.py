@@ -11,9 +11,9 @@ import redis
 from engine.clients import Failed, Unknown, _redis_claims
 from engine.host import ports
 from tests.engine.probes.test_redis_clusters import PASSWORD, cluster, say, server
-from tests.support.deadline import until
-from tests.support.logins import service, started
-from tests.support.sessions import call, leaders, prepared
+from tests.support.databases.logins import service, started
+from tests.support.harness.deadline import until
+from tests.support.runs.sessions import call, leaders, prepared
 
 pytestmark = pytest.mark.systems
 __all__ = ["cluster"]

@@ -17,8 +17,8 @@ from engine.run.load_generator import LoadGenerator
 from engine.run.load_generator import read as read_spec
 from engine.samples import Outcome
 from engine.verdict import Verdict
-from tests.support import postgres
-from tests.support.deadline import until_async
+from tests.support.databases import postgres
+from tests.support.harness.deadline import until_async
 
 pytestmark = pytest.mark.systems
 

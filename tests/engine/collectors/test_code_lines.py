@@ -18,9 +18,9 @@ from engine.host._code.sources import Sources
 from tests.engine.collectors.test_logs import Start, append
 from tests.engine.collectors.test_logs import log as log
 from tests.engine.collectors.test_logs import start as start
-from tests.support.deadline import until
-from tests.support.logs import collecting, service
-from tests.support.root import needs_root
+from tests.support.harness.deadline import until
+from tests.support.harness.root import needs_root
+from tests.support.runs.logs import collecting, service
 
 SOURCE = "def price():\n    login('plum7tree')\n    api_key = 'fig4leaf9'\n    raise OSError\n"
 KEY = "-----BEGIN PRIVATE KEY-----\n" + "cGx1bQ==\n" * 9 + "-----END PRIVATE KEY-----\n"

@@ -14,10 +14,10 @@ import pytest
 
 from engine.host import cgroups, ports, respawn
 from engine.host._exits import exit_status
-from tests.support.deadline import until
-from tests.support.exits import watching
-from tests.support.injections import state as state
-from tests.support.root import needs_root
+from tests.support.faults.injections import state as state
+from tests.support.harness.deadline import until
+from tests.support.harness.root import needs_root
+from tests.support.runs.exits import watching
 
 pytestmark = [pytest.mark.systems, pytest.mark.usefixtures("state")]
 SOURCES = {

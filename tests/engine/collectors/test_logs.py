@@ -17,8 +17,8 @@ from engine.collectors._log_patterns import MAX_LINE, MAX_PATTERNS
 from engine.errors import BadInput
 from engine.run.node_watch import NodeWatch
 from engine.target import Node, Target
-from tests.support.deadline import until
-from tests.support.logs import collecting, postmortem, service
+from tests.support.harness.deadline import until
+from tests.support.runs.logs import collecting, postmortem, service
 
 APP = """
 import os, socket, sys

@@ -14,8 +14,8 @@ from engine.judge.result import Result
 from engine.registry import Registry
 from engine.run import node_watch
 from tests.engine.run.test_runner import Heard, perform
-from tests.support.patience import bear_stalls
-from tests.support.plugins import package
+from tests.support.harness.patience import bear_stalls
+from tests.support.harness.plugins import package
 
 pytestmark = pytest.mark.systems
 CODE = """

@@ -16,7 +16,7 @@ from engine.host._code.sources import Sources
 from tests.engine.collectors.test_logs import append
 from tests.engine.collectors.test_logs import log as log
 from tests.engine.frames.test_frames import FORMS
-from tests.support.logs import collecting, service
+from tests.support.runs.logs import collecting, service
 
 SITE = f"venv/lib/python3.{sys.version_info.minor}/site-packages"
 PYTHON = "import prices; print(flush=True); input()"

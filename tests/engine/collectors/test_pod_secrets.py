@@ -13,8 +13,8 @@ from engine.collectors import WatchedNode
 from engine.collectors.events import Events
 from engine.drivers._logs.stream import LogStream
 from tests.engine.faults.test_rollout import service
-from tests.support.deadline import until
-from tests.support.kubernetes_fixtures import cluster, params, server, state  # noqa: F401 - fixtures
+from tests.support.harness.deadline import until
+from tests.support.kubernetes.fixtures import cluster, params, server, state  # noqa: F401 - fixtures
 
 
 @pytest.mark.parametrize("may_read", [True, False])

@@ -14,8 +14,8 @@ from engine.proxy.exec import _folders, _preloading
 from tests.engine.collectors.test_stacks import Scene
 from tests.engine.collectors.test_stacks import scene as scene
 from tests.engine.drivers.test_under_exec import EXEC
-from tests.support.deadline import DEADLINE, until
-from tests.support.root import needs_root
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.harness.root import needs_root
 
 pytestmark = [pytest.mark.systems, needs_root]
 

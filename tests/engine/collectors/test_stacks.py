@@ -22,8 +22,8 @@ from engine.host import ports
 from engine.json_object import Json
 from engine.target import Target
 from tests.support import waiting_apps
-from tests.support.deadline import DEADLINE, until
-from tests.support.root import needs_root
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.harness.root import needs_root
 
 pytestmark = [pytest.mark.systems, needs_root]
 

@@ -7,7 +7,7 @@ import tarfile
 from pathlib import Path
 
 from engine.drivers._bundle import bundle
-from tests.support.deadline import DEADLINE
+from tests.support.harness.deadline import DEADLINE
 
 IMPORTS = """
 import engine.undo.actor, engine.undo.remote, engine.proxy.outgoing, engine.proxy.redirected

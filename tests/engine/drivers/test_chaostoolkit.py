@@ -15,8 +15,8 @@ from engine.faults import REGISTRY as FAULTS
 from engine.host import actor
 from engine.parameters import build
 from engine.target import Node
-from tests.support.deadline import until
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import until
+from tests.support.runs.wardens import end_warden
 
 EXTENSION = """
 import os, time

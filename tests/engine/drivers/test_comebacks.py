@@ -17,9 +17,9 @@ from engine.host import ports, processes, respawn, successors
 from engine.lab.programs import HAPROXY
 from engine.target import Node
 from engine.target.connection import Connection
-from tests.support.deadline import until
-from tests.support.orphans import end_listeners, start_orphan
-from tests.support.postgres import running_pair
+from tests.support.databases.postgres import running_pair
+from tests.support.harness.deadline import until
+from tests.support.targets.orphans import end_listeners, start_orphan
 
 pytestmark = pytest.mark.systems
 APP = "def app(environ, start):\n    start('200 OK', [])\n    return [b'ok']\n"

@@ -29,13 +29,13 @@ from engine.run.injector import FaultWindow
 from engine.target import Node, Target
 from engine.target.capabilities import Isolate, Limit, Pause
 from engine.undo._restarts import exited_nodes
-from tests.support.deadline import until
-from tests.support.docker_engine import IMAGE, DockerEngine
-from tests.support.exits import watching
-from tests.support.heartbeat import heartbeat
-from tests.support.logs import collecting, postmortem, service
-from tests.support.wardens import end_warden
-from tests.support.windows import performed
+from tests.support.faults.heartbeat import heartbeat
+from tests.support.faults.windows import performed
+from tests.support.harness.deadline import until
+from tests.support.hosts.docker_engine import IMAGE, DockerEngine
+from tests.support.runs.exits import watching
+from tests.support.runs.logs import collecting, postmortem, service
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 NODE = Node("one", "127.0.0.1:1")
@@ -617,7 +617,7 @@ from engine.undo import warden
 from engine.faults import REGISTRY
 from engine.parameters import build
 from engine.target import Node
-from tests.support.heartbeat import heartbeat
+from tests.support.faults.heartbeat import heartbeat
 state, url = Path(sys.argv[1]), sys.argv[2]
 warden.ensure(state)
 with heartbeat(state):

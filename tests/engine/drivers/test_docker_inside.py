@@ -20,13 +20,13 @@ from engine.host._actors.failed_writes import tracer_of
 from engine.target import Node
 from engine.target.capabilities import ways_of
 from tests.engine.drivers.test_docker import own_state
-from tests.support import docker_engine
-from tests.support.deadline import until
-from tests.support.docker_engine import DockerEngine
-from tests.support.doctor_scene import NEED_NAME_SERVER
-from tests.support.networks import Space, need_networks, tables
-from tests.support.remote_end import FarEnd
-from tests.support.wardens import end_warden
+from tests.support.faults.doctor_scene import NEED_NAME_SERVER
+from tests.support.harness.deadline import until
+from tests.support.hosts import docker_engine
+from tests.support.hosts.docker_engine import DockerEngine
+from tests.support.hosts.remote_end import FarEnd
+from tests.support.network.networks import Space, need_networks, tables
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 ID = "a1"

@@ -20,11 +20,11 @@ from engine.parameters import build
 from engine.target import Node, Target
 from engine.undo import UndoRecord, store
 from tests.engine.drivers.test_docker import MIB, engine, pid_of, state, status  # noqa: F401 - two are fixtures
-from tests.support.deadline import until
-from tests.support.docker_engine import IMAGE, DockerEngine
-from tests.support.postgres import running_pair
-from tests.support.remote_end import FarEnd
-from tests.support.wardens import end_warden
+from tests.support.databases.postgres import running_pair
+from tests.support.harness.deadline import until
+from tests.support.hosts.docker_engine import IMAGE, DockerEngine
+from tests.support.hosts.remote_end import FarEnd
+from tests.support.runs.wardens import end_warden
 
 # ruff: noqa: F811 - fixtures
 pytestmark = pytest.mark.systems

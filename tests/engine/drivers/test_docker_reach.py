@@ -23,7 +23,7 @@ from engine.inspection.sources import containers as source
 from engine.inspection.sources.processes import PORTS
 from engine.json_object import Json
 from engine.target import Target
-from tests.support.docker_engine import DockerEngine
+from tests.support.hosts.docker_engine import DockerEngine
 
 T = TypeVar("T")
 LABELS = {PROJECT: "shop", SERVICE: "web"}

@@ -17,9 +17,9 @@ from engine.inspection import leader
 from engine.run import runner
 from engine.run.injector import Injector
 from engine.target import Node, Target
-from tests.support.cache_pair import CachePair
-from tests.support.docker_engine import DockerEngine
-from tests.support.wardens import end_warden
+from tests.support.databases.cache_pair import CachePair
+from tests.support.hosts.docker_engine import DockerEngine
+from tests.support.runs.wardens import end_warden
 
 TRIES = int(os.environ.get("TRIES", "3"))
 

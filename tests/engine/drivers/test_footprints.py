@@ -4,7 +4,7 @@ from engine.drivers._kubernetes.footprints import of_pod
 from engine.drivers.docker import Docker
 from engine.drivers.kubernetes import Kubernetes
 from engine.host._footprints import of_address
-from tests.support.kubernetes_fixtures import NODE, db, params, server, state, web
+from tests.support.kubernetes.fixtures import NODE, db, params, server, state, web
 
 __all__ = ["db", "params", "server", "state", "web"]
 

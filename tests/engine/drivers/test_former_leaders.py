@@ -17,11 +17,11 @@ from engine.lab import rights
 from engine.lab.cluster import Cluster
 from engine.lab.systems.mariadb import Mariadb, _ask
 from engine.target import Target
-from tests.support.deadline import until
-from tests.support.injections import injected, prepared
-from tests.support.injections import state as state
-from tests.support.postgres import Pair, running_pair
-from tests.support.systems import passable, running
+from tests.support.databases.postgres import Pair, running_pair
+from tests.support.databases.systems import passable, running
+from tests.support.faults.injections import injected, prepared
+from tests.support.faults.injections import state as state
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 

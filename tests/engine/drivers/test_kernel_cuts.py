@@ -22,11 +22,20 @@ from engine.host import networks
 from engine.lab.programs import ETCD
 from engine.target import Node, Target
 from engine.target.topology import Topology
-from tests.support.deadline import DEADLINE, until
-from tests.support.kernel_nodes import inject
-from tests.support.networks import Network, Space, entering, need_networks, network, reaches, seen, tables
-from tests.support.unprivileged_user import another_user
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.harness.unprivileged_user import another_user
+from tests.support.network.kernel_nodes import inject
+from tests.support.network.networks import (
+    Network,
+    Space,
+    entering,
+    need_networks,
+    network,
+    reaches,
+    seen,
+    tables,
+)
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 
@@ -105,7 +114,7 @@ from engine import undo, state
 from engine.undo import warden
 from engine.faults.partition import Partition
 from engine.target import Target
-from tests.support.heartbeat import heartbeat
+from tests.support.faults.heartbeat import heartbeat
 target = Target.from_dict(json.loads(sys.argv[1]))
 warden.ensure(state.root())
 fault = Partition(topology="all-from-all")
@@ -141,7 +150,7 @@ def test_it_works_without_root_in_a_user_namespace(tmp_path: Path) -> None:
         "--net",
         sys.executable,
         "-m",
-        "tests.support.user_namespace_scenes",
+        "tests.support.network.user_namespace_scenes",
     ]
     try:
         done = subprocess.run(

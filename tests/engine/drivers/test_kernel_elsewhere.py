@@ -19,15 +19,24 @@ from engine import ROOT, undo
 from engine.faults.partition import Partition
 from engine.host import networks
 from engine.target import Node, Target
-from tests.support import docker_engine
-from tests.support.deadline import until
-from tests.support.docker_engine import DockerEngine
-from tests.support.kernel_nodes import inject
-from tests.support.networks import Space, join, need_networks, network, reaches, seen, space_of, tables
-from tests.support.remote_end import FarEnd
-from tests.support.sshd import Sshd
-from tests.support.systemd_host import MODES, Booted
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import until
+from tests.support.hosts import docker_engine
+from tests.support.hosts.docker_engine import DockerEngine
+from tests.support.hosts.remote_end import FarEnd
+from tests.support.hosts.sshd import Sshd
+from tests.support.hosts.systemd_host import MODES, Booted
+from tests.support.network.kernel_nodes import inject
+from tests.support.network.networks import (
+    Space,
+    join,
+    need_networks,
+    network,
+    reaches,
+    seen,
+    space_of,
+    tables,
+)
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 GONE = "the firewall rules are removed"

@@ -15,11 +15,11 @@ from engine.faults.pause import Pause
 from engine.host import actor
 from engine.run.injector import Injector
 from engine.target import Node, Target
-from tests.support.deadline import until
-from tests.support.kernel_nodes import inject
-from tests.support.networks import Network, need_networks, network, tables
-from tests.support.patience import bear_stalls
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import until
+from tests.support.harness.patience import bear_stalls
+from tests.support.network.kernel_nodes import inject
+from tests.support.network.networks import Network, need_networks, network, tables
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 

@@ -18,9 +18,9 @@ from engine.faults.partition import Partition
 from engine.host import networks
 from engine.target import Node, Target
 from engine.target.capabilities import Filter
-from tests.support.deadline import until
-from tests.support.kernel_nodes import inject
-from tests.support.networks import Network, Space, reaches, tables
+from tests.support.harness.deadline import until
+from tests.support.network.kernel_nodes import inject
+from tests.support.network.networks import Network, Space, reaches, tables
 
 SERVE = """
 import select, socket

@@ -17,9 +17,9 @@ from engine.faults.partition import Partition
 from engine.host import networks, nft, shaping, sweeping
 from engine.state import state_id
 from engine.target import Target
-from tests.support.deadline import until
-from tests.support.kernel_nodes import SERVE, inject
-from tests.support.networks import Network, need_networks, reaches, tables
+from tests.support.harness.deadline import until
+from tests.support.network.kernel_nodes import SERVE, inject
+from tests.support.network.networks import Network, need_networks, reaches, tables
 
 pytestmark = pytest.mark.systems
 
@@ -141,7 +141,7 @@ def scene(name: str, state: Path) -> list[str]:
     """What a scene of `on_one_host` prints, in a network and mounts of its own."""
     need_networks()
     script = 'echo nameserver 10.9.0.1 > "$1/names" && mount --bind "$1/names" /etc/resolv.conf && shift && exec "$@"'
-    argv = [sys.executable, "-m", "tests.support.one_host_scenes", name, str(state)]
+    argv = [sys.executable, "-m", "tests.support.network.one_host_scenes", name, str(state)]
     done = subprocess.run(
         ["unshare", "--net", "--mount", "sh", "-c", script, "sh", str(state), *argv],
         capture_output=True,

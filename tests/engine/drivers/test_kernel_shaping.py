@@ -15,9 +15,9 @@ from engine.faults.loss import Loss
 from engine.host import networks
 from engine.target import Target
 from engine.target.capabilities import Packets, Shaping
-from tests.support.deadline import until
-from tests.support.kernel_nodes import inject
-from tests.support.networks import Network, Space, run, tables
+from tests.support.harness.deadline import until
+from tests.support.network.kernel_nodes import inject
+from tests.support.network.networks import Network, Space, run, tables
 
 pytestmark = pytest.mark.systems
 

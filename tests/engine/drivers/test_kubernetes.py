@@ -25,10 +25,10 @@ from engine.faults.rolling_restart import RollingRestart
 from engine.faults.scale import Scale
 from engine.parameters import build
 from engine.target import Node, capabilities
-from tests.support.deadline import until
-from tests.support.kubernetes_api import Server
-from tests.support.kubernetes_cluster import Cluster
-from tests.support.kubernetes_fixtures import (  # noqa: F401 - fixtures
+from tests.support.harness.deadline import until
+from tests.support.kubernetes.api import Server
+from tests.support.kubernetes.cluster import Cluster
+from tests.support.kubernetes.fixtures import (  # noqa: F401 - fixtures
     NODE,
     budget,
     cluster,
@@ -40,7 +40,7 @@ from tests.support.kubernetes_fixtures import (  # noqa: F401 - fixtures
     state,
     web,
 )
-from tests.support.wardens import end_warden
+from tests.support.runs.wardens import end_warden
 
 DENY_ALL = {"podSelector": {}, "policyTypes": ["Ingress"]}
 
@@ -458,7 +458,7 @@ def test_a_selector_picks_as_the_cluster_does(operator: str, values: list[str], 
     assert pods.picks({"matchLabels": {"app": "x"}}, {"app": "db"}) is False
     if operator != "Odd":
         pods_there = {"metadata": {"labels": {"app": "db"}}}
-        from tests.support.kubernetes_api import chosen
+        from tests.support.kubernetes.api import chosen
 
         assert (
             chosen({"labelSelector": pods.as_query({"matchExpressions": [expression]})}, pods_there) is holds

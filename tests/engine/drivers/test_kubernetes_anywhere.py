@@ -18,10 +18,10 @@ from engine import drivers, undo
 from engine.faults import REGISTRY as FAULTS
 from engine.parameters import build
 from engine.target import Node, Target
-from tests.support.deadline import until
-from tests.support.kubernetes_api import serving
-from tests.support.kubernetes_fixtures import state  # noqa: F401 - fixture
-from tests.support.kubernetes_real import KUBECTL, web_server, workload
+from tests.support.harness.deadline import until
+from tests.support.kubernetes.api import serving
+from tests.support.kubernetes.fixtures import state  # noqa: F401 - fixture
+from tests.support.kubernetes.real import KUBECTL, web_server, workload
 
 pytestmark = pytest.mark.systems
 WORKLOADS = {"Deployment": "web", "StatefulSet": "db"}

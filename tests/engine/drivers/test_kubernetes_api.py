@@ -14,8 +14,8 @@ from engine.drivers._kubernetes.answers import Conflict, Gone, NotThere, Place, 
 from engine.drivers._kubernetes.api import Api
 from engine.errors import Refused, Unreachable
 from engine.host import ports
-from tests.support.deadline import until
-from tests.support.kubernetes_api import Said, Server, serving
+from tests.support.harness.deadline import until
+from tests.support.kubernetes.api import Said, Server, serving
 
 PODS = Place("pods", "shop")
 

@@ -16,9 +16,9 @@ from engine.inspection.sources.kubernetes import Kubernetes as Source
 from engine.json_object import Json
 from engine.target import Target
 from engine.wire import agent
-from tests.support.kubernetes_api import Server
-from tests.support.kubernetes_cluster import Cluster
-from tests.support.kubernetes_fixtures import NODE, cluster, in_target, params, server, state  # noqa: F401 - fixtures
+from tests.support.kubernetes.api import Server
+from tests.support.kubernetes.cluster import Cluster
+from tests.support.kubernetes.fixtures import NODE, cluster, in_target, params, server, state  # noqa: F401 - fixtures
 
 
 def container(name: str, *ports: int) -> Json:

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.deadline import DEADLINE
-from tests.support.kubernetes_api import Server
-from tests.support.kubernetes_cluster import Cluster
-from tests.support.kubernetes_fixtures import cluster, server, state  # noqa: F401 - fixtures
+from tests.support.harness.deadline import DEADLINE
+from tests.support.kubernetes.api import Server
+from tests.support.kubernetes.cluster import Cluster
+from tests.support.kubernetes.fixtures import cluster, server, state  # noqa: F401 - fixtures
 
 POLICY = {
     "apiVersion": "networking.k8s.io/v1",

@@ -17,10 +17,10 @@ from engine.faults.chaos_mesh import KINDS
 from engine.inspection.sources.kubernetes import Kubernetes as Source
 from engine.parameters import build
 from engine.target import Node
-from tests.support.deadline import until
-from tests.support.kubernetes_api import Right, Server
-from tests.support.kubernetes_cluster import Cluster
-from tests.support.kubernetes_fixtures import cluster, in_target, params, server, state  # noqa: F401 - fixtures
+from tests.support.harness.deadline import until
+from tests.support.kubernetes.api import Right, Server
+from tests.support.kubernetes.cluster import Cluster
+from tests.support.kubernetes.fixtures import cluster, in_target, params, server, state  # noqa: F401 - fixtures
 
 MANIFESTS = list(yaml.safe_load_all((ROOT / "deploy" / "kubernetes-faults.yaml").read_text()))
 ROLES: dict[str, set[Right]] = {

@@ -19,11 +19,11 @@ from engine.faults.kill import Kill
 from engine.judge.result import Result
 from engine.run import runner
 from engine.target import Node, Target
-from tests.support.deadline import until
-from tests.support.kubernetes_api import Server
-from tests.support.kubernetes_cluster import Cluster
-from tests.support.kubernetes_fixtures import cluster, params, server, state  # noqa: F401 - fixtures
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import until
+from tests.support.kubernetes.api import Server
+from tests.support.kubernetes.cluster import Cluster
+from tests.support.kubernetes.fixtures import cluster, params, server, state  # noqa: F401 - fixtures
+from tests.support.runs.wardens import end_warden
 
 
 def service(params: dict[str, Any], **how: Any) -> Target:

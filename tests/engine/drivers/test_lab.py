@@ -22,9 +22,9 @@ from engine.lab.records import Record
 from engine.parameters import build
 from engine.target import Node, Target
 from engine.target.capabilities import Filter, Packets, Shaping
-from tests.support.deadline import DEADLINE, until
-from tests.support.labs import missing, need_namespaces
-from tests.support.logs import collecting
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.network.labs import missing, need_namespaces
+from tests.support.runs.logs import collecting
 
 pytestmark = pytest.mark.systems
 

@@ -30,11 +30,11 @@ from engine.faults.partition import Partition
 from engine.host import marked, ports
 from engine.lab.links import end_proxy, is_proxy
 from engine.target import Node, Target
-from tests.support.deadline import until
-from tests.support.root import needs_root
+from tests.support.harness.deadline import until
+from tests.support.harness.root import needs_root
 
 pytestmark = pytest.mark.systems
-TALKING = ROOT / "tests" / "support" / "talker.py"
+TALKING = ROOT / "tests" / "support" / "programs" / "talker.py"
 GREETINGS = (f"hello{i}" for i in itertools.count())
 FOR = 60.0  # seconds that a fault is to last, if nobody heals it before
 INJECTS = """

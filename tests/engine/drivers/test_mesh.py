@@ -9,10 +9,10 @@ import pytest
 from engine import ROOT
 from engine.state import CONTAINER
 from engine.target import Node, Target
-from tests.support.callers import callee, caller
-from tests.support.docker_engine import docker_engine  # noqa: F401 - fixtures
-from tests.support.injections import injected, state  # noqa: F401 - fixtures
-from tests.support.networks import entering
+from tests.support.faults.injections import injected, state  # noqa: F401 - fixtures
+from tests.support.hosts.docker_engine import docker_engine  # noqa: F401 - fixtures
+from tests.support.network.networks import entering
+from tests.support.programs.callers import callee, caller
 
 pytestmark = pytest.mark.systems
 TO = "127.0.0.2:9000"

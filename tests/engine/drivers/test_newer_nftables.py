@@ -8,7 +8,7 @@ import pytest
 
 from engine import ROOT
 from engine.host import netlink, networks, nft
-from tests.support.networks import entering
+from tests.support.network.networks import entering
 
 
 def write_newer_set() -> None:

@@ -21,14 +21,14 @@ from engine import undo
 from engine.host import hierarchies, networks, nft
 from engine.proxy.meter import FIELDS, Outcome
 from engine.proxy.outgoing import rules
-from tests.support.callers import Callee, Caller, callee, caller
-from tests.support.deadline import DEADLINE, until
-from tests.support.far_faults import FarFaults, far_faults
-from tests.support.injector import marked
-from tests.support.name_server import serving
-from tests.support.networks import HUB, Network, entering, need_networks, network, tables
-from tests.support.remote_end import HERE, FarEnd
-from tests.support.wardens import end_warden
+from tests.support.faults.far_faults import FarFaults, far_faults
+from tests.support.faults.injector import marked
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.hosts.remote_end import HERE, FarEnd
+from tests.support.network.networks import HUB, Network, entering, need_networks, network, tables
+from tests.support.programs.callers import Callee, Caller, callee, caller
+from tests.support.runs.wardens import end_warden
+from tests.support.servers.name_server import serving
 
 pytestmark = pytest.mark.systems
 PORT = 8080

@@ -18,14 +18,15 @@ from engine.inspection.sources.processes import PORTS, Processes
 from engine.judge.result import Result
 from engine.target import Target
 from engine.undo import store
-from tests.support import effect_sweep, patroni_runs
-from tests.support.deadline import until
-from tests.support.failovers import failover
-from tests.support.injections import Injection, injected, prepared
-from tests.support.injections import state as state
-from tests.support.patience import bear_stalls
-from tests.support.patroni import PATRONI, Cluster, ask, running_cluster
-from tests.support.wardens import end_warden
+from tests.support.databases import patroni_runs
+from tests.support.databases.failovers import failover
+from tests.support.databases.patroni import PATRONI, Cluster, ask, running_cluster
+from tests.support.faults import effect_sweep
+from tests.support.faults.injections import Injection, injected, prepared
+from tests.support.faults.injections import state as state
+from tests.support.harness.deadline import until
+from tests.support.harness.patience import bear_stalls
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 

@@ -15,12 +15,12 @@ from engine.host import actor, successors
 from engine.inspection.sources.processes import _found_by
 from engine.run import _exited_nodes
 from engine.undo._restarts import exited_nodes
-from tests.support.deadline import until
-from tests.support.exits import watching
-from tests.support.injections import injected, one_process, prepared
-from tests.support.injections import state as state
-from tests.support.logs import collecting
-from tests.support.pm2 import PM2, Pm2, running_pm2
+from tests.support.faults.injections import injected, one_process, prepared
+from tests.support.faults.injections import state as state
+from tests.support.harness.deadline import until
+from tests.support.hosts.pm2 import PM2, Pm2, running_pm2
+from tests.support.runs.exits import watching
+from tests.support.runs.logs import collecting
 
 pytestmark = pytest.mark.systems
 CLUSTER = {"exec_mode": "cluster", "instances": 2}

@@ -30,11 +30,11 @@ from engine.target import Node, Target
 from engine.undo import remote
 from engine.wire import agent
 from tests.engine.drivers.test_kubernetes_rights import ROLES
-from tests.support.deadline import DEADLINE, until
-from tests.support.docker_engine import GROUPS, V2, DockerEngine, docker_engine  # noqa: F401 - fixture
-from tests.support.kubernetes_api import Server
-from tests.support.kubernetes_fixtures import in_target, params, server, state  # noqa: F401 - fixtures
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.hosts.docker_engine import GROUPS, V2, DockerEngine, docker_engine  # noqa: F401 - fixture
+from tests.support.kubernetes.api import Server
+from tests.support.kubernetes.fixtures import in_target, params, server, state  # noqa: F401 - fixtures
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 NODE = Node("one", "10.0.0.1:80")

@@ -27,9 +27,9 @@ from engine.samples import Status
 from engine.target import Node
 from engine.undo import warden
 from tests.engine.probes.test_probes import look, view
-from tests.support.deadline import DEADLINE, until
-from tests.support.postgres import Pair, lost, running_pair, writing
-from tests.support.wardens import end_warden
+from tests.support.databases.postgres import Pair, lost, running_pair, writing
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 

@@ -20,7 +20,7 @@ from engine.host import cgroups, hierarchies, processes, respawn, standing
 from engine.host.processes import identity, status
 from engine.parameters import build
 from engine.target import Node
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 

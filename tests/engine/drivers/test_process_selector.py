@@ -18,8 +18,8 @@ from engine.faults.kill import Kill
 from engine.host.processes import listeners
 from engine.run import runner
 from engine.target import Target
-from tests.support.deadline import until
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import until
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 

@@ -18,13 +18,13 @@ from engine import ROOT, faults, undo
 from engine.host import actor, networks, nft
 from engine.target import Node, Target
 from engine.undo.store import LONGEST_LEASE
-from tests.support import time_server
-from tests.support.deadline import until
-from tests.support.far_faults import far_faults
-from tests.support.networks import Network, Space, entering, need_networks, network
-from tests.support.remote_end import HERE, FarEnd
-from tests.support.time_server import legs
-from tests.support.wardens import end_warden, warden_processes
+from tests.support.faults.far_faults import far_faults
+from tests.support.harness.deadline import until
+from tests.support.hosts.remote_end import HERE, FarEnd
+from tests.support.network.networks import Network, Space, entering, need_networks, network
+from tests.support.runs.wardens import end_warden, warden_processes
+from tests.support.servers import time_server
+from tests.support.servers.time_server import legs
 
 pytestmark = [pytest.mark.systems, pytest.mark.timing]
 

@@ -9,7 +9,7 @@ import pytest
 
 from engine.drivers._local import restarters, systemctl
 from engine.target import Target
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 SERVE = "sh -c 'echo $$ > pid; exec sleep 600'"
 

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from engine.host import ports, processes, successors
-from tests.support.deadline import until
-from tests.support.injections import injected, one_process
-from tests.support.injections import state as state
+from tests.support.faults.injections import injected, one_process
+from tests.support.faults.injections import state as state
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 Start = Callable[[str, str], tuple[int, int]]

@@ -27,12 +27,12 @@ from engine.host._footprints import of_address, of_processes
 from engine.target import Node
 from engine.undo import remote, store, warden
 from tests.engine.drivers.test_process import Napper
-from tests.support.deadline import until
-from tests.support.exits import watching
-from tests.support.root import needs_root
-from tests.support.sshd import PASSWORD, USER, Sshd, keygen
-from tests.support.wardens import end_warden
-from tests.support.windows import performed
+from tests.support.faults.windows import performed
+from tests.support.harness.deadline import until
+from tests.support.harness.root import needs_root
+from tests.support.hosts.sshd import PASSWORD, USER, Sshd, keygen
+from tests.support.runs.exits import watching
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 BARE = '#!/bin/sh\necho "Welcome to this host."\nexec {python} -S -s "$@"\n'  # a Python without anybody's packages

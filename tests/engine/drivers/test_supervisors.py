@@ -20,11 +20,11 @@ from engine.parameters import build
 from engine.run.node_watch import NodeWatch, Turn
 from engine.target import Node, Target
 from engine.undo import warden
-from tests.support.deadline import until
-from tests.support.exits import watching
-from tests.support.heartbeat import heartbeat
-from tests.support.wardens import end_warden
-from tests.support.windows import performed
+from tests.support.faults.heartbeat import heartbeat
+from tests.support.faults.windows import performed
+from tests.support.harness.deadline import until
+from tests.support.runs.exits import watching
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 SERVE = """
@@ -192,7 +192,7 @@ from engine import undo
 from engine.faults.kill import Kill
 from engine.target import Node
 from engine.undo import warden
-from tests.support.heartbeat import heartbeat
+from tests.support.faults.heartbeat import heartbeat
 state = Path(sys.argv[1])
 warden.ensure(state)
 node = Node("api", "127.0.0.1:" + sys.argv[2], "", "process", {"pid": int(sys.argv[3])})

@@ -18,9 +18,9 @@ from engine.drivers.systemd import Systemd
 from engine.host._footprints import Footprint
 from engine.inspection.sources.processes import PORTS
 from engine.target import Node, capabilities
-from tests.support.deadline import until
-from tests.support.remote_end import FarEnd
-from tests.support.systemd_host import MODES, Booted
+from tests.support.harness.deadline import until
+from tests.support.hosts.remote_end import FarEnd
+from tests.support.hosts.systemd_host import MODES, Booted
 
 pytestmark = pytest.mark.systems
 ONE = pytest.mark.parametrize("host", MODES[:1], indirect=True)
@@ -277,7 +277,7 @@ PAUSED = """
 import subprocess
 import sys
 from pathlib import Path
-from tests.support.windows import performed
+from tests.support.faults.windows import performed
 end = lambda: subprocess.run(["systemctl", "kill", "--signal=KILL", "always"])
 print(performed(Path(sys.argv[1]), {"systemd": {"unit": "always"}}, {"pause": {}}, "60s", active=end).untested)
 """
@@ -404,7 +404,7 @@ def listening(service: dict[str, Any]) -> dict[str, bool]:
 
 READS_JOURNAL = """
 import sys
-from tests.support.logs import collecting, postmortem, service
+from tests.support.runs.logs import collecting, postmortem, service
 for driver in ({"systemd": {"unit": "loud"}}, {"process": {"pid": int(sys.argv[1])}}):
     with collecting(service(**driver)) as logs:
         logs.wait_for("Error: …\\n    at rate (/app.js:1:2)")

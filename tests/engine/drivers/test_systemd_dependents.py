@@ -14,9 +14,9 @@ import pytest
 from engine import undo
 from engine.undo import store
 from tests.engine.drivers.test_systemd import _line, node
-from tests.support.deadline import until
-from tests.support.remote_end import FarEnd
-from tests.support.systemd_host import MODES, Booted
+from tests.support.harness.deadline import until
+from tests.support.hosts.remote_end import FarEnd
+from tests.support.hosts.systemd_host import MODES, Booted
 
 pytestmark = pytest.mark.systems
 

@@ -19,7 +19,7 @@ from engine.experiment import Experiment
 from engine.host._footprints import of_address
 from engine.run import runner
 from engine.target import Node
-from tests.support.proxies import Proxy, running, serve
+from tests.support.network.proxies import Proxy, running, serve
 
 
 @pytest.fixture(scope="module")

@@ -25,9 +25,9 @@ from engine.proxy.meter import Outcome
 from engine.target import Node
 from engine.target.destination import Destination
 from tests.engine.proxy.test_meter import unpack
-from tests.support.callers import Callee, Caller, callee, caller
-from tests.support.deadline import DEADLINE, until
-from tests.support.unprivileged_user import another_user
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.harness.unprivileged_user import another_user
+from tests.support.programs.callers import Callee, Caller, callee, caller
 
 EXEC = ["env", f"PYTHONPATH={ROOT}", sys.executable, "-m", "engine", "exec", "--"]
 PYTHON = [sys.executable, "-I", "-S", "-c"]

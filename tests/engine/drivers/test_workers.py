@@ -7,10 +7,10 @@ import pytest
 
 from engine import drivers
 from engine.target import Target
-from tests.support.deadline import until
-from tests.support.docker_engine import DockerEngine, docker_engine
-from tests.support.remote_end import FarEnd
-from tests.support.systemd_host import MODES, Booted
+from tests.support.harness.deadline import until
+from tests.support.hosts.docker_engine import DockerEngine, docker_engine
+from tests.support.hosts.remote_end import FarEnd
+from tests.support.hosts.systemd_host import MODES, Booted
 
 __all__ = ["docker_engine"]
 pytestmark = pytest.mark.systems

@@ -13,8 +13,8 @@ from engine.host import marked, ports
 from engine.host.processes import listeners
 from engine.json_object import Json
 from engine.run import observers
-from tests.support.deadline import until
-from tests.support.patience import bear_stalls
+from tests.support.harness.deadline import until
+from tests.support.harness.patience import bear_stalls
 
 # Keeps a log in its directory, and goes on when that fails.
 SERVER = """

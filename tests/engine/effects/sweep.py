@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Any
 
 from engine.json_object import Json
-from tests.support import effect_sweep
-from tests.support.effect_sweep import SCENES, params_of
+from tests.support.faults import effect_sweep
+from tests.support.faults.effect_sweep import SCENES, params_of
 
 
 class Sweep:

@@ -12,11 +12,11 @@ import pytest
 from engine import ROOT
 from engine.json_object import Json
 from tests.engine.effects.sweep import Sweep
-from tests.support import docker_engine
-from tests.support.deadline import until
-from tests.support.docker_engine import DockerEngine
-from tests.support.effect_sweep import on
-from tests.support.networks import need_networks
+from tests.support.faults.effect_sweep import on
+from tests.support.harness.deadline import until
+from tests.support.hosts import docker_engine
+from tests.support.hosts.docker_engine import DockerEngine
+from tests.support.network.networks import need_networks
 
 pytestmark = pytest.mark.systems
 MIB = 2**20
@@ -59,7 +59,7 @@ def service(engine: DockerEngine, container: Any) -> Json:
 
 def on_its_host(engine: DockerEngine, function: str, *arguments: Any) -> Json:
     inside = ["nsenter", "--all", "--target", str(engine.pid), f"--wd={ROOT}", "--", sys.executable]
-    argv = [*inside, "-m", "tests.support.effect_sweep", function, json.dumps(arguments)]
+    argv = [*inside, "-m", "tests.support.faults.effect_sweep", function, json.dumps(arguments)]
     return dict(json.loads(subprocess.run(argv, stdout=subprocess.PIPE, check=True).stdout))
 
 

@@ -9,8 +9,8 @@ import redis
 
 from tests.engine.effects.sweep import Sweep
 from tests.engine.effects.test_on_a_link import behind_a_link
-from tests.support import postgres, valkey
-from tests.support.effect_sweep import on
+from tests.support.databases import postgres, valkey
+from tests.support.faults.effect_sweep import on
 
 pytestmark = pytest.mark.systems
 

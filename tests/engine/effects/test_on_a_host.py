@@ -4,8 +4,8 @@ import pytest
 
 from engine.json_object import Json
 from tests.engine.effects.sweep import Sweep
-from tests.support.effect_sweep import on
-from tests.support.root import needs_root
+from tests.support.faults.effect_sweep import on
+from tests.support.harness.root import needs_root
 
 pytestmark = [pytest.mark.systems, needs_root]
 

@@ -11,8 +11,8 @@ import pytest
 from engine.host import ports
 from engine.json_object import Json
 from tests.engine.effects.sweep import Sweep
-from tests.support.effect_sweep import on
-from tests.support.name_server import Datagram
+from tests.support.faults.effect_sweep import on
+from tests.support.servers.name_server import Datagram
 
 pytestmark = pytest.mark.systems
 SERVING = b"\x08\x01"

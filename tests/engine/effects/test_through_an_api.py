@@ -8,8 +8,8 @@ from engine.json_object import Json
 from engine.lab.cluster import Cluster
 from tests.engine.drivers.test_chaostoolkit import EXTENSION
 from tests.engine.effects.sweep import Sweep
-from tests.support.effect_sweep import on
-from tests.support.kubernetes_fixtures import params, server  # noqa: F401
+from tests.support.faults.effect_sweep import on
+from tests.support.kubernetes.fixtures import params, server  # noqa: F401
 
 pytestmark = pytest.mark.systems
 

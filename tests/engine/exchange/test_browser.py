@@ -9,7 +9,7 @@ from playwright.sync_api import Page
 
 from engine.errors import EngineError
 from engine.exchange import browser
-from tests.support.recordings import notes_server, save_a_note
+from tests.support.programs.recordings import notes_server, save_a_note
 
 PICTURE = b"\x89PNG\r\n\xff\x00 not a text"
 

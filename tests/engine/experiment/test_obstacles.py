@@ -17,7 +17,7 @@ from engine.errors import Fix
 from engine.experiment import _preflight
 from engine.host import ports, processes, standing
 from engine.target import Node, Target
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 JARGON = re.compile(r"netem|upstream|switch|\blab\b|\blink\b|disturb|CAP_NET|\b(of|on|in) it\.")
 

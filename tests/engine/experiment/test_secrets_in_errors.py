@@ -8,7 +8,7 @@ import pytest
 from engine import experiment
 from engine.errors import BadInput
 from engine.experiment import Experiment
-from tests.support.shapes import misshapen
+from tests.support.inputs.shapes import misshapen
 
 SECRET = "hunter2"
 SERVICE = {

@@ -20,7 +20,7 @@ from engine.experiment.plan import plan, problems_of
 from engine.run import run_command
 from engine.target import MAX_NODES
 from tests.support import HISTORIES
-from tests.support.damage import damaged
+from tests.support.inputs.damage import damaged
 
 ROUNDS = int(os.environ.get("MUTATIONS", "400"))
 FAULT = {"at": "0s", "for": "1s", "pause": {"nodes": "one"}}

@@ -26,7 +26,7 @@ from engine.lab.cluster import Cluster
 from engine.lab.systems import REGISTRY
 from engine.target import Target
 from tests.engine.lab.test_systems import need
-from tests.support.addresses import Victim, victim
+from tests.support.servers.addresses import Victim, victim
 
 __all__ = ["victim"]
 

@@ -9,7 +9,7 @@ from engine.errors import BadInput
 from engine.experiment import Experiment, journeys
 from engine.experiment.until import Until
 from engine.target import blast_radius
-from tests.support.applications import shop
+from tests.support.records.applications import shop
 
 
 def read(*faults: dict[str, Any], **more: Any) -> Experiment:

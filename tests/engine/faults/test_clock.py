@@ -27,9 +27,9 @@ from engine.host import elf, faketime, processes, respawn
 from engine.lab.programs import ETCD, VALKEY
 from engine.parameters import build
 from engine.target import Node
-from tests.support.deadline import DEADLINE, until
-from tests.support.injector import injected, injecting, marked
-from tests.support.root import needs_root
+from tests.support.faults.injector import injected, injecting, marked
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.harness.root import needs_root
 
 HOUR = 3600.0
 NEAR = 60.0  # seconds: a clock is right or an hour off, however busy the machine is

@@ -27,7 +27,7 @@ from engine.faults.truncate_files import TruncateFiles
 from engine.host import backups, directories, memory_disks, mounts, processes
 from engine.lab.cluster import Cluster
 from engine.target import Node, Target
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 SERVER = """

@@ -26,9 +26,9 @@ from engine.host.name_server import Harm
 from engine.parameters import build
 from engine.target import Node
 from engine.target.capabilities import Effect
-from tests.support.deadline import until
-from tests.support.injector import Injector, injected, injecting, marked
-from tests.support.root import needs_root
+from tests.support.faults.injector import Injector, injected, injecting, marked
+from tests.support.harness.deadline import until
+from tests.support.harness.root import needs_root
 
 FILES = ("hosts", "passwd", "group", "ld.so.cache", "protocols", "services")
 FOUND, FOUND_TOO = "10.1.2.3", "10.1.2.4"
@@ -80,7 +80,7 @@ class Place:
         spaces = [f"--{kind}=/proc/{self.holder.pid}/ns/{file}" for kind, file in kinds.items()]
         self.enter = ["nsenter", *spaces, "--"]
         own = ["own"] if network else []
-        self._start(*self.enter, sys.executable, "-m", "tests.support.name_server", self.server, *own)
+        self._start(*self.enter, sys.executable, "-m", "tests.support.servers.name_server", self.server, *own)
         self.asker = self._ask_with(folder / "asker")
         self.other = self._ask_with(folder / "other")
 
@@ -281,7 +281,7 @@ def test_what_is_not_to_be_harmed_is_passed_on_by_udp_and_tcp() -> None:
     import dns.rcode
 
     real, ours, going = name_server.free_address(os.getpid()), name_server.free_address(os.getpid()), [True]
-    argv = [sys.executable, "-m", "tests.support.name_server", real]
+    argv = [sys.executable, "-m", "tests.support.servers.name_server", real]
     ready = threading.Event()
     with subprocess.Popen(argv, stdout=subprocess.PIPE, text=True, cwd=ROOT) as server:
         assert server.stdout

@@ -10,10 +10,10 @@ import pytest
 from engine.host import actor
 from engine.host._actors.failed_writes import tracer_of
 from engine.target import Node, Target
-from tests.support.deadline import until
-from tests.support.injections import injected
-from tests.support.injections import state as state
-from tests.support.root import needs_root
+from tests.support.faults.injections import injected
+from tests.support.faults.injections import state as state
+from tests.support.harness.deadline import until
+from tests.support.harness.root import needs_root
 
 pytestmark = [pytest.mark.systems, needs_root]
 PROGRAM = """

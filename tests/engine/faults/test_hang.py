@@ -16,12 +16,12 @@ from engine.host import processes
 from engine.proxy.meter import Outcome
 from tests.engine.drivers.test_under_exec import EXEC
 from tests.engine.proxy.test_meter import unpack
-from tests.support.callers import Callee, Caller, callee, caller
-from tests.support.deadline import until
-from tests.support.far_faults import FarFaults, far_faults
-from tests.support.networks import entering, need_networks, network
-from tests.support.remote_end import HERE, FarEnd
-from tests.support.wardens import end_warden
+from tests.support.faults.far_faults import FarFaults, far_faults
+from tests.support.harness.deadline import until
+from tests.support.hosts.remote_end import HERE, FarEnd
+from tests.support.network.networks import entering, need_networks, network
+from tests.support.programs.callers import Callee, Caller, callee, caller
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 SERVER, LINK = "127.0.0.1:8080", "127.0.0.1:8081"

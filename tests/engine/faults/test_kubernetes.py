@@ -20,10 +20,10 @@ from engine.faults.kill import Kill
 from engine.faults.scale import Scale
 from engine.parameters import build
 from engine.target import capabilities
-from tests.support.deadline import until
-from tests.support.kubernetes_api import Server
-from tests.support.kubernetes_cluster import FINALIZER, Cluster
-from tests.support.kubernetes_fixtures import (  # noqa: F401 - fixtures
+from tests.support.harness.deadline import until
+from tests.support.kubernetes.api import Server
+from tests.support.kubernetes.cluster import FINALIZER, Cluster
+from tests.support.kubernetes.fixtures import (  # noqa: F401 - fixtures
     NODE,
     budget,
     cluster,

@@ -19,10 +19,10 @@ from engine.json_object import Json
 from engine.parameters import build
 from engine.target import Target
 from engine.undo import store
-from tests.support.deadline import until
-from tests.support.kubernetes_api import Server
-from tests.support.kubernetes_cluster import Cluster
-from tests.support.kubernetes_fixtures import (  # noqa: F401 - fixtures
+from tests.support.harness.deadline import until
+from tests.support.kubernetes.api import Server
+from tests.support.kubernetes.cluster import Cluster
+from tests.support.kubernetes.fixtures import (  # noqa: F401 - fixtures
     NODE,
     cluster,
     db,

@@ -23,7 +23,7 @@ from engine.lab.cluster import Cluster
 from engine.lab.programs import VALKEY
 from engine.target import Node, Target
 from engine.target.connection import Connection
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 ask = Servers(Connection()).ask

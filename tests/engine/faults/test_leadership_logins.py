@@ -17,9 +17,9 @@ from engine.faults.transfer_leader import TransferLeader
 from engine.host import ports
 from engine.lab.programs import ETCD, VALKEY
 from engine.target import Target
-from tests.support.deadline import until
-from tests.support.logins import Authority, service, started
-from tests.support.postgres import Pair, running_pair
+from tests.support.databases.logins import Authority, service, started
+from tests.support.databases.postgres import Pair, running_pair
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 

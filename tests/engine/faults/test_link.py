@@ -25,9 +25,9 @@ from engine.host.processes import listeners
 from engine.judge.result import Result
 from engine.run import runner
 from engine.target import Node
-from tests.support.deadline import DEADLINE, until
-from tests.support.patience import bear_stalls
-from tests.support.proxies import Proxy, end_proxies, serve
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.harness.patience import bear_stalls
+from tests.support.network.proxies import Proxy, end_proxies, serve
 
 pytestmark = pytest.mark.systems
 

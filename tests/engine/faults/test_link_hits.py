@@ -26,8 +26,8 @@ from engine.target.capabilities import Effect
 from tests.engine.faults.test_link import folder, perform, upstream  # noqa: F401 - fixtures
 from tests.engine.proxy.test_datagrams import name_server  # noqa: F401
 from tests.engine.proxy.test_http2 import CALL, OTHER, Handler, code
-from tests.support.deadline import until
-from tests.support.proxies import Proxy, serve
+from tests.support.harness.deadline import until
+from tests.support.network.proxies import Proxy, serve
 
 
 @dataclass

@@ -9,7 +9,7 @@ import pytest
 from engine.host import processes
 from tests.engine.faults import test_hang
 from tests.engine.faults.test_hang import Host, Way
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 host, way = test_hang.host, test_hang.way

@@ -19,10 +19,10 @@ from engine.inspection import doctor
 from engine.parameters import build
 from engine.target import Node, Target
 from engine.target.destination import Destination
-from tests.support.callers import callee, caller
-from tests.support.deadline import until
-from tests.support.injections import injected, prepared, state  # noqa: F401 - a fixture
-from tests.support.proxies import Proxy, running
+from tests.support.faults.injections import injected, prepared, state  # noqa: F401 - a fixture
+from tests.support.harness.deadline import until
+from tests.support.network.proxies import Proxy, running
+from tests.support.programs.callers import callee, caller
 
 API = {
     "name": "api",

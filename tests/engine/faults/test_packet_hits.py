@@ -18,10 +18,10 @@ from engine.lab.records import Record
 from engine.target import Target
 from engine.target.capabilities import Effect
 from tests.engine.drivers.test_kernel_shaping import arrived, speed
-from tests.support import labs
-from tests.support.deadline import until
-from tests.support.kernel_nodes import inject
-from tests.support.networks import Network
+from tests.support.harness.deadline import until
+from tests.support.network import labs
+from tests.support.network.kernel_nodes import inject
+from tests.support.network.networks import Network
 
 pytestmark = pytest.mark.systems
 

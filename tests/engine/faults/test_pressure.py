@@ -23,9 +23,9 @@ from engine.faults.memory import _Hoard
 from engine.host import actor, cgroups, reserves
 from engine.parameters import build
 from engine.target import Node
-from tests.support.deadline import until
-from tests.support.heartbeat import heartbeat
-from tests.support.wardens import end_warden
+from tests.support.faults.heartbeat import heartbeat
+from tests.support.harness.deadline import until
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 MIB = 2**20
@@ -481,7 +481,7 @@ from engine.undo import warden
 from engine.faults import REGISTRY
 from engine.parameters import build
 from engine.target import Node
-from tests.support.heartbeat import heartbeat
+from tests.support.faults.heartbeat import heartbeat
 
 state, records = Path(sys.argv[1]), []
 warden.ensure(state)

@@ -12,10 +12,10 @@ from engine import inspection
 from engine.host import actor, ports, processes
 from engine.lab.cluster import Cluster
 from engine.target import Target
-from tests.support.deadline import until
-from tests.support.injections import Injection, one_process, prepared
-from tests.support.injections import state as state
-from tests.support.postgres import end
+from tests.support.databases.postgres import end
+from tests.support.faults.injections import Injection, one_process, prepared
+from tests.support.faults.injections import state as state
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 

@@ -19,8 +19,8 @@ from engine.faults.pause import Pause
 from engine.faults.restart import Restart
 from engine.host import networks
 from engine.target import Node
-from tests.support.deadline import until
-from tests.support.networks import Network, need_networks, network
+from tests.support.harness.deadline import until
+from tests.support.network.networks import Network, need_networks, network
 
 pytestmark = pytest.mark.systems
 

@@ -27,10 +27,10 @@ from engine.run.injector import FaultWindow, Injector
 from engine.state import MARK
 from engine.target import Node, Target
 from engine.target.capabilities import Captured, ReadBack
-from tests.support.deadline import DEADLINE, until
-from tests.support.heartbeat import heartbeat
-from tests.support.orphans import start_orphan
-from tests.support.wardens import end_warden
+from tests.support.faults.heartbeat import heartbeat
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.runs.wardens import end_warden
+from tests.support.targets.orphans import start_orphan
 
 pytestmark = pytest.mark.systems
 SERVE = "import socket, sys, time; s = socket.create_server(('127.0.0.1', int(sys.argv[1]))); time.sleep(600)"
@@ -135,7 +135,7 @@ def test_whoever_heals_ends_the_crash_loop_of_a_dead_injector(state: Path, serve
     code = (
         "from engine import undo; from engine.undo import warden; from engine.faults.crash_loop import CrashLoop;"
         "from engine.target import Node; from pathlib import Path; import sys, time;"
-        "from tests.support.heartbeat import heartbeat;"
+        "from tests.support.faults.heartbeat import heartbeat;"
         "state = Path(sys.argv[1]); warden.ensure(state);"
         "node = Node('n1', sys.argv[2], control='process', control_params={'pid_file': sys.argv[3]});"
         "beat = heartbeat(state); beat.__enter__();"

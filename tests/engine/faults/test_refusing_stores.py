@@ -19,11 +19,11 @@ from engine.lab.systems import REGISTRY
 from engine.parameters import build
 from engine.target import Target
 from tests.engine.lab.test_systems import need
-from tests.support import mysql, postgres, valkey
-from tests.support.deadline import DEADLINE, until
-from tests.support.injections import injected, prepared
-from tests.support.injections import state as state
-from tests.support.systems import running
+from tests.support.databases import mysql, postgres, valkey
+from tests.support.databases.systems import running
+from tests.support.faults.injections import injected, prepared
+from tests.support.faults.injections import state as state
+from tests.support.harness.deadline import DEADLINE, until
 
 pytestmark = pytest.mark.systems
 INSERT = "INSERT INTO orders VALUES ('a')"

@@ -14,16 +14,16 @@ import pytest
 from engine import ROOT
 from engine.host import processes
 from engine.host._sockets.open_requests import OpenRequests
-from tests.support.deadline import until
-from tests.support.injections import one_process
-from tests.support.injector import injecting
-from tests.support.root import needs_root
-from tests.support.wardens import end_warden
+from tests.support.faults.injections import one_process
+from tests.support.faults.injector import injecting
+from tests.support.harness.deadline import until
+from tests.support.harness.root import needs_root
+from tests.support.runs.wardens import end_warden
 
 PATIENT = """
 import sys
 from engine.__main__ import main
-from tests.support.patience import bear_stalls
+from tests.support.harness.patience import bear_stalls
 bear_stalls()
 main(sys.argv[1:])
 """

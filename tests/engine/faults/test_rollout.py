@@ -13,9 +13,9 @@ from engine.collectors.events import Events
 from engine.errors import Refused
 from engine.faults.deploy import Deploy
 from engine.target import Target
-from tests.support.deadline import until
-from tests.support.injections import injected, prepared
-from tests.support.kubernetes_fixtures import cluster, marked, params, server, state  # noqa: F401 - fixtures
+from tests.support.faults.injections import injected, prepared
+from tests.support.harness.deadline import until
+from tests.support.kubernetes.fixtures import cluster, marked, params, server, state  # noqa: F401 - fixtures
 
 JOURNEYS = [{"name": "visit", "steps": [{"get": "/"}]}]
 

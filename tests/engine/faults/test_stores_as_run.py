@@ -24,11 +24,11 @@ from tests.engine.faults.test_refusing_stores import INSERT, OWNER, link_port, m
 from tests.engine.faults.test_refusing_stores import cache as cache
 from tests.engine.faults.test_refusing_stores import maria as maria
 from tests.engine.faults.test_refusing_stores import pg as pg
-from tests.support import mysql
-from tests.support.deadline import DEADLINE, until
-from tests.support.injections import injected, prepared
-from tests.support.injections import state as state
-from tests.support.pgbouncer import pgbouncer
+from tests.support.databases import mysql
+from tests.support.databases.pgbouncer import pgbouncer
+from tests.support.faults.injections import injected, prepared
+from tests.support.faults.injections import state as state
+from tests.support.harness.deadline import DEADLINE, until
 
 pytestmark = pytest.mark.systems
 

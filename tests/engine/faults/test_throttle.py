@@ -14,7 +14,7 @@ from engine.faults.throttle import Throttle
 from engine.host import cgroups, group_limits, processes
 from engine.target import Node
 from engine.target.capabilities import Usage
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 MIB = 2**20
 GREEDY = """

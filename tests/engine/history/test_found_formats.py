@@ -10,7 +10,7 @@ import pytest
 
 from engine.__main__ import main
 from engine.history import read
-from tests.support.spellings import SPELLINGS, edn_event
+from tests.support.inputs.spellings import SPELLINGS, edn_event
 
 STALE = [("write", 1, 1), ("write", 2, 2), ("read", None, 1)]  # f, argument, answer: 1 is read after 2
 RIGHT = [("write", 1, 1), ("write", 2, 2), ("read", None, 2)]

@@ -21,7 +21,7 @@ from engine.run.live_checks import LiveChecks, certain
 from engine.samples import Outcome
 from engine.verdict import Verdict
 from tests.engine.checkers.test_checkers import in_sessions
-from tests.support import tiny
+from tests.support.inputs import tiny
 
 OK, FAIL, INFO = Outcome
 

@@ -22,8 +22,8 @@ from engine.history.nemesis import windows
 from engine.judge import check
 from tests.engine.history.test_found_formats import RIGHT, STALE, events
 from tests.support import HISTORIES
-from tests.support.damage import damaged
-from tests.support.spellings import SPELLINGS
+from tests.support.inputs.damage import damaged
+from tests.support.inputs.spellings import SPELLINGS
 
 TEXT = "".join(f"{json.dumps(event)}\n" for event in events(STALE)).encode()
 ROUNDS = int(os.environ.get("MUTATIONS", "150"))

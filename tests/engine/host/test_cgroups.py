@@ -22,8 +22,8 @@ from engine.host.hierarchies import Mount
 from engine.host.processes import identity, status
 from engine.target import Node
 from engine.target.capabilities import Limit
-from tests.support.deadline import until
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import until
+from tests.support.runs.wardens import end_warden
 
 MIB = 2**20
 HYBRID = """\

@@ -13,7 +13,7 @@ import pytest
 from engine.errors import Refused
 from engine.host import ports, respawn
 from engine.host.command_lines import given
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 

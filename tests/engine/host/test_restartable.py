@@ -15,9 +15,9 @@ from engine.faults.kill import Kill
 from engine.faults.pause import Pause
 from engine.host import ports, processes, standing
 from engine.target import Node
-from tests.support.deadline import until
-from tests.support.orphans import start_orphan
-from tests.support.root import needs_root
+from tests.support.harness.deadline import until
+from tests.support.harness.root import needs_root
+from tests.support.targets.orphans import start_orphan
 
 pytestmark = pytest.mark.systems
 SERVE = "import socket, sys, time; s = socket.create_server(('127.0.0.1', int(sys.argv[1]))); time.sleep(600)"

@@ -9,8 +9,8 @@ import pytest
 
 from engine.host import ports, postmasters, respawn, start_directory
 from engine.lab.programs import POSTGRES
-from tests.support.deadline import until
-from tests.support.systems import passable
+from tests.support.databases.systems import passable
+from tests.support.harness.deadline import until
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ import sys
 from contextlib import ExitStack
 
 from engine.host import ports, processes, successors
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 APP = """
 import os, socket, sys

@@ -21,12 +21,12 @@ from engine.host import actor, ports, processes, respawn
 from engine.run.assess_progress import print_plan
 from engine.run.run_command import perform
 from engine.target import Node, Target
-from tests.support.deadline import until
-from tests.support.injections import injected, one_process, prepared
-from tests.support.injections import state as state
-from tests.support.orphans import end_listeners, start_orphan
-from tests.support.patience import bear_stalls
-from tests.support.wardens import end_warden
+from tests.support.faults.injections import injected, one_process, prepared
+from tests.support.faults.injections import state as state
+from tests.support.harness.deadline import until
+from tests.support.harness.patience import bear_stalls
+from tests.support.runs.wardens import end_warden
+from tests.support.targets.orphans import end_listeners, start_orphan
 
 pytestmark = pytest.mark.systems
 SCRIPTS = {

@@ -26,10 +26,11 @@ from engine.inspection._dependencies.call_map import _runs_code_of
 from engine.inspection._dependencies.served_url import serving
 from engine.inspection.programs import plain_name, service_name
 from engine.target import Node, Target
-from tests.support import calling_stack as stack
-from tests.support import name_server, networks
-from tests.support.calling_stack import MAIL, PROVIDER, STORE, WEB
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
+from tests.support.network import networks
+from tests.support.programs import calling_stack as stack
+from tests.support.programs.calling_stack import MAIL, PROVIDER, STORE, WEB
+from tests.support.servers import name_server
 
 WAITS = "import fcntl, os, termios; os.isatty(0) and fcntl.ioctl(0, termios.TIOCSCTTY); print(flush=True); input()"
 

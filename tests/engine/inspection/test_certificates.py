@@ -10,8 +10,8 @@ import pytest
 from engine.inspection.certificates import End, first_end
 from engine.target import Node
 from engine.target.connection import Connection
-from tests.support.certificate_chains import Issuer, serve_with
-from tests.support.tcp_server import serving
+from tests.support.inputs.certificate_chains import Issuer, serve_with
+from tests.support.servers.tcp_server import serving
 
 NOW = datetime.now(UTC).replace(microsecond=0)
 

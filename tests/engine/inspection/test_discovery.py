@@ -20,8 +20,8 @@ from engine.inspection.sources.processes import PORTS, Processes
 from engine.lab.cluster import Cluster
 from tests.engine.probes.test_redis_clusters import say
 from tests.engine.probes.test_redis_clusters import server as redis_server
-from tests.support.deadline import until
-from tests.support.systems import visit
+from tests.support.databases.systems import visit
+from tests.support.harness.deadline import until
 
 
 @pytest.fixture(autouse=True)

@@ -9,7 +9,7 @@ from engine.inspection.balancers import Route, routes, routes_of
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.entries import Group, entries
 from engine.inspection.protocols import Spoken
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 HAPROXY = """
 listen stats

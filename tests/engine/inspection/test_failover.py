@@ -13,9 +13,9 @@ from engine.json_object import Json
 from engine.kinds.postgres import patroni_failover
 from engine.target import Target
 from tests.engine.probes.test_redis_clusters import PASSWORD, server
-from tests.support.deadline import until
-from tests.support.failovers import failover
-from tests.support.logins import service, started
+from tests.support.databases.failovers import failover
+from tests.support.databases.logins import service, started
+from tests.support.harness.deadline import until
 
 
 @pytest.mark.systems

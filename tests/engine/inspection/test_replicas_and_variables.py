@@ -16,8 +16,8 @@ from engine.inspection.endpoint import Endpoint
 from engine.inspection.sources.processes import PORTS, Processes
 from tests.engine.inspection.test_discovery import elsewhere
 from tests.engine.probes.test_redis_clusters import PASSWORD, say, server
-from tests.support.deadline import until
-from tests.support.logins import started
+from tests.support.databases.logins import started
+from tests.support.harness.deadline import until
 
 __all__ = ["elsewhere"]
 

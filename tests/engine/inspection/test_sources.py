@@ -13,8 +13,8 @@ from engine.inspection.sources import prometheus
 from engine.inspection.sources.kubernetes import Kubernetes
 from engine.inspection.sources.prometheus import Prometheus
 from engine.inspection.sources.ssh import Ssh
-from tests.support.kubernetes_api import Server
-from tests.support.kubernetes_fixtures import server, state
+from tests.support.kubernetes.api import Server
+from tests.support.kubernetes.fixtures import server, state
 
 __all__ = ["server", "state"]
 SSH_CONFIG = """

@@ -23,8 +23,8 @@ from engine.inspection.endpoint import Endpoint
 from engine.inspection.sources import containers
 from engine.inspection.sources.processes import PORTS, Processes
 from tests.engine.inspection.test_traffic import Serve, serve  # noqa: F401 - a fixture
-from tests.support.deadline import until
-from tests.support.labs import missing
+from tests.support.harness.deadline import until
+from tests.support.network.labs import missing
 
 Start = Callable[..., Boot]
 UP = '{"status": "UP"}'

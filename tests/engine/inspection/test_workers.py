@@ -12,10 +12,10 @@ from engine.inspection import workers
 from engine.inspection.sources.kubernetes import Kubernetes
 from engine.inspection.sources.processes import PORTS
 from tests.engine.journeys.application import serving
-from tests.support.deadline import until
-from tests.support.kubernetes_api import Server
-from tests.support.kubernetes_fixtures import server, state
-from tests.support.workers import Start, start
+from tests.support.harness.deadline import until
+from tests.support.kubernetes.api import Server
+from tests.support.kubernetes.fixtures import server, state
+from tests.support.targets.workers import Start, start
 
 __all__ = ["server", "start", "state"]
 POOL = """import os, socket, sys, time

@@ -11,9 +11,9 @@ from engine.inspection._workloads.hosts import named
 from engine.inspection.discovery import _services
 from engine.json_object import Json
 from engine.wire import agent
-from tests.support.kubernetes_fixtures import server, state
-from tests.support.kubernetes_shop import FOLDER
-from tests.support.kubernetes_workloads import Live, data, deployment, env, live, service, shop
+from tests.support.kubernetes.fixtures import server, state
+from tests.support.kubernetes.shop import FOLDER
+from tests.support.kubernetes.workloads import Live, data, deployment, env, live, service, shop
 
 __all__ = ["live", "server", "state"]
 

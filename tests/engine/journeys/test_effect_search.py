@@ -25,7 +25,7 @@ from engine.target import Target
 from tests.engine.journeys.application import LOGIN, ORDER, Answer, Application, Asked, serving
 from tests.engine.journeys.test_effects import mariadb as mariadb
 from tests.engine.journeys.test_effects import store
-from tests.support import postgres, valkey
+from tests.support.databases import postgres, valkey
 
 JOURNEY = {"name": "order", "timeout": "60s", "setup": [LOGIN], "steps": [ORDER]}
 Found = tuple[list[dict[str, Any]], list[str]]

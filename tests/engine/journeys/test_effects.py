@@ -20,8 +20,8 @@ from engine.lab.cluster import Cluster
 from engine.lab.systems.mariadb import Mariadb
 from engine.target import Target
 from tests.engine.journeys.application import JOURNEY, Answer, Application
-from tests.support import postgres, valkey
-from tests.support.systems import passable, running
+from tests.support.databases import postgres, valkey
+from tests.support.databases.systems import passable, running
 
 MARKS = Marks("cb00c0ffee", 0)
 LISTED = [

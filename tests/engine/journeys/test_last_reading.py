@@ -14,7 +14,7 @@ from engine.journeys import recorded
 from engine.run import effect_watch
 from engine.run._track import Track
 from tests.engine.journeys.application import JOURNEY, Answer, Application, Asked
-from tests.support.deadline import DEADLINE
+from tests.support.harness.deadline import DEADLINE
 
 PASSES = np.arange(1, 9)
 

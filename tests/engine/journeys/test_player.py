@@ -14,7 +14,7 @@ from engine.journeys.player import Pass, Player
 from engine.samples import Status
 from engine.target import Target
 from tests.engine.journeys.application import BEARER, LOGIN, LOOK, ORDER, Answer, Application, Asked, serving
-from tests.support.logins import Authority
+from tests.support.databases.logins import Authority
 
 ODD = 'a/b?c=d&e "é"\r\nX-Evil: {mark} %s <'
 

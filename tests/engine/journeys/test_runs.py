@@ -16,8 +16,8 @@ from engine.judge.result import Result
 from engine.run import runner
 from engine.run.run_command import _print_findings
 from tests.engine.journeys.application import JOURNEY, STORED, Answer, Application, Asked, serving
-from tests.support.patience import bear_stalls
-from tests.support.wardens import end_warden
+from tests.support.harness.patience import bear_stalls
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 ORDER = {**JOURNEY, "rate": "20/s"}

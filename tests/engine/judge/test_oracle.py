@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from bench import oracle
+from bench.verdicts import oracle
 
 
 @pytest.mark.parametrize("seed", [*range(20), 51, 57, 180, 299, 589, 797, 993])

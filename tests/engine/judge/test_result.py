@@ -10,7 +10,7 @@ import pytest
 from engine.json_object import schema
 from engine.judge.result import Outage, Recovery, Result
 from engine.verdict import Verdict
-from tests.support.results import undescribed
+from tests.support.records.results import undescribed
 
 STORED = json.loads((Path(__file__).parent / "stored_result.json").read_text())
 

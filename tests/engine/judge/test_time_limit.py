@@ -17,7 +17,7 @@ from engine.errors import BadInput
 from engine.judge import check, stored_history
 from tests.engine.history.test_found_formats import events
 from tests.support import HISTORIES
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 BANK = HISTORIES / "bank" / "total.violated.jsonl"
 

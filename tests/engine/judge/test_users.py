@@ -18,7 +18,7 @@ from engine.judge.headline import missed, reasons
 from engine.judge.result import Result
 from engine.samples import Status
 from tests.engine.journeys.test_judging import ERROR, GOOD, SLOW, TIMEOUT, Pass, between, judged
-from tests.support import released_runs
+from tests.support.records import released_runs
 
 LIMITS = {
     "impact": "slower",

@@ -3,7 +3,7 @@ import pytest
 from engine.probes._checks import advertised_addresses
 from engine.wire._kafka import cluster as kafka_cluster
 from tests.engine.journeys.conftest import app as app
-from tests.support.deadline import DEADLINE
+from tests.support.harness.deadline import DEADLINE
 
 
 @pytest.fixture(autouse=True)

@@ -35,13 +35,14 @@ from engine.verdict import Verdict
 from tests.engine.journeys.application import Application
 from tests.engine.journeys.test_effects import FOUND, LISTED, MARKS, read
 from tests.engine.lab.test_systems import need
-from tests.support import kafka, operations
-from tests.support.deadline import DEADLINE, until
-from tests.support.kafka import eventually
-from tests.support.patience import bear_stalls
-from tests.support.priority import hurried
-from tests.support.sessions import call, prepared
-from tests.support.wardens import end_warden
+from tests.support.databases import kafka
+from tests.support.databases.kafka import eventually
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.harness.patience import bear_stalls
+from tests.support.harness.priority import hurried
+from tests.support.runs import operations
+from tests.support.runs.sessions import call, prepared
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 HIDDEN = "broker.invalid:9092"

@@ -1,4 +1,4 @@
-"""Three real brokers, of which the user names one. bench/kafka.py has the lost records."""
+"""Three real brokers, of which the user names one. bench/clusters/kafka.py has the lost records."""
 
 import asyncio
 import subprocess
@@ -21,11 +21,11 @@ from engine.target import Target
 from tests.engine.journeys.application import Application
 from tests.engine.journeys.test_effects import FOUND, LISTED, read
 from tests.engine.lab.test_systems import up
-from tests.support import kafka
-from tests.support.deadline import until
-from tests.support.patience import bear_stalls
-from tests.support.sessions import prepared
-from tests.support.wardens import end_warden
+from tests.support.databases import kafka
+from tests.support.harness.deadline import until
+from tests.support.harness.patience import bear_stalls
+from tests.support.runs.sessions import prepared
+from tests.support.runs.wardens import end_warden
 
 pytestmark = [pytest.mark.systems, pytest.mark.timing, pytest.mark.sweep]
 ASKER = f"""

@@ -24,8 +24,8 @@ from engine.judge.result import Result
 from engine.target import Target
 from engine.target.connection import Connection, from_url
 from engine.verdict import Judgement, Verdict
-from tests.support.deadline import DEADLINE
-from tests.support.plugins import package
+from tests.support.harness.deadline import DEADLINE
+from tests.support.harness.plugins import package
 
 ACME = r"""
 from dataclasses import dataclass

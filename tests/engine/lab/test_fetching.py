@@ -16,9 +16,9 @@ from chaosboard.supervisor import preparation
 from engine.lab import programs
 from engine.lab.fetching import apt, conda, fetch, unpacked
 from engine.lab.programs import Program
-from tests.support.apt_source import Source
-from tests.support.deadline import until
-from tests.support.root import needs_root
+from tests.support.harness.deadline import until
+from tests.support.harness.root import needs_root
+from tests.support.hosts.apt_source import Source
 
 pytestmark = pytest.mark.systems
 

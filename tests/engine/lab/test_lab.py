@@ -18,7 +18,7 @@ from engine.lab.server import LAB, Server
 from engine.lab.systems.etcd import Etcd
 from engine.lab.systems.valkey import MASTER, SENTINELS, Valkey
 from engine.target import Target
-from tests.support.deadline import DEADLINE, until
+from tests.support.harness.deadline import DEADLINE, until
 
 pytestmark = pytest.mark.systems
 

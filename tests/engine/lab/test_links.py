@@ -33,9 +33,9 @@ from engine.lab.systems.postgres import Postgres, connect
 from engine.lab.systems.valkey import Valkey
 from engine.target import Target
 from tests.engine.lab.test_systems import need, served_by
-from tests.support.deadline import DEADLINE, until
-from tests.support.doors import assert_only_doors_are_used, direct
-from tests.support.unprivileged_user import another_user
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.harness.unprivileged_user import another_user
+from tests.support.network.doors import assert_only_doors_are_used, direct
 
 pytestmark = pytest.mark.systems
 
@@ -83,10 +83,17 @@ def test_members_use_their_doors_and_replace_a_leader_that_is_cut_off_and_still_
 
 
 def without_rights(*words: str) -> list[Any]:
-    """The output of `tests.support.unprivileged_scenes`, run by a user without privileges."""
+    """The output of `tests.support.network.unprivileged_scenes`, run by a user without privileges."""
     with tempfile.TemporaryDirectory(prefix="chaosboard-rights-") as folder:
         os.chmod(folder, 0o777)
-        argv = [*another_user(), sys.executable, "-m", "tests.support.unprivileged_scenes", folder, *words]
+        argv = [
+            *another_user(),
+            sys.executable,
+            "-m",
+            "tests.support.network.unprivileged_scenes",
+            folder,
+            *words,
+        ]
         environ = {**os.environ, "HOME": folder, "PYTHONDONTWRITEBYTECODE": "1"}
         done = subprocess.run(argv, cwd=ROOT, env=environ, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr

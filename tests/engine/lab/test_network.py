@@ -23,10 +23,10 @@ from engine import ROOT
 from engine.errors import BadInput, EngineError, Refused, Unreachable
 from engine.lab import labs, switch
 from engine.lab.records import Record
-from tests.support import labs as helper
-from tests.support.deadline import until
-from tests.support.labs import counters, echo, ping, send, traces
-from tests.support.root import needs_root
+from tests.support.harness.deadline import until
+from tests.support.harness.root import needs_root
+from tests.support.network import labs as helper
+from tests.support.network.labs import counters, echo, ping, send, traces
 
 pytestmark = pytest.mark.systems
 # The commands as a person without rights gives them, and a look from the inside in between.

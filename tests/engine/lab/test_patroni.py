@@ -19,9 +19,9 @@ from engine.lab.systems.patroni import STREAMING, Patroni
 from engine.lab.systems.postgres import connect
 from engine.target import Node, Target
 from tests.engine.lab.test_systems import need
-from tests.support.deadline import DEADLINE, until
-from tests.support.heartbeat import heartbeat
-from tests.support.labs import need_namespaces
+from tests.support.faults.heartbeat import heartbeat
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.network.labs import need_namespaces
 
 pytestmark = pytest.mark.systems
 

@@ -10,7 +10,7 @@ import pytest
 
 from engine import ROOT
 from engine.host import ports
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 LISTENS, DOOR = 25672, 12345
 

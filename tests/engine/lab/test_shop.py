@@ -12,7 +12,7 @@ from typing import Any
 import httpx
 import pytest
 
-from bench.shop import SCENARIOS, attempt, show
+from bench.verdicts.shop import SCENARIOS, attempt, show
 from engine import inspection
 from engine.errors import BadInput
 from engine.judge.headline import reasons
@@ -20,9 +20,9 @@ from engine.lab.cluster import Cluster
 from engine.lab.systems.shop import Shop
 from engine.parameters import build
 from engine.target import Target
-from tests.support.deadline import until
-from tests.support.priority import hurried
-from tests.support.systems import passable, running
+from tests.support.databases.systems import passable, running
+from tests.support.harness.deadline import until
+from tests.support.harness.priority import hurried
 
 FAILED_BY_A_STALL = {"steady state", "shop: steady state", "other nodes"}  # of the shop, outside the fault
 

@@ -27,7 +27,7 @@ from engine.lab.systems.nats import Nats
 from engine.probes import Reading
 from engine.probes.http import Http as Probe
 from engine.target import Node, Target
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 BALANCERS = {"haproxy": HAPROXY, "nginx": NGINX}

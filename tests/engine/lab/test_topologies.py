@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.topologies import TOPOLOGIES, cluster, inject, shaped, topology
+from bench.network.topologies import TOPOLOGIES, cluster, inject, shaped, topology
 from engine import ROOT, undo
 from engine.experiment import links
 from engine.faults.latency import Latency
@@ -18,9 +18,9 @@ from engine.faults.partition import Partition
 from engine.lab.programs import ETCD
 from engine.lab.records import Record
 from engine.target import Target
-from tests.support.labs import missing, need_namespaces
-from tests.support.reachability import Seats, seats
-from tests.support.unprivileged_user import another_user
+from tests.support.harness.unprivileged_user import another_user
+from tests.support.network.labs import missing, need_namespaces
+from tests.support.network.reachability import Seats, seats
 
 pytestmark = pytest.mark.systems
 

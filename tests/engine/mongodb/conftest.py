@@ -1,7 +1,7 @@
 import pytest
 
 from tests.engine.journeys.conftest import app as app
-from tests.support.mongodb import bear_stalls
+from tests.support.databases.mongodb import bear_stalls
 
 
 @pytest.fixture(autouse=True)

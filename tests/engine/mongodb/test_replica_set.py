@@ -28,14 +28,15 @@ from engine.verdict import Verdict
 from engine.workloads import REGISTRY as WORKLOADS
 from tests.engine.twins.sweep import started
 from tests.engine.workloads.test_workloads import judged, recorded
-from tests.support import effect_sweep, operations
-from tests.support.deadline import DEADLINE, until
-from tests.support.failovers import failover
-from tests.support.mongodb import direct
-from tests.support.patience import bear_stalls
-from tests.support.proxies import end_proxies
-from tests.support.sessions import call, prepared
-from tests.support.wardens import end_warden
+from tests.support.databases.failovers import failover
+from tests.support.databases.mongodb import direct
+from tests.support.faults import effect_sweep
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.harness.patience import bear_stalls
+from tests.support.network.proxies import end_proxies
+from tests.support.runs import operations
+from tests.support.runs.sessions import call, prepared
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 

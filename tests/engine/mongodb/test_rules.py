@@ -24,7 +24,7 @@ from engine.samples import Status
 from engine.target import Node, Target
 from engine.target.connection import Connection, from_url
 from engine.wire.mongodb import Hello, message
-from tests.support.tcp_server import serving
+from tests.support.servers.tcp_server import serving
 
 SET = {"setName": "rs0", "hosts": ["a:1", "b:1"], "arbiters": ["c:1"], "primary": "a:1"}
 PRIMARY = {

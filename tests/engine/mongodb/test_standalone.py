@@ -19,10 +19,10 @@ from engine.target import Target
 from engine.wire import mongodb as wire
 from tests.engine.journeys.application import Application
 from tests.engine.journeys.test_effects import FOUND, LISTED, read
-from tests.support.deadline import DEADLINE, until
-from tests.support.logins import service
-from tests.support.mongodb import PASSWORD, secured
-from tests.support.sessions import call, prepared
+from tests.support.databases.logins import service
+from tests.support.databases.mongodb import PASSWORD, secured
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.runs.sessions import call, prepared
 
 pytestmark = pytest.mark.systems
 NAME = "db.example.org"  # the only one in the server's certificate

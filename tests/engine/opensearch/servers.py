@@ -10,7 +10,7 @@ import httpx
 from engine.lab.cluster import Cluster
 from engine.lab.systems.opensearch import Opensearch
 from tests.engine.lab.test_systems import need
-from tests.support.priority import hurried
+from tests.support.harness.priority import hurried
 
 START_TIMEOUT = 600.0  # seconds
 

@@ -23,8 +23,8 @@ from engine.probes.opensearch import Opensearch as Probe
 from engine.target import Target
 from tests.engine.lab.test_systems import looks
 from tests.engine.opensearch.answers import HEALTH, INDEX, SHARDS, Node, about, answering, error
-from tests.support.logins import Authority, service
-from tests.support.sessions import call
+from tests.support.databases.logins import Authority, service
+from tests.support.runs.sessions import call
 
 KEY = b64encode(b"AbCdEfGhIjKlMnOpQr-_:0123456789abcdefghijkl").decode()
 OPEN = "The OpenSearch Project: https://opensearch.org/"

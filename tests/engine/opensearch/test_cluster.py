@@ -28,10 +28,10 @@ from engine.target import Target
 from engine.verdict import Verdict
 from tests.engine.lab.test_systems import looks
 from tests.engine.opensearch.servers import START_TIMEOUT, started
-from tests.support import operations
-from tests.support.deadline import DEADLINE, until
-from tests.support.patience import bear_stalls
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.harness.patience import bear_stalls
+from tests.support.runs import operations
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 

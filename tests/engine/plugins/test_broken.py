@@ -13,7 +13,7 @@ from engine.experiment import templates
 from engine.faults import Fault
 from engine.probes import Probe
 from engine.registry import Registry
-from tests.support.plugins import package
+from tests.support.harness.plugins import package
 
 PROBE = """
 from dataclasses import dataclass

@@ -15,11 +15,11 @@ import yaml
 from engine import ROOT, undo
 from engine.host import ports, processes
 from engine.undo import remote, warden
-from tests.support.deadline import until
-from tests.support.orphans import start_orphan
-from tests.support.plugins import package
-from tests.support.postgres import end
-from tests.support.wardens import end_warden, warden_processes
+from tests.support.databases.postgres import end
+from tests.support.harness.deadline import until
+from tests.support.harness.plugins import package
+from tests.support.runs.wardens import end_warden, warden_processes
+from tests.support.targets.orphans import start_orphan
 
 pytestmark = pytest.mark.systems
 

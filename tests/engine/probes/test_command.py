@@ -16,7 +16,7 @@ from engine.parameters import build, dump
 from engine.probes import REGISTRY, Reading
 from engine.samples import Status
 from engine.target import Node
-from tests.support.deadline import until, until_async
+from tests.support.harness.deadline import until, until_async
 
 NODE = Node("n1", "127.0.0.1:81")
 COMMAND = REGISTRY.get("command")

@@ -13,8 +13,8 @@ import h2.exceptions
 import pytest
 
 from engine.host import ports
-from tests.support.logins import Authority, ask, started
-from tests.support.tcp_server import Handler, answer, request, serving
+from tests.support.databases.logins import Authority, ask, started
+from tests.support.servers.tcp_server import Handler, answer, request, serving
 
 Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
 

@@ -15,10 +15,21 @@ from engine.probes import Reading
 from engine.probes.http import Http
 from engine.target import Target
 from engine.wire import http_body
-from tests.support.deadline import DEADLINE, until_async
-from tests.support.http_answers import BROKEN, CHUNKED, HEALTHY, OK, PAGE, TEXT, chunk, packed, page, redirect
-from tests.support.logins import Authority, ask, service
-from tests.support.tcp_server import Handler, request, serving
+from tests.support.databases.logins import Authority, ask, service
+from tests.support.harness.deadline import DEADLINE, until_async
+from tests.support.inputs.http_answers import (
+    BROKEN,
+    CHUNKED,
+    HEALTHY,
+    OK,
+    PAGE,
+    TEXT,
+    chunk,
+    packed,
+    page,
+    redirect,
+)
+from tests.support.servers.tcp_server import Handler, request, serving
 
 Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
 Site = Callable[[bytes], bytes]  # the answer to a request

@@ -40,8 +40,8 @@ from engine.target import Target
 from engine.verdict import Verdict
 from engine.wire import NO_TLS, WANTS_CERTIFICATE, WANTS_PASSWORD, WANTS_TLS, WRONG_PASSWORD
 from tests.engine.workloads.test_workloads import assert_whole, recorded
-from tests.support.deadline import DEADLINE, until
-from tests.support.logins import Authority, ask, service, started
+from tests.support.databases.logins import Authority, ask, service, started
+from tests.support.harness.deadline import DEADLINE, until
 
 pytestmark = pytest.mark.systems
 LOGIN = {"user": "app", "password": "app-pw"}

@@ -24,8 +24,8 @@ from engine.target import Node
 from engine.target.connection import Connection
 from engine.wire._errors import handshakes
 from engine.wire.mysql import Mysql
-from tests.support.deadline import DEADLINE, until, until_async
-from tests.support.root import needs_root
+from tests.support.harness.deadline import DEADLINE, until, until_async
+from tests.support.harness.root import needs_root
 
 HOST, PORT = "10.9.9.9", 4406
 NODE = Node("db", f"{HOST}:{PORT}")

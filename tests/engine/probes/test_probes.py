@@ -12,7 +12,7 @@ from engine.parameters import build
 from engine.probes import REGISTRY, Leads, Probe, Reading, View
 from engine.samples import Status
 from engine.target import Node, Target
-from tests.support.tcp_server import answer, request, serving
+from tests.support.servers.tcp_server import answer, request, serving
 
 Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
 REMOTE = [name for name, probe in REGISTRY if probe.connects and name != "memory"]

@@ -16,8 +16,8 @@ from engine.probes._promql import condition, selectors
 from engine.run.prober import Prober
 from engine.samples import SAMPLED_FILE, LineTail, Status
 from engine.target import Node
-from tests.support.deadline import DEADLINE, until, until_async
-from tests.support.logins import service
+from tests.support.databases.logins import service
+from tests.support.harness.deadline import DEADLINE, until, until_async
 
 PROMETHEUS = REGISTRY.get("prometheus")
 SCRAPES_ITSELF = (

@@ -18,9 +18,9 @@ from engine.probes.redis import Redis
 from engine.samples import Status
 from engine.target import Target
 from tests.engine.workloads.test_workloads import assert_whole, recorded
-from tests.support.deadline import until
-from tests.support.failovers import failover
-from tests.support.logins import ask, service, started
+from tests.support.databases.failovers import failover
+from tests.support.databases.logins import ask, service, started
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 PASSWORD = "pw-of-all"

@@ -16,8 +16,8 @@ from engine.experiment.compatibility import probe_problems
 from engine.faults import REGISTRY as FAULTS
 from engine.inspection.checks import Health, ask
 from engine.target import Node, Target
-from tests.support.deadline import DEADLINE, until
-from tests.support.workers import Start, line_of, start, worker
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.targets.workers import Start, line_of, start, worker
 
 __all__ = ["start"]
 DRIVER = {"process": {"pid": 4711}}

@@ -24,9 +24,9 @@ from engine.probes.dns import Dns
 from engine.run import runner
 from engine.target import Node, Target
 from tests.engine.probes.test_probes import look
-from tests.support.deadline import DEADLINE, until
-from tests.support.patience import bear_stalls
-from tests.support.proxies import Proxy
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.harness.patience import bear_stalls
+from tests.support.network.proxies import Proxy
 
 
 def answer_to(query: bytes) -> bytes:

@@ -22,11 +22,12 @@ from engine.target.disturbances import CALL_FAULTS, RESPONSE_CUT, RESPONSE_LOST,
 from tests.engine.lab.test_systems import need
 from tests.engine.proxy.test_http2 import CALL, OTHER, Handler
 from tests.engine.proxy.test_lose_response import POST, connect, linked, web
-from tests.support import mail_server, mongodb, mysql, postgres
-from tests.support.deadline import DEADLINE, until
-from tests.support.logins import Authority
-from tests.support.systems import running
-from tests.support.valkey import Server
+from tests.support.databases import mongodb, mysql, postgres
+from tests.support.databases.logins import Authority
+from tests.support.databases.systems import running
+from tests.support.databases.valkey import Server
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.servers import mail_server
 
 ARRIVES = {fault: fault in (RESPONSE_LOST, RESPONSE_CUT) for fault in CALL_FAULTS}
 

@@ -10,8 +10,8 @@ import httpx
 import pytest
 
 from engine.proxy.http1 import Requests
-from tests.support.deadline import shortest
-from tests.support.proxies import Proxy
+from tests.support.harness.deadline import shortest
+from tests.support.network.proxies import Proxy
 
 
 class Handler(http.server.BaseHTTPRequestHandler):

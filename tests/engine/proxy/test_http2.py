@@ -14,8 +14,8 @@ import pytest
 
 from engine.proxy.http2.frames import Cutter
 from engine.proxy.http2.streams import Streams
-from tests.support.deadline import DEADLINE, until
-from tests.support.proxies import Proxy
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.network.proxies import Proxy
 
 LARGE = [("grpc.max_metadata_size", 1 << 20), ("grpc.absolute_max_metadata_size", 1 << 20)]
 # gRPC's server ends calls as CANCELLED, at random, once more than a thousand of them wait for it.

@@ -14,8 +14,8 @@ from engine import proxy
 from engine.drivers.link import Link
 from engine.host import processes
 from engine.target import Node, split_address
-from tests.support.deadline import until
-from tests.support.proxies import end_proxies
+from tests.support.harness.deadline import until
+from tests.support.network.proxies import end_proxies
 
 pytestmark = pytest.mark.systems
 

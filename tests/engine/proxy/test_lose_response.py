@@ -16,10 +16,10 @@ import redis
 from engine.proxy.calls import Calls
 from engine.proxy.http2.lost import FrozenTable
 from tests.engine.proxy.test_http2 import CALL, OTHER, Handler
-from tests.support.deadline import DEADLINE, until
-from tests.support.logins import Authority
-from tests.support.proxies import Proxy, serve
-from tests.support.valkey import Server
+from tests.support.databases.logins import Authority
+from tests.support.databases.valkey import Server
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.network.proxies import Proxy, serve
 
 TLS_12, TLS_13 = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3
 POST = b"POST /charges HTTP/1.1\r\nContent-Length: 2\r\n\r\nab"

@@ -19,8 +19,8 @@ from engine.proxy.meter import Meter, Outcome
 from engine.target import split_address
 from tests.engine.proxy.test_http2 import CALL, OTHER, Handler
 from tests.engine.proxy.test_lose_response import OK, POST, connect, hits, linked, lose, web
-from tests.support.deadline import DEADLINE, until
-from tests.support.proxies import Proxy
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.network.proxies import Proxy
 
 MS = 1_000_000
 ANSWERED, FAILED, GAVE_UP, WAITING, SHARED, UNTIMED, CONNECTING, GAVE_UP_CONNECTING, DIED = Outcome

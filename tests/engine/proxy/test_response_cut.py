@@ -23,8 +23,8 @@ from engine.proxy.loop import Loop
 from engine.target.disturbances import RESPONSE_CUT
 from tests.engine.proxy.test_http2 import CALL, Handler
 from tests.engine.proxy.test_lose_response import connect, hits, linked
-from tests.support.deadline import DEADLINE
-from tests.support.logins import Authority
+from tests.support.databases.logins import Authority
+from tests.support.harness.deadline import DEADLINE
 
 SSE = [b'data: {"delta": "word %d"}\n\n' % i for i in range(6)]
 NDJSON = [b'{"response": "word %d"}\n' % i for i in range(6)]

@@ -24,10 +24,11 @@ from engine.proxy._call_tracing import COMPRESSED, Reader
 from engine.target.disturbances import SERVER_ERROR
 from tests.engine.lab.test_systems import need
 from tests.engine.proxy.test_fail_call import traced
-from tests.support import mail_server, mongodb, mysql, postgres
-from tests.support.deadline import DEADLINE
-from tests.support.systems import running
-from tests.support.valkey import Server
+from tests.support.databases import mongodb, mysql, postgres
+from tests.support.databases.systems import running
+from tests.support.databases.valkey import Server
+from tests.support.harness.deadline import DEADLINE
+from tests.support.servers import mail_server
 
 JDBC = Path("/usr/share/java/postgresql.jar")
 INSERT = "INSERT INTO orders"
@@ -104,7 +105,7 @@ def test_jdbc_is_in_a_failed_transaction_after_an_error_in_its_first_statement(p
         "java",
         "-cp",
         JDBC,
-        ROOT / "tests" / "support" / "Orders.java",
+        ROOT / "tests" / "support" / "programs" / "Orders.java",
         *(url + each for each in options),
     ]
     said = subprocess.run(argv, capture_output=True, text=True, check=True).stdout

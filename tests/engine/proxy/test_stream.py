@@ -16,8 +16,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from chaosboard import ports
-from tests.support.deadline import until
-from tests.support.proxies import Proxy, serve
+from tests.support.harness.deadline import until
+from tests.support.network.proxies import Proxy, serve
 
 MIB = 1 << 20
 

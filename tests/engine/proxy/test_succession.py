@@ -23,8 +23,8 @@ from engine import proxy as orders
 from engine.errors import EngineError
 from engine.experiment import Experiment
 from engine.run.redirects import Redirects
-from tests.support.deadline import DEADLINE, until
-from tests.support.proxies import Proxy, end_proxies, serve
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.network.proxies import Proxy, end_proxies, serve
 
 MIB = 1 << 20
 SHORT_LIVED = """

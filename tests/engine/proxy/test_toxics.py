@@ -10,8 +10,8 @@ from typing import Any
 import httpx
 import pytest
 
-from tests.support.deadline import DEADLINE, shortest, until
-from tests.support.proxies import Proxy, serve
+from tests.support.harness.deadline import DEADLINE, shortest, until
+from tests.support.network.proxies import Proxy, serve
 
 KB = 1000
 

@@ -9,8 +9,8 @@ from typing import Any
 import httpx
 import pytest
 
-from tests.support.deadline import DEADLINE, until
-from tests.support.proxies import Proxy, running, serve
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.network.proxies import Proxy, running, serve
 
 
 @pytest.fixture

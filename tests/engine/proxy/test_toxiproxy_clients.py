@@ -12,7 +12,7 @@ from toxiproxy import Toxiproxy
 from toxiproxy.exceptions import InvalidToxic, NotFound, ProxyExists
 
 from engine import ROOT
-from tests.support.proxies import Proxy, serve
+from tests.support.network.proxies import Proxy, serve
 
 CLIENTS = ROOT / "tests" / "clients"
 

@@ -20,10 +20,10 @@ from engine.faults.http_abort import HttpAbort
 from engine.proxy import _trust
 from engine.proxy._trust import authority
 from engine.target import Node, Target
-from tests.support import https
-from tests.support.deadline import DEADLINE, until
-from tests.support.injections import injected
-from tests.support.injections import state as state
+from tests.support.faults.injections import injected
+from tests.support.faults.injections import state as state
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.servers import https
 
 pytestmark = pytest.mark.systems
 THROTTLED = {"status": 429, "retry_after": 1}

@@ -10,9 +10,9 @@ import pytest
 from engine import ROOT
 from engine.__main__ import main
 from engine.proxy.exec import _folders, _trusting
-from tests.support import https
-from tests.support.injections import state as state
-from tests.support.trusting import CURL, ERROR, plain_environ, trusting
+from tests.support.faults.injections import state as state
+from tests.support.programs.trusting import CURL, ERROR, plain_environ, trusting
+from tests.support.servers import https
 
 pytestmark = pytest.mark.systems
 CLIENTS = ROOT / "bench/trust/clients"

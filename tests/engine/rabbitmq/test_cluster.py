@@ -38,11 +38,11 @@ from engine.verdict import Verdict
 from engine.wire import Lost, NotConnected
 from engine.wire.amqp import Channel
 from tests.engine.lab.test_systems import up
-from tests.support import operations
-from tests.support.deadline import DEADLINE, until, until_async
-from tests.support.patience import bear_stalls
-from tests.support.priority import hurried
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import DEADLINE, until, until_async
+from tests.support.harness.patience import bear_stalls
+from tests.support.harness.priority import hurried
+from tests.support.runs import operations
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 TRANSIENT = {"queue_type": "classic", "persistent": False}

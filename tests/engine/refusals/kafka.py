@@ -10,7 +10,7 @@ from engine.target import split_address
 from engine.wire._kafka.broker import Broker, Settings
 from tests.engine.refusals.servers import PASSWORD, lab, login
 from tests.engine.refusals.sweep import Scene, Scenes, workloads_of
-from tests.support.kafka import peers
+from tests.support.databases.kafka import peers
 
 USERS = [f"{case}_{name}" for case in ("start", "fault", "first", "later") for name in workloads_of("kafka")]
 LOGINS = " ".join(f'user_{user}="{PASSWORD}"' for user in USERS)

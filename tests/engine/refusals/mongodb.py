@@ -8,7 +8,7 @@ import pytest
 
 from tests.engine.refusals.servers import PASSWORD, login
 from tests.engine.refusals.sweep import Scene, Scenes
-from tests.support.mongodb import bear_stalls, secured
+from tests.support.databases.mongodb import bear_stalls, secured
 
 
 @contextmanager

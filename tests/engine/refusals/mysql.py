@@ -7,7 +7,7 @@ from engine.clients import _sql_connections
 from engine.lab.systems.mysql import Mysql
 from tests.engine.refusals.servers import PASSWORD, lab, login
 from tests.engine.refusals.sweep import Scene, Scenes
-from tests.support.mysql import sql
+from tests.support.databases.mysql import sql
 
 
 @contextmanager

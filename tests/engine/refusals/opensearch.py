@@ -7,7 +7,7 @@ import httpx
 from engine.lab.systems.opensearch import Opensearch
 from tests.engine.opensearch.servers import started
 from tests.engine.refusals.sweep import Scene, Scenes
-from tests.support.deadline import DEADLINE
+from tests.support.harness.deadline import DEADLINE
 
 
 @contextmanager

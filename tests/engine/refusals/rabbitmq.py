@@ -5,7 +5,7 @@ from pathlib import Path
 from engine.lab.systems.rabbitmq import Rabbitmq, _api
 from tests.engine.refusals.servers import lab
 from tests.engine.refusals.sweep import Scene, Scenes
-from tests.support.deadline import DEADLINE
+from tests.support.harness.deadline import DEADLINE
 
 
 @contextmanager

@@ -25,11 +25,11 @@ from engine.lab.systems.mariadb import Mariadb, _ask
 from engine.lab.systems.postgres import Postgres, connect
 from engine.lab.systems.zookeeper import Zookeeper
 from tests.engine.refusals.sweep import Scene, Scenes, Server
-from tests.support import postgres as lab_postgres
-from tests.support.deadline import until
-from tests.support.key_value_server import key_value_server
-from tests.support.logins import started
-from tests.support.systems import running
+from tests.support.databases import postgres as lab_postgres
+from tests.support.databases.logins import started
+from tests.support.databases.systems import running
+from tests.support.harness.deadline import until
+from tests.support.servers.key_value_server import key_value_server
 
 PASSWORD = "app-pw"
 lab = contextmanager(running)

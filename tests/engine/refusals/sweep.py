@@ -27,10 +27,10 @@ from engine.judge.workload_flow import ENOUGH
 from engine.run import load_generator, observers, runner
 from engine.verdict import Verdict
 from engine.workloads import REGISTRY as WORKLOADS
-from tests.support import operations
-from tests.support.deadline import until_async
-from tests.support.patience import bear_stalls
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import until_async
+from tests.support.harness.patience import bear_stalls
+from tests.support.runs import operations
+from tests.support.runs.wardens import end_warden
 
 
 class Scene(NamedTuple):

@@ -21,10 +21,10 @@ from engine.run.assess_file import Described
 from engine.run.assess_progress import print_plan, print_short_plan
 from engine.target import Target
 from tests.engine.assessment.test_course import CACHE, DB, REFUSED, STUCK, driven, small_plan
-from tests.support.applications import planned
-from tests.support.assessed import BOTH, Taken
-from tests.support.patience import bear_stalls
-from tests.support.wardens import end_warden
+from tests.support.harness.patience import bear_stalls
+from tests.support.records.applications import planned
+from tests.support.records.assessed import BOTH, Taken
+from tests.support.runs.wardens import end_warden
 
 SIMULATED = {"name": "sim", "kind": "memory", "nodes": [{"address": "127.0.0.1:1", "driver": {"memory": {}}}]}
 LIMIT = {"tolerance": {"availability": "< 20%"}, "over": "1s"}

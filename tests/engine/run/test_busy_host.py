@@ -11,7 +11,7 @@ from engine.experiment import Experiment
 from engine.host._overload import SETTING, Gauge
 from engine.run import _host_watch, runner
 from engine.target import Target
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 

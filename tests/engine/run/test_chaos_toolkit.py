@@ -14,8 +14,8 @@ from engine import exchange, undo
 from engine.exchange.chaos_toolkit_export import export
 from engine.experiment import Experiment
 from engine.target import Target
-from tests.support.valkey import Server
-from tests.support.wardens import end_warden
+from tests.support.databases.valkey import Server
+from tests.support.runs.wardens import end_warden
 
 CHAOS = Path(sys.executable).with_name("chaos")
 

@@ -26,11 +26,11 @@ from engine.run.run_command import perform
 from engine.target import Node, Target
 from engine.undo import store
 from engine.undo._restarts import exited_nodes
-from tests.support.deadline import until
-from tests.support.injections import injected, one_process
-from tests.support.injections import state as state
-from tests.support.patience import bear_stalls
-from tests.support.wardens import end_warden
+from tests.support.faults.injections import injected, one_process
+from tests.support.faults.injections import state as state
+from tests.support.harness.deadline import until
+from tests.support.harness.patience import bear_stalls
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 SECRET = "correct-horse-battery"

@@ -17,9 +17,9 @@ from engine.judge.result import Result
 from engine.run.run_command import perform
 from engine.undo import store
 from engine.verdict import Verdict
-from tests.support.deadline import until
-from tests.support.patience import bear_stalls
-from tests.support.workers import Start, start
+from tests.support.harness.deadline import until
+from tests.support.harness.patience import bear_stalls
+from tests.support.targets.workers import Start, start
 
 __all__ = ["start"]
 pytestmark = pytest.mark.systems

@@ -13,13 +13,13 @@ from engine import ROOT
 from engine.host import ports
 from engine.host.processes import listeners
 from tests.engine.run.test_each_call import result
-from tests.support.deadline import until
-from tests.support.logins import Authority
-from tests.support.root import needs_root
-from tests.support.wardens import end_warden
+from tests.support.databases.logins import Authority
+from tests.support.harness.deadline import until
+from tests.support.harness.root import needs_root
+from tests.support.runs.wardens import end_warden
 
 pytestmark = [needs_root, pytest.mark.sweep]
-APP = [sys.executable, str(ROOT / "tests" / "support" / "chat_app.py")]
+APP = [sys.executable, str(ROOT / "tests" / "support" / "programs" / "chat_app.py")]
 
 
 @contextmanager

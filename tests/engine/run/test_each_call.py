@@ -13,13 +13,13 @@ import pytest
 from engine import ROOT
 from engine.host import actor, nft, ports
 from engine.host.processes import listeners
-from tests.support.deadline import until
-from tests.support.root import needs_root
-from tests.support.valkey import Server
-from tests.support.wardens import end_warden
+from tests.support.databases.valkey import Server
+from tests.support.harness.deadline import until
+from tests.support.harness.root import needs_root
+from tests.support.runs.wardens import end_warden
 
 pytestmark = needs_root
-APP = ROOT / "tests" / "support" / "checkout_app.py"
+APP = ROOT / "tests" / "support" / "programs" / "checkout_app.py"
 TWICE = "duplicate-effect:shop:pay"
 
 

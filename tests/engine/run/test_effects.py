@@ -27,7 +27,7 @@ from engine.run.reporter import Reporter
 from engine.target import Node
 from engine.target.capabilities import Captured, Effect, ReadBack
 from engine.undo import UndoRecord, warden
-from tests.support.deadline import DEADLINE, until
+from tests.support.harness.deadline import DEADLINE, until
 
 NODES = [
     {"name": name, "address": f"127.0.0.1:{i}", "driver": {"memory": {}}} for i, name in enumerate("abc", 1)

@@ -20,10 +20,10 @@ from engine.samples import AT_ENTRY, Status
 from engine.target import Target
 from engine.verdict import Verdict
 from engine.workloads.set import Set
-from tests.support.deadline import until
-from tests.support.key_value_server import KeyValueServer, key_value_server
-from tests.support.patience import bear_stalls
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import until
+from tests.support.harness.patience import bear_stalls
+from tests.support.runs.wardens import end_warden
+from tests.support.servers.key_value_server import KeyValueServer, key_value_server
 
 NODES = [{"name": f"n{i}", "address": f"127.0.0.1:{i}"} for i in (1, 2)]
 

@@ -7,12 +7,12 @@ from engine import judge
 from engine.experiment import Experiment
 from engine.run import runner
 from engine.samples import LineTail
-from tests.support import valkey
-from tests.support.deadline import until
-from tests.support.operations import wait_for_more
-from tests.support.patience import bear_stalls
-from tests.support.store import CLIENT, serving
-from tests.support.wardens import end_warden
+from tests.support.databases import valkey
+from tests.support.harness.deadline import until
+from tests.support.harness.patience import bear_stalls
+from tests.support.runs.operations import wait_for_more
+from tests.support.runs.wardens import end_warden
+from tests.support.servers.store import CLIENT, serving
 
 pytestmark = pytest.mark.systems
 STEADY = {"every": "100ms", "timeout": "3s", "tolerance": {"availability": ">= 80%"}}

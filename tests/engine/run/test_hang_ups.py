@@ -9,10 +9,10 @@ from engine import state as files
 from engine.experiment import Experiment
 from engine.lab.programs import NGINX
 from engine.run import runner
-from tests.support.callers import callee
-from tests.support.deadline import until
-from tests.support.patience import bear_stalls
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import until
+from tests.support.harness.patience import bear_stalls
+from tests.support.programs.callers import callee
+from tests.support.runs.wardens import end_warden
 
 pytestmark = [pytest.mark.systems, pytest.mark.timing]
 CONFIG = """

@@ -15,7 +15,7 @@ from engine.inspection._dependencies import served_url
 from engine.inspection.sources.processes import PORTS
 from engine.target.connection import Connection
 from tests.engine.journeys.application import Answer, Application, Asked, serving
-from tests.support.assessed import BOTH, Taken, assessed, shop_plan
+from tests.support.records.assessed import BOTH, Taken, assessed, shop_plan
 
 FORM = Answer(200, b'<html><form><input name="user"><input type="password" name="password"></form>')
 START = Answer(200, b'<html><div id="app"></div>')

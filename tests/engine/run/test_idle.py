@@ -13,9 +13,9 @@ from engine.clock import NS
 from engine.experiment import Experiment
 from engine.journeys import recorded
 from engine.run import runner
-from tests.support.callers import callee
-from tests.support.patience import bear_stalls
-from tests.support.wardens import end_warden
+from tests.support.harness.patience import bear_stalls
+from tests.support.programs.callers import callee
+from tests.support.runs.wardens import end_warden
 
 pytestmark = [pytest.mark.systems, pytest.mark.timing]
 API = """

@@ -24,10 +24,10 @@ from engine.host._sockets import call_record
 from engine.inspection.checks import unreachable
 from engine.run.assess_file import Described
 from engine.target import Node, Target
-from tests.support import valkey
-from tests.support.notes_app import PASSWORD
-from tests.support.recordings import notes_server, save_a_note
-from tests.support.root import needs_root
+from tests.support.databases import valkey
+from tests.support.harness.root import needs_root
+from tests.support.programs.notes_app import PASSWORD
+from tests.support.programs.recordings import notes_server, save_a_note
 
 LOGIN = "curl {url}login -d user=anna -d password={password}"
 

@@ -17,8 +17,8 @@ from engine.host import actor
 from engine.run.injector import FaultWindow, Injector
 from engine.target import Target
 from engine.target.capabilities import KeepDown
-from tests.support.deadline import until
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import until
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 NODE = {"address": "127.0.0.1:1", "driver": {"memory": {}}}

@@ -18,7 +18,7 @@ from engine.run.interventions import Extension, Intervention, Note
 from engine.run.runner import run
 from engine.target import Node
 from engine.undo import store
-from tests.support.patience import bear_stalls
+from tests.support.harness.patience import bear_stalls
 
 pytestmark = pytest.mark.systems
 NODES = [{"name": "n1", "address": "127.0.0.1:1", "driver": {"memory": {}}}]

@@ -11,7 +11,7 @@ from engine.probes import REGISTRY as PROBES
 from engine.run.leader_watch import LeaderWatch
 from engine.samples import LineTail
 from engine.wire.postgres import STALE
-from tests.support import postgres
+from tests.support.databases import postgres
 
 pytestmark = pytest.mark.systems
 

@@ -19,8 +19,8 @@ from engine.history.set_elements import counts
 from engine.run.load_generator import read as read_spec
 from engine.samples import Outcome, load
 from engine.verdict import Verdict
-from tests.support.deadline import DEADLINE, until
-from tests.support.run_processes import child, target
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.runs.run_processes import child, target
 
 SET = CHECKERS.get("set")()
 

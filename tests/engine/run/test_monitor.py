@@ -12,9 +12,9 @@ from engine.inspection import Check, Health, NodeCheck
 from engine.run import monitor as monitor_module
 from engine.run.monitor import Monitor
 from engine.target import Target
-from tests.support.deadline import until_async
-from tests.support.run_processes import target
-from tests.support.tcp_server import Handler, answer, request, serving
+from tests.support.harness.deadline import until_async
+from tests.support.runs.run_processes import target
+from tests.support.servers.tcp_server import Handler, answer, request, serving
 
 pytestmark = pytest.mark.systems
 

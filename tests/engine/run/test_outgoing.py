@@ -14,11 +14,11 @@ from typing import Any
 import pytest
 
 from engine.host import networks
-from tests.support import pooling_scenes
-from tests.support.deadline import until
-from tests.support.networks import Network, entering, tables
-from tests.support.pooling_scenes import API, LOCAL, OTHER, connected, ping, relay
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import until
+from tests.support.network import pooling_scenes
+from tests.support.network.networks import Network, entering, tables
+from tests.support.network.pooling_scenes import API, LOCAL, OTHER, connected, ping, relay
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 LONG = "8s"  # so that a call falls into it, also where a process stalls

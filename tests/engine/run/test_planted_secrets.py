@@ -18,11 +18,11 @@ from engine.experiment import Experiment
 from engine.json_object import Json
 from engine.run.assess_file import Described
 from engine.target import Node
-from tests.support import leaking_application
-from tests.support.deadline import until
-from tests.support.leaking_application import SIGN, planted
-from tests.support.patience import bear_stalls
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import until
+from tests.support.harness.patience import bear_stalls
+from tests.support.programs import leaking_application
+from tests.support.programs.leaking_application import SIGN, planted
+from tests.support.runs.wardens import end_warden
 
 pytestmark = [pytest.mark.systems, pytest.mark.timing]
 

@@ -18,9 +18,9 @@ from engine.host.ports import choose
 from engine.run import prober as prober_module
 from engine.run.prober import JITTER, Prober
 from engine.samples import Status, load, strings
-from tests.support.deadline import until
-from tests.support.run_processes import Child, child, target
-from tests.support.tcp_server import answer, request, serving
+from tests.support.harness.deadline import until
+from tests.support.runs.run_processes import Child, child, target
+from tests.support.servers.tcp_server import answer, request, serving
 
 Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
 

@@ -24,8 +24,8 @@ from engine.experiment import Experiment
 from engine.host import packet_queue
 from engine.run.redirects import Redirects
 from tests.engine.drivers.test_docker_inside import Inside, web  # noqa: F401 - a fixture
-from tests.support.deadline import until
-from tests.support.networks import tables
+from tests.support.harness.deadline import until
+from tests.support.network.networks import tables
 
 pytestmark = pytest.mark.systems
 CACHE = 6379

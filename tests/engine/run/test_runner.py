@@ -27,11 +27,11 @@ from engine.run import conclusion, runner
 from engine.run.sampler import Sampler
 from engine.samples import complete_before, load
 from engine.undo import warden
-from tests.support import small_disk
-from tests.support.deadline import DEADLINE, until
-from tests.support.patience import bear_stalls
-from tests.support.results import undescribed
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import DEADLINE, until
+from tests.support.harness.patience import bear_stalls
+from tests.support.hosts import small_disk
+from tests.support.records.results import undescribed
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 NODES = [{"name": f"n{i}", "address": f"127.0.0.1:{i}", "driver": {"memory": {}}} for i in (1, 2, 3)]

@@ -14,9 +14,9 @@ from engine.run.monitor import Monitor
 from engine.run.prober import Prober
 from engine.samples import Status, load, strings
 from engine.target import Target
-from tests.support.deadline import until_async
-from tests.support.logins import Authority, service
-from tests.support.tcp_server import answer, request, serving
+from tests.support.databases.logins import Authority, service
+from tests.support.harness.deadline import until_async
+from tests.support.servers.tcp_server import answer, request, serving
 
 Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
 Result = tuple[str, str]  # health and error

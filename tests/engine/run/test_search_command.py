@@ -7,7 +7,7 @@ import pytest
 
 from engine.__main__ import main
 from engine.experiment import Experiment, load
-from tests.support.patience import bear_stalls
+from tests.support.harness.patience import bear_stalls
 
 pytestmark = pytest.mark.systems
 NODES = [{"name": f"n{i}", "address": f"127.0.0.1:{i}", "driver": {"memory": {}}} for i in (1, 2)]

@@ -16,11 +16,11 @@ from engine.host.processes import listeners
 from engine.json_object import Json
 from engine.run.run_command import perform
 from engine.run.runner import lock_file
-from tests.support.addresses import state as state
-from tests.support.deadline import until
-from tests.support.patience import bear_stalls
-from tests.support.victims import Web
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import until
+from tests.support.harness.patience import bear_stalls
+from tests.support.runs.wardens import end_warden
+from tests.support.servers.addresses import state as state
+from tests.support.targets.victims import Web
 
 pytestmark = pytest.mark.systems
 Pair = dict[str, Web]

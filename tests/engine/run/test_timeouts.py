@@ -10,8 +10,8 @@ from engine.experiment import Experiment
 from engine.experiment.templates import Template
 from engine.run import runner
 from engine.target import Target
-from tests.support.logins import service
-from tests.support.tcp_server import answer, request, serving
+from tests.support.databases.logins import service
+from tests.support.servers.tcp_server import answer, request, serving
 
 USUAL = {"probe": {"http": {}}}
 

@@ -18,7 +18,7 @@ from engine.run import until_watch
 from engine.run.live_metrics import LiveMetrics
 from engine.run.window import FaultWindow
 from engine.samples import Status, Writer
-from tests.support.applications import shop
+from tests.support.records.applications import shop
 
 BEGIN = 1000 * NS
 

@@ -15,7 +15,7 @@ from engine.probes.http import Http
 from engine.target import Node, Target
 from engine.target.client_options import postgres_options
 from engine.target.connection import Connection, from_url
-from tests.support.tcp_server import answer, request, serving
+from tests.support.servers.tcp_server import answer, request, serving
 
 
 @pytest.fixture(autouse=True)

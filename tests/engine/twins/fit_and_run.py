@@ -23,7 +23,7 @@ from engine.experiment.templates import STEADY_STATE, templates
 from engine.experiment.templates.data_directory import with_data_directory
 from engine.run import observers
 from engine.target import Target
-from tests.support.patience import bear_stalls
+from tests.support.harness.patience import bear_stalls
 
 PHASES = ("at", "for", "baseline", "stable")
 EVERY = "200ms"  # between two checks; the limits are whole seconds

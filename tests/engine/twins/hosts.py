@@ -14,8 +14,8 @@ from engine.host import name_server
 from engine.lab.health import healthy
 from tests.engine.twins.sweep import Scene, Twins, started
 from tests.engine.twins.systems import APP, App, app_command
-from tests.support import docker_engine
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
+from tests.support.hosts import docker_engine
 
 
 @contextmanager
@@ -40,7 +40,7 @@ def resolving(folder: Path, sound: bool) -> Iterator[Scene]:
     """On a host whose resolv.conf names a name server of the test."""
     address, file = name_server.free_address(os.getpid()), folder / "resolv.conf"
     file.write_text(f"nameserver {address}\n")
-    script = f"mount --bind {file} /etc/resolv.conf && exec {sys.executable} -m tests.support.name_server {address}"
+    script = f"mount --bind {file} /etc/resolv.conf && exec {sys.executable} -m tests.support.servers.name_server {address}"
     argv = ["unshare", "--mount", "--propagation", "private", "sh", "-c", script]
     with subprocess.Popen(argv, cwd=ROOT, stdout=subprocess.PIPE) as names:
         try:

@@ -20,7 +20,7 @@ from engine.lab.server import Server
 from engine.lab.site import Site
 from engine.lab.systems.shop import API, CERTIFICATE, WORKER, Shop
 from engine.target import NodeDocument
-from tests.support.docker_engine import IMAGE
+from tests.support.hosts.docker_engine import IMAGE
 
 SHOP, NODE, CONTAINERS = APPLICATIONS = ("shop", "node", "containers")
 SOURCE = ROOT / "tests" / "clients" / "shop"

@@ -21,10 +21,10 @@ from engine.lab.places import Place
 from engine.lab.systems import System
 from engine.target import Target
 from tests.engine.lab.test_systems import need
-from tests.support.priority import hurried
-from tests.support.proxies import end_proxies
-from tests.support.systems import passable
-from tests.support.wardens import end_warden
+from tests.support.databases.systems import passable
+from tests.support.harness.priority import hurried
+from tests.support.network.proxies import end_proxies
+from tests.support.runs.wardens import end_warden
 
 JUDGEMENTS = {  # of each limit that a template may promise
     "recover_within": "recovers",

@@ -17,8 +17,8 @@ from tests.engine.lab.test_systems import need
 from tests.engine.twins.shops import CONTAINERS, NODE, SHOP
 from tests.engine.twins.trials import Trial
 from tests.engine.twins.weaknesses import CASES, mistake
-from tests.support import docker_engine
-from tests.support.systems import passable
+from tests.support.databases.systems import passable
+from tests.support.hosts import docker_engine
 
 pytestmark = pytest.mark.systems
 PLAN = {  # a run takes seconds of the processor, so the bench has the other weaknesses of Node.js

@@ -6,7 +6,7 @@ from engine.experiment.templates import templates
 from tests.engine.twins import balancers, clusters, hosts, stores
 from tests.engine.twins.sweep import check
 from tests.engine.twins.weaknesses import CASES
-from tests.support.root import needs_root
+from tests.support.harness.root import needs_root
 
 TWINS = {**balancers.TWINS, **clusters.TWINS, **hosts.TWINS, **stores.TWINS}
 NAMES = [pytest.param(t.name, marks=[needs_root] if t.name in hosts.TWINS else []) for t in templates()]

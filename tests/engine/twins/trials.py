@@ -15,11 +15,11 @@ from engine.lab.cluster import Cluster
 from engine.lab.rights import NOBODY
 from tests.engine.twins import shops
 from tests.engine.twins.weaknesses import CASES, attempt
-from tests.support.docker_engine import DockerEngine
-from tests.support.patience import bear_stalls
-from tests.support.proxies import end_proxies
-from tests.support.unprivileged_user import another_user
-from tests.support.wardens import end_warden
+from tests.support.harness.patience import bear_stalls
+from tests.support.harness.unprivileged_user import another_user
+from tests.support.hosts.docker_engine import DockerEngine
+from tests.support.network.proxies import end_proxies
+from tests.support.runs.wardens import end_warden
 
 # Seconds, each longer than a stall. The weak twin fails a pass whenever its cache is late.
 PATIENT = {"timeout": 15.0, "optional_timeout": 6.0, "mail_time": 6.0}

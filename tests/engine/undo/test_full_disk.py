@@ -17,9 +17,9 @@ from engine.faults.pause import Pause
 from engine.host import actor
 from engine.target import Node
 from engine.undo import UndoRecord, warden
-from tests.support import small_disk
-from tests.support.deadline import until
-from tests.support.wardens import end_warden
+from tests.support.harness.deadline import until
+from tests.support.hosts import small_disk
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 

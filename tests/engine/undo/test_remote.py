@@ -14,10 +14,10 @@ from engine.drivers import RemoteDriver
 from engine.drivers.agent import Agent
 from engine.faults import Fault
 from engine.undo import remote
-from tests.support.deadline import until
-from tests.support.remote_end import FarEnd
-from tests.support.wardens import end_warden
-from tests.support.windows import performed
+from tests.support.faults.windows import performed
+from tests.support.harness.deadline import until
+from tests.support.hosts.remote_end import FarEnd
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 

@@ -8,7 +8,7 @@ from engine import undo
 from engine.drivers.ssh import Ssh
 from engine.faults.pause import Pause
 from engine.target import Node
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 
 def test_the_lease_is_renewed_meanwhile(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

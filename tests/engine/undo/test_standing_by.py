@@ -11,7 +11,7 @@ import pytest
 from engine import proxy
 from engine.errors import EngineError
 from engine.undo import warden
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
 Parts = list["subprocess.Popen[bytes]"]

@@ -21,8 +21,8 @@ from engine.faults.pause import Pause
 from engine.host import processes
 from engine.target import Node
 from engine.undo import warden
-from tests.support.deadline import until
-from tests.support.wardens import end_warden, warden_processes
+from tests.support.harness.deadline import until
+from tests.support.runs.wardens import end_warden, warden_processes
 
 NODE = Node("n1", "127.0.0.1:1", control="memory")
 

@@ -8,8 +8,8 @@ import pytest
 from engine.wire import Lost
 from engine.wire.cookies import Cookies
 from engine.wire.http import ClosedMeanwhile, Http, encode
-from tests.support.deadline import DEADLINE
-from tests.support.tcp_server import answer, request, serving
+from tests.support.harness.deadline import DEADLINE
+from tests.support.servers.tcp_server import answer, request, serving
 
 GET, POST = encode("GET", "shop", "/list"), encode("POST", "shop", "/add")
 

@@ -16,8 +16,8 @@ from engine.run.balance_watch import why_not_readable
 from engine.target.connection import Connection
 from engine.wire import Lost, NotConnected
 from engine.wire.haproxy import answers_by_server
-from tests.support.deadline import until
-from tests.support.tcp_server import answer, request, serving
+from tests.support.harness.deadline import until
+from tests.support.servers.tcp_server import answer, request, serving
 
 pytestmark = pytest.mark.systems
 CONF = """\

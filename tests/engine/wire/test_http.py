@@ -7,8 +7,8 @@ import pytest
 from engine.host.ports import choose
 from engine.wire import Lost, NotConnected, Overload
 from engine.wire.http import STALE_NS, Http
-from tests.support.deadline import DEADLINE, until_async
-from tests.support.tcp_server import answer, request, serving
+from tests.support.harness.deadline import DEADLINE, until_async
+from tests.support.servers.tcp_server import answer, request, serving
 
 Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
 

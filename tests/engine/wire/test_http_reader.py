@@ -13,7 +13,7 @@ from engine.wire import Lost, http_body
 from engine.wire.http_body import Response, Skim
 from engine.wire.http_content import text_of
 from engine.wire.http_reader import Reader
-from tests.support.http_answers import BROKEN, HEALTHY, OK, PAGE, packed, page
+from tests.support.inputs.http_answers import BROKEN, HEALTHY, OK, PAGE, packed, page
 
 ROUNDS = 3000
 PIECES = [b"\r\n", b"\n", b"\0", b":", b" ", b"0", b"-", b"f" * 20, b"9" * 5000, b"; charset=utf-16", b"\xff"]

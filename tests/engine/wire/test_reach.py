@@ -9,7 +9,7 @@ from engine.probes import REGISTRY, Session
 from engine.proxy.upstream import look_up
 from engine.target import Node, Target
 from engine.wire import reach
-from tests.support.tcp_server import request, serving
+from tests.support.servers.tcp_server import request, serving
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ import pytest
 from engine.host.ports import choose
 from engine.wire import Lost, NotConnected
 from engine.wire.redis import Redis, ServerError
-from tests.support.tcp_server import serving
+from tests.support.servers.tcp_server import serving
 
 Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
 

@@ -7,7 +7,7 @@ import pytest
 import trustme
 
 from engine.wire import WireError, root, web
-from tests.support.web_server import WebServer, server
+from tests.support.servers.web_server import WebServer, server
 
 __all__ = ["server"]
 

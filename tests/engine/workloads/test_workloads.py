@@ -26,10 +26,10 @@ from engine.samples import Outcome
 from engine.target import Target
 from engine.verdict import Verdict
 from engine.workloads import REGISTRY as WORKLOADS
-from tests.support import postgres
-from tests.support.deadline import until_async
-from tests.support.run_processes import target
-from tests.support.systems import running
+from tests.support.databases import postgres
+from tests.support.databases.systems import running
+from tests.support.harness.deadline import until_async
+from tests.support.runs.run_processes import target
 
 FAST: dict[str, Any] = {"rate": "400/s", "clients": 4, "timeout": "20s"}
 SOME = {  # of each system what its client does in a way of its own; memory has them all

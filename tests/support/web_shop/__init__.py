@@ -17,7 +17,7 @@ import redis
 from engine.host import ports
 from engine.lab.programs import POSTGRES
 from engine.lab.rights import give, unprivileged
-from tests.support.deadline import until
+from tests.support.harness.deadline import until
 
 NAMES = ("nginx", "shop1", "shop2", "postgres", "primary", "replica")
 NGINX = """

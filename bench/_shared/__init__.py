@@ -1,0 +1,1 @@
+"""Servers and network namespaces for the benchmarks of several folders."""

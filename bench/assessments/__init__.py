@@ -1,0 +1,1 @@
+"""What assessments and searches find, and how long they take."""

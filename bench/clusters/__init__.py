@@ -1,0 +1,1 @@
+"""Failovers and consistency of real clusters, and the speed of the checkers."""

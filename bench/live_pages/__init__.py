@@ -1,0 +1,1 @@
+"""The delay and the frame rate of pages that follow a run."""

@@ -1,0 +1,1 @@
+"""The processor time and disk space that chaosboard itself uses."""

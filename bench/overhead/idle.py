@@ -1,0 +1,191 @@
+"""What a board costs on which nothing happens: `python -m bench.idle [SECONDS] [--peer COMMIT|DIRECTORY]`.
+
+All processes of `make up` count, with its Redis. The peer is another version of chaosboard, on the same libraries.
+A start lasts until all parts are up. Memory is measured on a new board, and again after four runs at once and their pages.
+"""
+
+import argparse
+import os
+import subprocess
+import sys
+import tempfile
+import time
+from collections import Counter
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+
+import psutil
+
+from chaosboard import ports, processes
+from engine import ROOT
+from engine.inspection.sources.processes import PORTS
+from engine.lab.programs import VALKEY
+from tests.support.dashboard.board import Board, Command, clear
+from tests.support.harness.deadline import until
+
+SETTLE = 25.0  # seconds after a start or a run that are not measured
+RUNS = 4  # at once
+BOUND, MEMORY_BOUND, START_BOUND = 0.01, 400.0, 8.0  # of a core, MB, seconds
+PAGES = ("/", "/services/", "/experiments/", "/runs/", "/schedules/", "/consistency/", "/metrics")
+
+
+@dataclass
+class Figure:
+    value: float
+    unit: str
+    detail: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.value:.3g} {self.unit}" if self.value < 100 else f"{self.value:.0f} {self.unit}"
+
+
+def members(command: Command, state: Path) -> dict[psutil.Process, str]:
+    found = {psutil.Process(command.process.pid), *processes.marked(state)}
+    return {process: processes.part(process) or "supervisor" for process in found}
+
+
+def spent(board: Board) -> Counter[str]:
+    """Seconds of processor time so far, by part."""
+    seconds: Counter[str] = Counter()
+    for process, part in members(board.command, board.state).items():
+        seconds[part] += sum(process.cpu_times()[:4])
+    return seconds
+
+
+def memory(board: Board) -> Figure:
+    """PSS as if the board were alone: a library that other programs have loaded too, such as this one, counts whole."""
+    by_part: Counter[str] = Counter()
+    files: Counter[str] = Counter()
+    private = 0
+    for process, part in members(board.command, board.state).items():
+        rollup = dict(
+            line.split()[:2] for line in Path(f"/proc/{process.pid}/smaps_rollup").read_text().splitlines()
+        )
+        by_part[part] += int(rollup["Pss:"]) * 1024
+        private += (int(rollup["Pss:"]) - int(rollup["Pss_File:"])) * 1024
+        files |= Counter({mapped.path: mapped.rss - mapped.anonymous for mapped in process.memory_maps()})
+    parts = ", ".join(f"{part} {size / 1e6:.0f}" for part, size in by_part.most_common())
+    alone = max(private + files.total(), by_part.total())
+    return Figure(alone / 1e6, "MB", f"PSS beside other programs {by_part.total() / 1e6:.0f} MB: {parts}")
+
+
+def idling(board: Board, seconds: float) -> Figure:
+    before = spent(board)
+    time.sleep(seconds)
+    used = spent(board) - before
+    parts = ", ".join(f"{part} {own / seconds:.2%}" for part, own in used.most_common())
+    return Figure(100 * used.total() / seconds, "% of a core", parts)
+
+
+def start(state: Path, root: Path) -> Figure:
+    began = time.monotonic()
+    command = Command(state, ports.choose(1)[0], root=root)
+    try:
+        command.wait_for("Press Ctrl-C")
+        seconds = time.monotonic() - began
+        used = sum(sum(process.cpu_times()[:4]) for process in members(command, state))
+    finally:
+        command.end()
+    return Figure(seconds, "s", f"processor time {used:.1f} s")
+
+
+def experiment(board: Board, stack: ExitStack, name: str) -> int:
+    """Pauses a new Redis under a workload, whose history is analyzed."""
+    port = ports.choose(1)[0]
+    argv = [VALKEY.get(), "--bind", "127.0.0.1", "--port", str(port), "--save", ""]
+    server = stack.enter_context(subprocess.Popen(argv, stdout=subprocess.DEVNULL, cwd=board.state.parent))
+    stack.callback(server.kill)
+    until(lambda: not ports.free(port))
+    node = {"name": "one", "address": f"127.0.0.1:{port}", "driver": {"process": {"pid": server.pid}}}
+    board.api("POST", "services", {"name": name, "kind": "redis", "nodes": [node]})
+    document = {
+        "name": name,
+        "target": name,
+        "steady_state": [{"probe": "redis", "tolerance": {"availability": ">= 50%"}}],
+        "workload": {"register": {"keys": 5, "clients": 3, "rate": "50/s"}},
+        "baseline": "3s",
+        "faults": [{"at": "0s", "for": "1s", "pause": {"nodes": ["one"]}}],
+        "recovery": {"timeout": "20s", "stable": "1s"},
+        "expect": {"linearizable": True},
+    }
+    return int(board.api("POST", "experiments", document)["id"])
+
+
+def use(board: Board) -> Figure:
+    """Runs experiments at once and opens pages. Returns the time from the requests until all runs measure."""
+
+    def all_runs(field: str, *values: str) -> bool:
+        time.sleep(0.1)
+        return all(board.api("GET", f"runs/{run}")[field] in values for run in runs)
+
+    with ExitStack() as stack:
+        experiments = [experiment(board, stack, f"cache-{number}") for number in range(RUNS)]
+        began = time.monotonic()
+        runs = [board.api("POST", f"experiments/{pk}/start")["id"] for pk in experiments]
+        until(lambda: all_runs("phase", "baseline", "fault", "recovery"), 120)
+        seconds = time.monotonic() - began
+        until(lambda: all_runs("state", "done"), 120)
+    assert all_runs("verdict", "held"), [board.api("GET", f"runs/{run}")["headline"] for run in runs]
+    for page in (*PAGES, *(f"/runs/{run}/{rest}" for run in runs for rest in ("", "report/"))):
+        board.client.get(page).raise_for_status()
+    return Figure(seconds, "s")
+
+
+def measure(root: Path, folder: Path, seconds: float) -> dict[str, Figure]:
+    new, used = folder / "new", folder / "used"
+    folder.mkdir()
+    used.mkdir(mode=0o700)  # so that this version makes the tables
+    try:
+        figures = {"first start": start(new, root)}
+        board = Board(used, root=root)
+        try:
+            time.sleep(SETTLE)
+            figures["idle"] = idling(board, seconds)
+            figures["memory"] = memory(board)
+            figures[f"start of {RUNS} runs"] = use(board)
+            time.sleep(SETTLE)
+            figures["memory after use"] = memory(board)
+        finally:
+            board.command.end()
+        figures["later start"] = start(used, root)
+    finally:
+        clear(new)
+        clear(used)
+    return figures
+
+
+def checkout(peer: str, folder: Path) -> Path:
+    if Path(peer).is_dir():
+        return Path(peer).resolve()
+    folder.mkdir()
+    files = subprocess.run(["git", "archive", peer], cwd=ROOT, check=True, stdout=subprocess.PIPE).stdout
+    subprocess.run(["tar", "-x"], cwd=folder, input=files, check=True)
+    return folder
+
+
+def main(seconds: float = 60.0, peer: str = "") -> int:
+    os.environ.setdefault(PORTS, "1")  # the overview would connect to every local port
+    with tempfile.TemporaryDirectory(prefix="chaosboard-idle-") as folder:
+        theirs = measure(checkout(peer, Path(folder, "code")), Path(folder, "peer"), seconds) if peer else {}
+        ours = measure(ROOT, Path(folder, "ours"), seconds)
+    bounds = {
+        "idle": 100 * BOUND,
+        "memory": MEMORY_BOUND,
+        "later start": START_BOUND,
+    }
+    for name, figure in ours.items():
+        other = theirs.get(name)
+        beside = f", peer {peer} {other}, ratio {figure.value / other.value:.2f}" if other else ""
+        print(f"{name}: ours {figure}{beside}" + (f", bound {bounds[name]:g}" if name in bounds else ""))
+        for who, each in (("ours", figure), ("peer", other)):
+            if each and each.detail:
+                print(f"  {who}: {each.detail}")
+    return int(any(ours[name].value > bound for name, bound in bounds.items()))
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("seconds", nargs="?", type=float, default=60.0, help="of measuring processor time")
+    parser.add_argument("--peer", default="", help="a commit, or the directory of a checkout")
+    sys.exit(main(**vars(parser.parse_args())))

@@ -1,0 +1,1 @@
+"""Verdicts and measured outages, compared with a known truth."""

@@ -1,0 +1,1 @@
+"""A running dashboard, and clients of its pages, files and websockets."""

@@ -1,0 +1,1 @@
+"""Real databases and brokers, alone and in clusters."""

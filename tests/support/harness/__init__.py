@@ -1,0 +1,1 @@
+"""Plug-ins of pytest, and the time and the rights with which a test runs."""

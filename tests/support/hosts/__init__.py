@@ -1,0 +1,1 @@
+"""Machines, container engines and process managers that belong to a test."""

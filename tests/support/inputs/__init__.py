@@ -1,0 +1,1 @@
+"""Generated input for checkers and parsers: histories, documents, responses and certificates."""

@@ -1,0 +1,1 @@
+"""Network namespaces, labs and link proxies, and the scripts that run in them."""

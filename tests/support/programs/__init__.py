@@ -1,0 +1,1 @@
+"""Small applications and clients that a test starts as processes."""

@@ -1,0 +1,1 @@
+"""Rows of the dashboard's database, stored without a run."""

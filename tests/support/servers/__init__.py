@@ -1,0 +1,1 @@
+"""Small servers whose answers a test controls."""

@@ -1,0 +1,1 @@
+"""Real processes to inject faults into."""
