@@ -1,6 +1,6 @@
 """Reads many rows in batches, and writes them at a small part of the cost of `bulk_update` and `bulk_create`.
 
-The statements hold nothing but the quoted names of a model, so `nosec` stands beside them.
+The statements hold nothing but the quoted names of a model, so `noqa` stands beside them.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -25,7 +25,7 @@ def update(model: type[Model], fields: Sequence[str], rows: Iterable[Row]) -> No
     """Sets `fields` of stored rows. Each of `rows` has their values, and then the primary key."""
     (key,) = _columns(model, ["pk"])
     values = ", ".join(f"{column} = %s" for column in _columns(model, fields))
-    statement = f"UPDATE {_table(model)} SET {values} WHERE {key} = %s"  # nosec B608
+    statement = f"UPDATE {_table(model)} SET {values} WHERE {key} = %s"  # noqa: S608
     _write(model, [*fields, "pk"], statement, rows)
 
 
@@ -33,9 +33,9 @@ def upsert(model: type[Model], unique: Sequence[str], fields: Sequence[str], row
     """Stores rows, or sets their `fields` where one with the same `unique` fields is stored. Each has the values of both."""
     columns, changed = _columns(model, [*unique, *fields]), _columns(model, fields)
     places, names = ", ".join(["%s"] * len(columns)), ", ".join(columns)
-    insert = f"INSERT INTO {_table(model)} ({names}) VALUES ({places})"  # nosec B608
+    insert = f"INSERT INTO {_table(model)} ({names}) VALUES ({places})"  # noqa: S608
     values = ", ".join(f"{column} = EXCLUDED.{column}" for column in changed)
-    conflict = f"ON CONFLICT ({', '.join(_columns(model, unique))}) DO UPDATE SET {values}"  # nosec B608
+    conflict = f"ON CONFLICT ({', '.join(_columns(model, unique))}) DO UPDATE SET {values}"
     _write(model, [*unique, *fields], f"{insert} {conflict}", rows)
 
 

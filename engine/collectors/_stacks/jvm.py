@@ -41,7 +41,7 @@ def _dump(pid: int) -> str:
         opened.callback(os.close, process)
         _check_attachable(pid)
         try:
-            folder = mounts.open_directory(pid, "/tmp")  # nosec B108 - HotSpot's socket is always there
+            folder = mounts.open_directory(pid, "/tmp")  # HotSpot's socket is always there
         except Unreachable:
             raise _failure(attach.NO_FOLDER) from None
         opened.callback(os.close, folder)
