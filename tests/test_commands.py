@@ -105,14 +105,15 @@ def test_the_hosted_workflow_runs_each_phase_alone(project: Path) -> None:
 
 def test_the_table_of_packages_is_installed_by_section_until_one_fails(project: Path) -> None:
     (project / ".ci/packages.txt").write_text(
-        "# a note\n[one]\ndeb-a  -  /ARCH/a  a's tests\n-  conda-b  b  the lab\nlast - c it\n\n[two]\nother - d it\n"
+        "# a note\n[one]\ndeb-a  -  /ARCH/a  a's tests\n-  conda-b  b  the lab\nlast - c it\nhere - sh it\n"
+        "\n[two]\nother - d it\n"
     )
     (project / ".ci/package").write_text('#!/bin/sh\necho "$1|$2|$3|$4"; [ "$2" != "${FAILING:-}" ]\n')
-    rows = [f"deb-a|/{os.uname().machine}/a|a's tests|", "|b|the lab|conda-b", "last|c|it|"]
+    rows = [f"deb-a|/{os.uname().machine}/a|a's tests|", "|b|the lab|conda-b", "last|c|it|", "here|sh|it|"]
     for failing, status, called in (("", 0, rows), ("b", 1, rows[:2])):
         environ = {"PATH": os.environ["PATH"], "FAILING": failing}
         done = subprocess.run([project / ".ci/packages", "one"], env=environ, capture_output=True, text=True)
-        assert (done.returncode, done.stdout.splitlines()) == (status, called)
+        assert (done.returncode, done.stdout.splitlines()) == (status, ["--together|deb-a|last|", *called])
 
 
 @pytest.mark.parametrize("failing", range(len(PHASES)))

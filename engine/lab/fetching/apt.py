@@ -66,11 +66,11 @@ class Apt:
         self._update_output: str | None = None
         self._waiting_since = 0.0  # one limit for all packages
 
-    def install(self, package: str) -> None:
+    def install(self, package: str, *more: str) -> None:
         with self._updated():
-            self._get(*INSTALL, "--download-only", package)
+            self._get(*INSTALL, "--download-only", package, *more)
             with _no_services():
-                self._get(*INSTALL, "--no-remove", package, finish=True)
+                self._get(*INSTALL, "--no-remove", package, *more, finish=True)
 
     def download(self, package: str) -> list[Path]:
         """The archives of the package and of the dependencies that this machine lacks.

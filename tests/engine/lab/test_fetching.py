@@ -14,7 +14,7 @@ import pytest
 from chaosboard.demo.systems import Demo
 from chaosboard.supervisor import preparation
 from engine.lab import programs
-from engine.lab.fetching import apt, conda, fetch, unpacked
+from engine.lab.fetching import _together, apt, conda, fetch, unpacked
 from engine.lab.programs import Program
 from tests.support.harness.deadline import until
 from tests.support.harness.root import needs_root
@@ -186,6 +186,25 @@ def test_root_waits_for_each_lock_of_apt(source: Source, held) -> None:
 def test_root_does_not_wait_for_ever(source: Source, held, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(apt, "LOCK_TIMEOUT", 0.1)
     assert "still holds apt's lock" in fetch([TOY], programs.folder(), print)[TOY]
+
+
+@needs_root
+def test_root_installs_packages_together_or_none_of_them(
+    source: Source, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    source.add("other", {})
+    said: list[str] = []
+    _together.install(["toy-server", "other"], programs.folder(), pytest.fail, threading.Event())
+    assert not source.asked, "other users can't install"
+
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    _together.install(["toy-server", "absent"], programs.folder(), said.append, threading.Event())
+    assert "`Unable to locate package absent`. Trying one at a time." in said[-1]
+    assert not source.archives()
+
+    _together.install(["toy-server", "other"], programs.folder(), said.append, threading.Event())
+    assert source.archives() == {"toy-server", "libnew", "other"}
+    assert (source.folder / "dpkg.log").read_text().count("--unpack") == 1
 
 
 @needs_root
