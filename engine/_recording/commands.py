@@ -153,7 +153,7 @@ def _store(url: str) -> Target:
         raise BadInput(
             [Problem("--store", "Enter a URL such as postgres://app:env:PASSWORD@localhost/shop.")]
         ) from None
-    for node in unreachable(store):
+    for node in unreachable(store, with_faults=False):
         raise Unreachable(
             f"Can't use the store at {node.address}: {node.answer.rstrip('.')}.", "Correct --store."
         )

@@ -127,7 +127,7 @@ def with_connection(service: Target, **values: object) -> Target:
 
 
 def _has_unknown_certificate(service: Target) -> bool:
-    return any(node.field == "ca" for node in unreachable(service))
+    return any(node.field == "ca" for node in unreachable(service, with_faults=False))
 
 
 def _plain(path: str) -> str:

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import NotRequired, TypedDict
@@ -11,7 +11,7 @@ from typing import NotRequired, TypedDict
 from engine import drivers, probes
 from engine.errors import EngineError
 from engine.faults import REGISTRY as FAULTS
-from engine.faults import ends_node
+from engine.faults import Fault, ends_node
 from engine.json_object import Json
 from engine.probes import ODD_ANSWER, Leads, Probe, Reading, View, too_late
 from engine.probes._checks import node_checks
@@ -120,7 +120,7 @@ def check(target: Target, timeout: float | None = None, probe: Probe | None = No
     leader = leader_of(target, [answer.view for answer in answers])
     known = any(answer.view for answer in answers)
     seen = [
-        _seen(node, answer, (node.name == leader) if known else None)
+        _seen(node, answer, (node.name == leader) if known else None, FAULTS)
         for node, answer in zip(target.nodes, answers, strict=True)
     ]
     return Inspection(tuple(seen), leader, check_entry(target, timeout, probe))
@@ -134,10 +134,13 @@ def check_entry(target: Target, timeout: float | None = None, probe: Probe | Non
     return NodeSeen(entry.name, entry.address, answer.health, answer.text, None, (), {}, "", "", answer.field)
 
 
-def unreachable(target: Target, timeout: float | None = None, probe: Probe | None = None) -> list[NodeSeen]:
-    """The nodes that don't answer well. Cheaper than `check`, which loads every fault to try it on every node."""
+def unreachable(
+    target: Target, timeout: float | None = None, probe: Probe | None = None, *, with_faults: bool = True
+) -> list[NodeSeen]:
+    """The nodes that don't answer well. `with_faults` fills their `can` and `cannot`, which loads and tries every fault."""
     answers = zip(target.nodes, asyncio.run(_ask_all(target, timeout, probe)), strict=True)
-    return [_seen(node, answer, None) for node, answer in answers if answer.health is not Health.UP]
+    faults = FAULTS if with_faults else ()
+    return [_seen(node, answer, None, faults) for node, answer in answers if answer.health is not Health.UP]
 
 
 def leader(target: Target, timeout: float | None = None) -> str | None:
@@ -233,8 +236,10 @@ def leader_of(target: Target, views: Sequence[View | None]) -> str | None:
     return max(votes, key=lambda name: (len(votes[name]), max(votes[name])), default=None)
 
 
-def _seen(node: Node, answer: Answer, leads: bool | None) -> NodeSeen:
-    cannot = {name: why for name, fault in FAULTS if (why := fault.why_not_available(node))}
+def _seen(
+    node: Node, answer: Answer, leads: bool | None, faults: Iterable[tuple[str, type[Fault]]]
+) -> NodeSeen:
+    cannot = {name: why for name, fault in faults if (why := fault.why_not_available(node))}
     problem, process, advice = "", "", ""
     has_address = not (node.absent or node.portless)
     try:
@@ -242,7 +247,7 @@ def _seen(node: Node, answer: Answer, leads: bool | None) -> NodeSeen:
             problem, process = own.why_not_inject(node), own.victim(node)
             advice = own.why_unreachable(node) if answer.health is Health.DOWN and has_address else ""
             if not problem and (why := own.why_not_restart(node)):
-                cannot |= {name: why for name, fault in FAULTS if ends_node(fault.needs, own)}
+                cannot |= {name: why for name, fault in faults if ends_node(fault.needs, own)}
     except EngineError as error:
         problem = str(error)
     return NodeSeen(
@@ -251,8 +256,8 @@ def _seen(node: Node, answer: Answer, leads: bool | None) -> NodeSeen:
         health=answer.health,
         answer=answer.text,
         leads=leads,
-        can=() if problem else tuple(name for name, _ in FAULTS if name not in cannot),
-        cannot={**cannot, **({name: problem for name, _ in FAULTS} if problem else {})},
+        can=() if problem else tuple(name for name, _ in faults if name not in cannot),
+        cannot={**cannot, **({name: problem for name, _ in faults} if problem else {})},
         process=process,
         problem=problem,
         field=answer.field,

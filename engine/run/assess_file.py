@@ -125,7 +125,7 @@ def _wait_for(service: Target, end: float) -> None:
     """Raises EngineError where a node does not answer by then."""
     kind, parameters = probe_of(service)
     probe = build(PROBES.get(kind), parameters, kind)
-    while missing := unreachable(service, probe=probe):
+    while missing := unreachable(service, probe=probe, with_faults=False):
         if time.monotonic() > end:
             raise refusals.out_of_reach(service, missing)
         time.sleep(START_PAUSE)  # the nodes are starting

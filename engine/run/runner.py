@@ -137,7 +137,9 @@ def _found(watched: Target) -> Target:
 def _still_unreachable(service: Target, timeout: float, probe: Probe | None, end: float) -> list[NodeSeen]:
     """The nodes that don't answer well by `end`, in monotonic seconds, nor at a second check."""
     is_first = True
-    while (missing := unreachable(service, timeout, probe)) and (is_first or time.monotonic() <= end):
+    while (missing := unreachable(service, timeout, probe, with_faults=False)) and (
+        is_first or time.monotonic() <= end
+    ):
         is_first = False
         time.sleep(5 * TICK_INTERVAL)  # a starting node needs time between two checks
     return missing

@@ -20,7 +20,7 @@ JOB_TIME = 1.0  # seconds for a worker to take up what a pass has queued
 def send(service: Target, journeys: Sequence[Journey], services: Sequence[Target], *, writes: bool) -> bool:
     """Returns whether each journey has made a whole, good pass. Without `writes`, no request changes data."""
     with suppress(EngineError):
-        checks.unreachable(service, HEALTH_TIMEOUT)
+        checks.unreachable(service, HEALTH_TIMEOUT, with_faults=False)
     played = list(journeys) if writes else [part for journey in journeys for part in _reading_parts(journey)]
     has_jobs = any(each.changes_data for each in played) and any(each.kind == WORKER for each in services)
 

@@ -35,9 +35,8 @@ def behind(node: Node) -> Discovery:
     if not fronts:
         return Discovery((), problems)
     front = fronts[0]
-    if len(unreachable(replace(front.service, kind="tcp", connection=Connection()))) == len(
-        front.service.nodes
-    ):
+    ports = replace(front.service, kind="tcp", connection=Connection())
+    if len(unreachable(ports, with_faults=False)) == len(ports.nodes):
         why = (
             f"Can't reach the pods of {front.service.name}. Run chaosboard in the cluster, or on its network."
         )
