@@ -1,4 +1,7 @@
-"""The engine alone: `python -m engine COMMAND`, such as run, check, discover, heal, lab, proxy or exec."""
+"""The engine alone: `python -m engine COMMAND`, such as run, check, discover, heal, lab, proxy or exec.
+
+Each command imports what it needs: `halt` must not wait for the analysis of runs to load.
+"""
 
 import sys
 
@@ -28,21 +31,19 @@ import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from engine import VERSION, extras, inspection, state, undo
-from engine import proxy as link_proxy
+from engine import VERSION, extras, state
 from engine import text as words
 from engine._recording import options as init_options
 from engine.errors import BadInput, EngineError, Problem
-from engine.inspection import catalogue, doctor_command
 from engine.installation import ENGINE
-from engine.judge import check_command
-from engine.lab import command as lab
-from engine.proxy._trust import command as trust_command
-from engine.run import assess_arguments, chaos_toolkit, run_command, search_command
+from engine.run import assess_arguments
 from engine.text import shown
-from engine.undo import warden
+
+if TYPE_CHECKING:
+    from engine import proxy as link_proxy
+    from engine import undo
 
 
 def main(
@@ -50,11 +51,11 @@ def main(
 ) -> int:
     """`others` are commands that the caller handles, with their help: `--help` lists them too."""
     with usage_as_bad_input():
-        arguments = _parser(prog, others).parse_args(argv)
+        arguments = _parser(prog, others, sys.argv[1:] if argv is None else argv).parse_args(argv)
     os.environ["CHAOSBOARD_STATE"] = str(arguments.state.absolute())  # where passwords are unsealed, too
     try:
         state.keep_private(arguments.state.absolute())
-        if arguments.do in (run_command.run, assess):  # a wrong link must never stop `halt` or `heal`
+        if arguments.do in (_run, assess):  # a wrong link must never stop `halt` or `heal`
             tracing.check()
         return _terminal.exit_status(_perform(arguments))
     except BadInput as error:
@@ -80,7 +81,7 @@ def _perform(arguments: Any) -> int:
     do: Callable[[Any], int] = arguments.do
     if getattr(arguments, "dry_run", False):
         return _dry_run(do, arguments)
-    if do in (doctor_command.doctor, import_):
+    if do in (_doctor, import_):
         return do(arguments)
     with extras.on_first_use():
         return do(arguments)
@@ -100,34 +101,40 @@ def _dry_run(do: Callable[[Any], int], arguments: Any) -> int:
     return status
 
 
-def _parser(prog: str = ENGINE, others: Mapping[str, str] | None = None) -> argparse.ArgumentParser:
+def _parser(
+    prog: str = ENGINE, others: Mapping[str, str] | None = None, typed: Sequence[str] = ()
+) -> argparse.ArgumentParser:
+    """Some commands need imports to declare their arguments. With `typed` words, only the chosen one does so."""
+    chosen = next((word for word in typed if not word.startswith("-")), "")
     parser = argparse.ArgumentParser(prog=prog, description="Inject faults, measure recovery, verify data.")
     parser.add_argument("--version", action="version", version=f"chaosboard {VERSION}")
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
     for name, about in (others or {}).items():
         commands.add_parser(name, help=about)
 
-    def command(name: str, do: Callable[[Any], int], help: str) -> argparse.ArgumentParser:
+    def command(
+        name: str, do: Callable[[Any], int], help: str, add_arguments: Callable[[Any], None] | None = None
+    ) -> argparse.ArgumentParser:
         added = commands.add_parser(name, help=help, description=help)
         added.add_argument(
             "--state", type=Path, default=state.root(), help="the state directory (CHAOSBOARD_STATE)"
         )
         added.set_defaults(do=do)
+        if add_arguments and (name == chosen or not typed):
+            add_arguments(added)
         return added
 
-    run_command.arguments(
-        command(
-            "run",
-            run_command.run,
-            "run an experiment file; exit status: 0 passed, 1 failed, 2 inconclusive, 3 bad input",
-        )
+    command(
+        "run",
+        _run,
+        "run an experiment file; exit status: 0 passed, 1 failed, 2 inconclusive, 3 bad input",
+        _arguments_of_run,
     )
-    search_command.arguments(
-        command(
-            "search",
-            search_command.search,
-            "find the fewest faults of an experiment that make it fail; exit status: 0 none found, 1 found, 3 bad input",
-        )
+    command(
+        "search",
+        _search,
+        "find the fewest faults of an experiment that make it fail; exit status: 0 none found, 1 found, 3 bad input",
+        _arguments_of_search,
     )
     assess_arguments.add_arguments(
         command(
@@ -145,8 +152,7 @@ def _parser(prog: str = ENGINE, others: Mapping[str, str] | None = None) -> argp
     init_options.add_to_record(sub)
     sub = command("import", import_, "convert an experiment of Chaos Toolkit, Chaos Mesh or Litmus to YAML")
     sub.add_argument("file", type=Path)
-    sub = command("check", check_command.check, "analyze an operation history; exit status as for run")
-    check_command.arguments(sub)
+    command("check", _check, "analyze an operation history; exit status as for run", _arguments_of_check)
     sub = command("discover", discover, "list running services, or those of a compose file, manifest or URL")
     sub.add_argument("source", nargs="?", metavar="FILE|FOLDER|URL", help="default: what runs here")
     many: dict[str, Any] = {"action": "append", "default": []}
@@ -161,15 +167,17 @@ def _parser(prog: str = ENGINE, others: Mapping[str, str] | None = None) -> argp
     sub.add_argument("--reason", required=True, help="reason, shown to everyone")
     sub.add_argument("--by", default=getpass.getuser(), help="your name; default: the system user")
     command("resume", resume, "allow new runs after a halt")
-    sub = command("list", list_, "list faults, probes, drivers, workloads, checkers and collectors")
-    sub.add_argument("family", nargs="?", choices=[*sorted(catalogue.FAMILIES), "plugins"])
-    sub.add_argument("--markdown", action="store_true", help="print docs/faults.md")
-    sub = command(
-        "doctor", doctor_command.doctor, "list the faults that this host can inject, and what the others need"
+    command(
+        "list", list_, "list faults, probes, drivers, workloads, checkers and collectors", _arguments_of_list
     )
+    sub = command("doctor", _doctor, "list the faults that this host can inject, and what the others need")
     sub.add_argument("--json", action="store_true", help="print JSON")
-    sub = command("lab", lambda arguments: BAD_INPUT, "local test clusters with a network of their own")
-    lab.arguments(sub)
+    command(
+        "lab",
+        lambda arguments: BAD_INPUT,
+        "local test clusters with a network of their own",
+        _arguments_of_lab,
+    )
     sub = command("links", links, "list the links of the link proxy")
     sub.add_argument("do_what", nargs="?", choices=["close"], metavar="close")
     sub.add_argument("address", nargs="?", help="the link to close, as listed")
@@ -191,22 +199,55 @@ def _parser(prog: str = ENGINE, others: Mapping[str, str] | None = None) -> argp
         "--trust", metavar="HOST", help="let faults decrypt its HTTPS calls to this host", **many
     )
     sub.add_argument("words", nargs="+", metavar="-- COMMAND", help="the command and its arguments")
-    sub = command(
-        "trust",
-        trust_command.trust,
-        "let faults decrypt HTTPS calls to these hosts for 7 days, without `exec`",
-    )
+    sub = command("trust", _trust, "let faults decrypt HTTPS calls to these hosts for 7 days, without `exec`")
     sub.add_argument("hosts", nargs="*", metavar="HOST", help="host or host:port; without any, list them")
     sub.add_argument("--revoke", action="store_true", help="end the consent, and delete its key")
     sub = command("warden", watch, "roll back expired and orphaned faults")
     sub.add_argument("--stay", action="store_true", help="keep running without active faults")
-    sub = command(
+    command(
         "chaostoolkit",
         lambda arguments: BAD_INPUT,
         "called by experiments that were exported to Chaos Toolkit",
+        _arguments_of_chaos_toolkit,
     )
-    chaos_toolkit.arguments(sub)
     return parser
+
+
+def _arguments_of_run(parser: argparse.ArgumentParser) -> None:
+    from engine.run import run_command
+
+    run_command.arguments(parser)
+
+
+def _arguments_of_search(parser: argparse.ArgumentParser) -> None:
+    from engine.run import search_command
+
+    search_command.arguments(parser)
+
+
+def _arguments_of_check(parser: argparse.ArgumentParser) -> None:
+    from engine.judge import check_command
+
+    check_command.arguments(parser)
+
+
+def _arguments_of_list(parser: argparse.ArgumentParser) -> None:
+    from engine.inspection import catalogue
+
+    parser.add_argument("family", nargs="?", choices=[*sorted(catalogue.FAMILIES), "plugins"])
+    parser.add_argument("--markdown", action="store_true", help="print docs/faults.md")
+
+
+def _arguments_of_lab(parser: argparse.ArgumentParser) -> None:
+    from engine.lab import command
+
+    command.arguments(parser)
+
+
+def _arguments_of_chaos_toolkit(parser: argparse.ArgumentParser) -> None:
+    from engine.run import chaos_toolkit
+
+    chaos_toolkit.arguments(parser)
 
 
 def commands_in_words() -> str:
@@ -238,6 +279,36 @@ def _commands_of(parser: argparse.ArgumentParser, name: str) -> Iterator[str]:
         yield from _commands_of(command, f"{name} {word}".strip())
 
 
+def _run(arguments: Any) -> int:
+    from engine.run import run_command
+
+    return run_command.run(arguments)
+
+
+def _search(arguments: Any) -> int:
+    from engine.run import search_command
+
+    return search_command.search(arguments)
+
+
+def _check(arguments: Any) -> int:
+    from engine.judge import check_command
+
+    return check_command.check(arguments)
+
+
+def _doctor(arguments: Any) -> int:
+    from engine.inspection import doctor_command
+
+    return doctor_command.doctor(arguments)
+
+
+def _trust(arguments: Any) -> int:
+    from engine.proxy._trust import command
+
+    return command.trust(arguments)
+
+
 def assess(arguments: Any) -> int:
     from engine.run import assess_command
 
@@ -258,6 +329,7 @@ def record(arguments: Any) -> int:
 
 def import_(arguments: Any) -> int:
     from engine import exchange
+    from engine.run import run_command
 
     imported = exchange.read(run_command.text_of(arguments.file), environment=os.environ)
     if imported is None:
@@ -269,6 +341,8 @@ def import_(arguments: Any) -> int:
 
 
 def discover(arguments: Any) -> int:
+    from engine import inspection
+
     source, named = arguments.source, arguments.file or arguments.env_file or arguments.profile
     if source and ("://" in source or ("=" in source and not os.path.exists(source))):
         found = inspection.read_text(source)
@@ -313,6 +387,8 @@ def discover(arguments: Any) -> int:
 
 
 def heal(arguments: Any) -> int:
+    from engine import undo
+
     healed = undo.heal_all(arguments.state.absolute(), expired_only=not arguments.all)
     if arguments.json:
         print(json.dumps([{"fault": h.record.line, "state": h.state, "text": h.text} for h in healed]))
@@ -325,12 +401,14 @@ def heal(arguments: Any) -> int:
     return 0 if all(h.state == "clean" for h in healed) else 1
 
 
-def _print_healed(healed: list[undo.Healed]) -> None:
+def _print_healed(healed: "list[undo.Healed]") -> None:
     for result in healed:
         print(f"{result.record.line}: {shown(result.state)}, {result.text}")
 
 
 def halt(arguments: Any) -> int:
+    from engine import undo
+
     if not arguments.reason.strip():
         raise BadInput([Problem("--reason", "Enter a reason.")])
     folder = arguments.state.absolute()
@@ -354,6 +432,8 @@ def resume(arguments: Any) -> int:
 
 
 def list_(arguments: Any) -> int:
+    from engine.inspection import catalogue
+
     if arguments.markdown:
         print(catalogue.markdown(), end="")
         return 0
@@ -384,6 +464,9 @@ def _list_plugins() -> int:
 
 
 def links(arguments: Any) -> int:
+    from engine import proxy as link_proxy
+    from engine import undo
+
     folder = arguments.state.absolute()
     try:
         open_links = link_proxy.call(folder, {"do": "links"})["links"]
@@ -409,8 +492,10 @@ def links(arguments: Any) -> int:
 
 
 def _close_links(
-    folder: Path, open_links: list[link_proxy.OpenLink], address: str | None, *, all_: bool
+    folder: Path, open_links: "list[link_proxy.OpenLink]", address: str | None, *, all_: bool
 ) -> int:
+    from engine import proxy as link_proxy
+
     if all_ == bool(address):
         raise BadInput([Problem("links close", "Enter the address of a link, or --all.")])
     chosen = [link["listen"] for link in open_links if all_ or link["listen"] == address]
@@ -438,6 +523,8 @@ def exec_(arguments: Any) -> int:
 
 
 def watch(arguments: Any) -> int:
+    from engine.undo import warden
+
     return warden.main(arguments.state.absolute(), stay=arguments.stay)
 
 

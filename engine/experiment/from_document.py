@@ -33,7 +33,6 @@ from engine.experiment.timing import Moments, Pulse
 from engine.experiment.tolerance import Tolerance, comparison
 from engine.experiment.until import Until
 from engine.faults import REGISTRY as FAULTS
-from engine.history.transactions import LEVELS
 from engine.installation import ENGINE
 from engine.journeys import Journey
 from engine.json_object import Json
@@ -424,10 +423,12 @@ class ExperimentReader(Reader):
         if linearizable is not None and not isinstance(linearizable, bool):
             self.bad(f"{where}.linearizable", f"{linearizable!r} is neither true nor false")
             linearizable = None
-        isolation = data.get("isolation")
-        if isolation is not None and isolation not in LEVELS:
-            self.bad(f"{where}.isolation", f"{isolation!r} is not one of {', '.join(LEVELS)}")
-            isolation = None
+        if (isolation := data.get("isolation")) is not None:
+            from engine.history.transactions import LEVELS  # loads NumPy
+
+            if isolation not in LEVELS:
+                self.bad(f"{where}.isolation", f"{isolation!r} is not one of {', '.join(LEVELS)}")
+                isolation = None
         impact = data.get("impact")
         if impact is not None and impact not in IMPACTS:
             self.bad(f"{where}.impact", f"{impact!r} is unknown. Use unaffected, slower, errors or down.")

@@ -1,5 +1,8 @@
 """What people ask without a run: how a service is, which services there are, and what can be done to them."""
 
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
 from engine.inspection.checks import (
     ODD,
     Check,
@@ -14,8 +17,10 @@ from engine.inspection.checks import (
     locate,
     probe_for,
 )
-from engine.inspection.discovery import Discovered, Discovery, as_worker, discover, located
-from engine.inspection.pasted import read, read_files, read_text
+
+if TYPE_CHECKING:
+    from engine.inspection.discovery import Discovered, Discovery, as_worker, discover, located
+    from engine.inspection.pasted import read, read_files, read_text
 
 __all__ = [
     "ODD",
@@ -39,3 +44,13 @@ __all__ = [
     "read_files",
     "read_text",
 ]
+
+if not TYPE_CHECKING:  # mypy would accept any name
+
+    def __getattr__(name: str) -> Any:
+        """Imports discovery and its file formats at their first use: a run only checks its services."""
+        if name in ("Discovered", "Discovery", "as_worker", "discover", "located"):
+            return getattr(import_module("engine.inspection.discovery"), name)
+        if name in ("read", "read_files", "read_text"):
+            return getattr(import_module("engine.inspection.pasted"), name)
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

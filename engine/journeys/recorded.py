@@ -5,14 +5,16 @@ request that failed, with two flags.
 """
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import Path
-from typing import NotRequired, TypedDict, cast
+from typing import Annotated, NotRequired, TypedDict, cast
 
 import numpy as np
 from numpy.typing import NDArray
 
 from engine import state
 from engine.journeys.marks import Marks
+from engine.json_object import JsonObject
 from engine.samples import LineTail, Samples
 
 PASSES, ERRORS, STALLS, JOURNEYS = (
@@ -34,6 +36,15 @@ SHAPE = np.dtype(
 )  # see `_answers.shapes`
 ARRIVAL = np.dtype([("number", "<i8"), ("absent_at", "<i8"), ("listed_at", "<i8")])  # monotonic ns
 Numbers = NDArray[np.int64]  # of passes, see `Marks`
+
+
+@dataclass(frozen=True)
+class RequestCost(JsonObject):
+    """One step of a journey, in its quickest pass before the baseline."""
+
+    line: Annotated[str, "as in `GET /names`"]
+    took: float
+    size: Annotated[int, "bytes of its answer"]
 
 
 class EffectState(TypedDict, total=False):

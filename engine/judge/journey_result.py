@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Annotated
 
+from engine.journeys.recorded import RequestCost as RequestCost
 from engine.json_object import JsonObject
 from engine.verdict import Verdict
 
@@ -175,15 +176,6 @@ class Rejections(JsonObject):
     at: Annotated[float, "when that came; 0 before the baseline"] = 0.0
     admitted: Annotated[float, "passes or checks per second that got through"] = 0.0
     other_errors: Annotated[bool, "whether some failed in another way"] = False
-
-
-@dataclass(frozen=True)
-class RequestCost(JsonObject):
-    """One step of a journey, in its quickest pass before the baseline."""
-
-    line: Annotated[str, "as in `GET /names`"]
-    took: float
-    size: Annotated[int, "bytes of its answer"]
 
 
 @dataclass(frozen=True)

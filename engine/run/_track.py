@@ -12,9 +12,8 @@ from engine.journeys._passes import answer_log, effect_requirements, first_failu
 from engine.journeys.effects import EffectReader
 from engine.journeys.marks import Marks
 from engine.journeys.player import Player
-from engine.journeys.recorded import JourneyState, Numbers
+from engine.journeys.recorded import JourneyState, Numbers, RequestCost
 from engine.journeys.sending import User
-from engine.judge.journey_result import RequestCost
 from engine.run.effect_watch import EffectWatch
 from engine.target import Target
 

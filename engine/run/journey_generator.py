@@ -29,10 +29,9 @@ from engine.garbage import keep_pauses_short
 from engine.journeys import TIMEOUT, Journey, recorded
 from engine.journeys._passes import capacity_search, logins, rate_limits, timeouts, trails
 from engine.journeys.player import Pass, Progress
-from engine.journeys.recorded import ACKNOWLEDGED, UNMEASURED
+from engine.journeys.recorded import ACKNOWLEDGED, UNMEASURED, RequestCost
 from engine.journeys.sending import User
 from engine.json_object import Json
-from engine.judge.journey_result import RequestCost
 from engine.proxy import file_limit
 from engine.run import _own_resets
 from engine.run._resend import Resender

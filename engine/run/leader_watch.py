@@ -10,7 +10,6 @@ from pathlib import Path
 import orjson
 
 from engine.clock import now_ns
-from engine.drivers import addresses
 from engine.errors import EngineError
 from engine.probes import ODD_ANSWER, Leads, Probe, View
 from engine.target import Target
@@ -149,6 +148,8 @@ class LeaderWatch:
 
 def _names_of(target: Target) -> dict[str, str]:
     """What a view may call a node -> the node's name."""
+    from engine.drivers import addresses  # most probers watch no leader, and start without the drivers
+
     return {address: node.name for node in target.nodes for address in addresses(node)}
 
 

@@ -1,4 +1,7 @@
-"""`python -m engine run`: an experiment file, run on the services that it describes."""
+"""`python -m engine run`: an experiment file, run on the services that it describes.
+
+The analysis is imported where it is used: a dry run and a mistake in the file need none of it.
+"""
 
 import contextlib
 import json
@@ -8,27 +11,25 @@ import tempfile
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from engine import _terminal, document, drivers, experiment, inspection, units
 from engine import state as files
 from engine._traces import tracing
-from engine.assessment._runs import RunRecord, findings_of, not_measured
-from engine.assessment.result import Finding
-from engine.assessment.rules import NotMeasured
 from engine.ending import StopReason
 from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.events import Event
 from engine.experiment import Experiment, destinations, journeys, plan, sizes
 from engine.installation import FILES, INSTALLED
-from engine.judge._users import key_figures
-from engine.judge.effect import NOT_MEASURED
-from engine.judge.journey_result import marks_title, wrong_marks
-from engine.judge.result import Result, with_reason
 from engine.target import Target, why_too_many_nodes
 from engine.text import expectation, shown, verdict_line
 from engine.undo._restarts import exited_nodes
 from engine.verdict import Judgement, Verdict
+
+if TYPE_CHECKING:
+    from engine.assessment.result import Finding
+    from engine.assessment.rules import NotMeasured
+    from engine.judge.result import Result
 
 
 def arguments(parser: Any) -> None:
@@ -52,6 +53,13 @@ def run(arguments: Any) -> int:
         planned = plan.plan(watching, target, leader=_leader(target) if needs_leader else None)
         _refuse_unstartable(destinations.bound(watching), target)
         return _show_plan(planned)
+    return _run_and_report(definition, target, arguments)
+
+
+def _run_and_report(definition: Experiment, target: Target, arguments: Any) -> int:
+    from engine.assessment._runs import RunRecord, findings_of, not_measured
+    from engine.judge.result import with_reason
+
     result, directory = perform(definition, target, arguments.state.absolute(), print_events)
     if result.started:
         watched = map(Target.from_dict, files.read(directory / "watched.json") or ())
@@ -67,8 +75,11 @@ def run(arguments: Any) -> int:
 
 
 def _print_findings(
-    result: Result, findings: Sequence[Finding] = (), gaps: Sequence[NotMeasured] = ()
+    result: "Result", findings: Sequence["Finding"] = (), gaps: Sequence["NotMeasured"] = ()
 ) -> None:
+    from engine.judge._users import key_figures
+    from engine.judge.journey_result import marks_title, wrong_marks
+
     causes = result.causes if result.verdict is not Verdict.HELD else ()
     parts = {
         "Expectations": [_row(judgement) for judgement in (*result.expectations, *result.checks)],
@@ -93,7 +104,7 @@ def _print_findings(
             print(title, *lines, sep="\n  ")
 
 
-def _failed_requests(result: Result) -> list[str]:
+def _failed_requests(result: "Result") -> list[str]:
     """One for each journey and fault. The pulses of a fault count as one."""
     faults = {fault.id: fault.line for fault in result.faults}
     shown: dict[str, list[str]] = {}
@@ -138,7 +149,7 @@ def with_found_nodes(definition: Experiment) -> Experiment:
 
 def perform(
     definition: Experiment, target: Target, state: Path, emit: Callable[[list[Event]], None]
-) -> tuple[Result, Path]:
+) -> tuple["Result", Path]:
     """Runs the experiment here and now. Returns its result and the directory with its files."""
     from engine.run import runner
 
@@ -209,6 +220,8 @@ def _show_plan(planned: plan.Plan) -> int:
             for cut in step.cuts:
                 print(f"{'':>10}      {cut.text()}, by {cut.by}")
             if not step.measured:
+                from engine.judge.effect import NOT_MEASURED
+
                 print(f"{'':>10}      ({NOT_MEASURED})")
             if step.open:
                 print(f"{'':>10}      ({step.open})")

@@ -4,15 +4,17 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
-from typing import Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from engine import units
 from engine.calls import PLACEMENTS, READ_FROM, Call, DataSpec
-from engine.history import History
 from engine.json_object import Json
 from engine.parameters import param
 from engine.registry import Registry
 from engine.text import count
+
+if TYPE_CHECKING:
+    from engine.history import History
 
 Counts = dict[str, int | None]
 
@@ -99,7 +101,7 @@ class Workload(ABC):
         )
 
     @abstractmethod
-    def counts(self, history: History) -> Counts:
+    def counts(self, history: "History") -> Counts:
         """The numbers of attempted, acknowledged, failed, unknown, read_back and lost changes; None where unknown."""
 
 

@@ -1,0 +1,69 @@
+"""Imports are most of what a short command or run costs, so each process loads only what it uses."""
+
+import os
+import re
+import subprocess
+import sys
+
+import pytest
+
+from engine import ROOT, inspection
+from engine.host import ports
+
+ANALYSIS = ("numpy", "engine.judge", "engine.assessment")
+DISCOVERY = ("engine.inspection.discovery", "engine.inspection.pasted")
+STARTING_NODE = """
+import sys
+from engine.run import runner
+from engine.target import Node, Target
+
+assert runner._still_unreachable(Target("web", (Node("one", sys.argv[1]),), "tcp"), 60, None, end=0)
+"""
+
+
+@pytest.fixture
+def imported(tmp_path):
+    def by(*words):
+        command = [sys.executable, "-v", *words]
+        environ = {**os.environ, "CHAOSBOARD_STATE": str(tmp_path)}
+        done = subprocess.run(command, cwd=ROOT, env=environ, capture_output=True, text=True, check=True)
+        modules = set(re.findall(r"(?m)^import '(.+?)'", done.stderr))
+        assert "engine.state" in modules
+        return modules
+
+    return by
+
+
+@pytest.mark.parametrize(
+    ("command", "unused"),
+    [
+        ("--help", ("asyncio", "engine.drivers", "engine.experiment")),
+        ("halt --reason test", ("engine.experiment", "engine.inspection", "engine.lab")),
+        ("lab list", ("engine.experiment", "engine.inspection")),
+        ("run examples/kill.yaml --dry-run", DISCOVERY),
+    ],
+)
+def test_a_command_loads_only_what_it_uses(imported, command, unused):
+    assert not imported("-m", "engine", *command.split()) & {*ANALYSIS, *unused}
+
+
+@pytest.mark.parametrize(
+    ("module", "unused"),
+    [
+        ("engine.undo.warden", (*ANALYSIS, "engine.experiment")),
+        ("engine.run.prober", (*ANALYSIS, "engine.experiment", "engine.drivers")),
+        ("engine.run.journey_generator", ("engine.judge", "engine.history")),
+    ],
+)
+def test_a_process_beside_a_run_loads_only_what_it_uses(imported, module, unused):
+    assert not imported("-c", f"import {module}") & set(unused)
+
+
+def test_a_run_that_waits_for_a_node_loads_neither_all_faults_nor_discovery(imported):
+    modules = imported("-c", STARTING_NODE, f"127.0.0.1:{ports.choose(1)[0]}")
+    assert not modules & {"engine.faults.latency", *DISCOVERY}
+
+
+def test_inspection_still_offers_the_names_that_it_loads_late():
+    assert [name for name in inspection.__all__ if not hasattr(inspection, name)] == []
+    assert not hasattr(inspection, "unknown")
