@@ -128,7 +128,11 @@ def test_only_the_table_of_releases_has_commit_hashes() -> None:
 
 def test_the_changelog_and_the_upgrade_guide_have_each_release() -> None:
     guide, newest_first = (ROOT / "docs" / "upgrade.md").read_text(), list(reversed(COMMITS))
-    assert re.findall(r"(?m)^## (.*)", (ROOT / "CHANGELOG.md").read_text()) == [VERSION, *newest_first]
+    headings = re.findall(r"(?m)^## (.*)", (ROOT / "CHANGELOG.md").read_text())
+    assert [re.sub(r"\d{4}-\d\d-\d\d", "DATE", heading) for heading in headings] == [
+        f"{VERSION} (unreleased)",
+        *(f"{version} (DATE)" for version in newest_first),
+    ]
     assert re.findall(r"(?m)^## From (.*)", guide) == newest_first
     rows = dict(re.findall(r"(?m)^\| ([\d.]+) \| ?(\w*) \|", guide))
     assert rows == {VERSION: ""} | {version: commit[:8] for version, commit in COMMITS.items()}
