@@ -34,13 +34,14 @@ from engine.journeys.sending import User
 from engine.json_object import Json
 from engine.proxy import file_limit
 from engine.run import _own_resets
+from engine.run._journey_orders import JourneyOrder, SweepOrder
 from engine.run._resend import Resender
 from engine.run._track import Track
 from engine.run.observer_specs import JourneysSpec
 from engine.run.parent_pipe import ParentPipe, give_up, say
 from engine.run.ticker import LEAD_IN_NS, Ticker
 from engine.samples import Status, Writer
-from engine.target import Target
+from engine.target import Target, TargetDocument
 from engine.text import join
 
 if TYPE_CHECKING:
@@ -114,9 +115,12 @@ class JourneyGenerator:
         is_slowed = bool(self._pace and self._pace.max_rate)
         self._sweep = Sweep(self._tracks, self._directory, state, is_slowed=is_slowed)
 
-    def follow(self, message: Json) -> None:
-        """The parent tells where nodes are now, when faults changed, that the run is over, how long to wait, or the rates."""
-        if "rolled_back" in message:
+    def follow(self, message: JourneyOrder | TargetDocument) -> None:
+        """Carries out an order of the runner, or takes note of a service whose nodes have moved."""
+        if "name" in message:
+            for track in self._tracks:
+                track.player.sites.follow(Target.from_dict(message))
+        elif "rolled_back" in message:
             self._rolled_back = message["rolled_back"]
             self.await_redelivery(message.get("redelivery", 0.0))
         elif "hurry" in message:
@@ -127,7 +131,7 @@ class JourneyGenerator:
             for track in self._tracks:
                 track.follow_effects()
         elif "each_call" in message:
-            self._sweeping = self._loop.create_task(self._each_call(message["each_call"]))
+            self._sweeping = self._loop.create_task(self._sweep_step(message["each_call"]))
         elif "rate_factor" in message:
             self._rate_factor = message["rate_factor"]
             self._schedule()
@@ -146,8 +150,7 @@ class JourneyGenerator:
             for track in self._tracks:
                 track.player.context.patience.switch(on=message["patient"])
         else:
-            for track in self._tracks:
-                track.player.sites.follow(Target.from_dict(message))
+            raise ValueError(f"The journey generator knows no order with the keys {sorted(message)}.")
 
     async def run(self) -> None:
         """Works until the run is over. Raises EngineError where a journey or an effect does not work at first."""
@@ -186,7 +189,7 @@ class JourneyGenerator:
         await asyncio.gather(*readings, return_exceptions=True)  # the judge can do without them
         say("listed")
 
-    async def _each_call(self, order: Json) -> None:
+    async def _sweep_step(self, order: SweepOrder) -> None:
         assert self._sweep
         try:
             if "drain" in order:
@@ -274,9 +277,8 @@ class JourneyGenerator:
                     track.logins.drops(user, outcome, is_last_try=len(failed) == TRIES - 1)
                     pause = RETRY_INTERVAL  # the service may still be starting
                 if self._pace and rate_limits.may_be_limited(outcome.error):
-                    pause += (
-                        user.number % FIRST_AT_ONCE * RETRY_INTERVAL
-                    )  # together they would exceed it again
+                    # Together, the users would exceed the limit again.
+                    pause += user.number % FIRST_AT_ONCE * RETRY_INTERVAL
         is_refused = refusals == len(failed)
         if is_refused and self._dismisses(track, user):
             return None
@@ -436,7 +438,8 @@ class JourneyGenerator:
         while not work.done() and left > 0:
             await asyncio.wait([work], timeout=FLUSH_INTERVAL)
             self._look_at_clock()
-            left -= FLUSH_INTERVAL * self._hurry
+            if self._hurry:
+                left -= FLUSH_INTERVAL
         if work.done():
             work.result()
         else:

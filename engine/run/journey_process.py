@@ -10,7 +10,7 @@ from engine.experiment import Experiment
 from engine.experiment._timeouts import patient_faults
 from engine.journeys._passes import obtained_secrets
 from engine.journeys.effects import READ_TIMEOUT
-from engine.json_object import Json
+from engine.run._journey_orders import JourneyOrder, SweepOrder
 from engine.run.effect_watch import LATE_READINGS, MAX_DRAINING
 from engine.run.observer_specs import JourneysSpec
 from engine.run.observers import START_TIMEOUT, Child
@@ -25,6 +25,10 @@ def _follows_effects(experiment: Experiment, services: Sequence[Target]) -> bool
     limits = experiment.expect.calls_per_pass, experiment.expect.call_factor
     counts_calls = experiment.pace or experiment.fails_each_call or any(limits)
     return not counts_calls and any(service.kind == WORKER for service in services)
+
+
+def _tell(child: Child, order: JourneyOrder) -> None:
+    child.tell(order)
 
 
 class JourneyProcess:
@@ -43,9 +47,7 @@ class JourneyProcess:
         self.secrets = obtained_secrets.ObtainedSecrets()
         self._ready = False
         self._is_patient = False
-        self._reported: set[tuple[str, str]] = (
-            set()
-        )  # each fault's id with the states that the child knows of
+        self._reported: set[tuple[str, str]] = set()  # each fault's id with the states that the child knows
         self._may_wait = patient_faults.may_wait(experiment)
 
     def start(self, state: Path, run: str, reset: Sequence[str] = ()) -> None:
@@ -78,23 +80,23 @@ class JourneyProcess:
             self._child.wait_for("ready", self._patience(FIRST_PASSES), meanwhile)
             self._ready = True
             if self._follows_effects:
-                self._child.tell({"follow_effects": True})
+                _tell(self._child, {"follow_effects": True})
 
     def read_early(self, meanwhile: Callable[[], None]) -> None:
         """Reads the effects before the first fault, so that no fault is blamed for what is wrong already."""
         if self._child and any(journey.effects for journey in self._journeys):
-            self._child.tell({"read_early": True})
+            _tell(self._child, {"read_early": True})
             self._child.wait_for("listed", self._patience(0), meanwhile)
 
     def announce_faults(self) -> None:
         """From now on, a request that a server drops has failed, and is not sent again."""
         if self._child:
-            self._child.tell({"faults_begin": True})
+            _tell(self._child, {"faults_begin": True})
 
-    def ask(self, order: Json, seconds: float, meanwhile: Callable[[], None]) -> None:
+    def ask(self, order: SweepOrder, seconds: float, meanwhile: Callable[[], None]) -> None:
         """Gives an order about single calls, and waits until the child is through with it. Raises EngineError."""
         if self._child:
-            self._child.tell({"each_call": order})
+            _tell(self._child, {"each_call": order})
             self._child.wait_for("through", seconds, meanwhile)
 
     def _patience(self, passes: int) -> float:
@@ -119,24 +121,24 @@ class JourneyProcess:
             if window.injected_at and (window.id, window.state) not in self._reported:
                 self._reported.add((window.id, window.state))
                 times = {time for time in (window.injected_at, window.healed_at()) if time}
-                self._child.tell({"faults_changed": list(times)})
+                _tell(self._child, {"faults_changed": list(times)})
 
     def be_patient(self, *, on: bool) -> None:
         """See `engine.journeys.patience`. Never where a journey can abort the run: its failures would come late."""
         if self._child and self._may_wait and on != self._is_patient:
             self._is_patient = on
-            self._child.tell({"patient": on})
+            _tell(self._child, {"patient": on})
 
     def pause(self, *, on: bool) -> None:
         if self._child:
-            self._child.tell({"paused": on})
+            _tell(self._child, {"paused": on})
 
     def end_surge(self) -> bool:
         """Returns the journeys to their own rates. False where they have these already."""
         if not self._child or self._rate_factor == 1:
             return False
         self._rate_factor = 1.0
-        self._child.tell({"rate_factor": self._rate_factor})
+        _tell(self._child, {"rate_factor": self._rate_factor})
         return True
 
     def check(self) -> None:
@@ -151,7 +153,7 @@ class JourneyProcess:
         """No further pass begins. `rolled_back` is when the last fault was over, in monotonic ns, or 0."""
         self.be_patient(on=False)
         if self._child and self._ready:
-            self._child.tell({"rolled_back": rolled_back, "redelivery": self._redelivery})
+            _tell(self._child, {"rolled_back": rolled_back, "redelivery": self._redelivery})
 
     def end(self, in_a_hurry: Callable[[], bool]) -> list[str]:
         """Waits for the effects, which is cut short as soon as the run is `in_a_hurry`. Returns errors in words."""
@@ -161,7 +163,7 @@ class JourneyProcess:
 
         def pass_on_hurry() -> None:
             if in_a_hurry():
-                child.tell({"hurry": True})
+                _tell(child, {"hurry": True})
 
         try:
             if self._ready:

@@ -10,6 +10,7 @@ from engine.journeys._call_tries import FILE_NAME, CallLog
 from engine.judge._call_table import rows_of, traced_calls
 from engine.run._call_sweep.arrows import ArrowSpec
 from engine.run._idle import Idle
+from engine.run._journey_orders import SweepOrder
 from engine.run.injector import Injector
 from engine.run.journey_process import JourneyProcess
 from engine.run.reporter import Reporter
@@ -55,7 +56,7 @@ class Conductor:
                 meanwhile()
                 time.sleep(TICK_INTERVAL)
 
-        def ask(order: dict[str, object]) -> None:
+        def ask(order: SweepOrder) -> None:
             seconds = max(window.seconds for window in injector.windows) + MAX_OVERRUN
             journeys.ask(order, seconds, meanwhile)
             self._follow()
