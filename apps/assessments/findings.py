@@ -50,7 +50,7 @@ def store(assessment: Assessment, plan: Plan, tries: Sequence[Try]) -> None:
     covered = {key for found in report.findings for key in found.covers}
     for found in report.findings:
         if found.key in rows or found.key not in explained:
-            _seen(rows.pop(found.key, None), found, assessment, tries)
+            _record_found(rows.pop(found.key, None), found, assessment, tries)
     for row in rows.values():
         if row.key in covered and row.state == State.OPEN and row.opened_in_id == assessment.pk:
             if not (row.checks.exists() or row.sources.filter(is_assessment=False).exists()):
@@ -72,7 +72,7 @@ def _has_passed(found: Found, plan: Plan, tries: Sequence[Try]) -> bool:
     return bool(later) and reading.passed(found, plan, later)
 
 
-def _seen(row: Finding | None, found: Found, assessment: Assessment, tries: Sequence[Try]) -> None:
+def _record_found(row: Finding | None, found: Found, assessment: Assessment, tries: Sequence[Try]) -> None:
     run = Run.objects.defer("result").filter(pk=found.run).first()
     if run is None or (
         row and (int(row.shown.run) > run.pk or (row.closed_at and row.closed_at > run.created_at))

@@ -120,7 +120,7 @@ def check(target: Target, timeout: float | None = None, probe: Probe | None = No
     leader = leader_of(target, [answer.view for answer in answers])
     known = any(answer.view for answer in answers)
     seen = [
-        _seen(node, answer, (node.name == leader) if known else None, FAULTS)
+        _describe_node(node, answer, (node.name == leader) if known else None, FAULTS)
         for node, answer in zip(target.nodes, answers, strict=True)
     ]
     return Inspection(tuple(seen), leader, check_entry(target, timeout, probe))
@@ -140,7 +140,11 @@ def unreachable(
     """The nodes that don't answer well. `with_faults` fills their `can` and `cannot`, which loads and tries every fault."""
     answers = zip(target.nodes, asyncio.run(_ask_all(target, timeout, probe)), strict=True)
     faults = FAULTS if with_faults else ()
-    return [_seen(node, answer, None, faults) for node, answer in answers if answer.health is not Health.UP]
+    return [
+        _describe_node(node, answer, None, faults)
+        for node, answer in answers
+        if answer.health is not Health.UP
+    ]
 
 
 def leader(target: Target, timeout: float | None = None) -> str | None:
@@ -236,7 +240,7 @@ def leader_of(target: Target, views: Sequence[View | None]) -> str | None:
     return max(votes, key=lambda name: (len(votes[name]), max(votes[name])), default=None)
 
 
-def _seen(
+def _describe_node(
     node: Node, answer: Answer, leads: bool | None, faults: Iterable[tuple[str, type[Fault]]]
 ) -> NodeSeen:
     cannot = {name: why for name, fault in faults if (why := fault.why_not_available(node))}

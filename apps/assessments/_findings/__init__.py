@@ -5,17 +5,17 @@ from apps.assessments._findings.comparison import before_and_after
 from apps.assessments._findings.of_runs import catch_up, store
 from apps.assessments._findings.scoring import corrected
 from apps.assessments._findings.summary import (
-    Standing,
+    ServiceScore,
     events,
     involving,
     open_defects,
     owned_by,
-    standings,
+    service_scores,
     tests_of,
 )
 from apps.assessments._findings.verifying import Verification, experiment_of, verification, verify
 
 __all__ = [
-    "Standing", "Verification", "assign", "before_and_after", "catch_up", "corrected", "events", "experiment_of",
-    "involving", "open_defects", "owned_by", "readers", "standings", "store", "tests_of", "verification", "verify",
+    "ServiceScore", "Verification", "assign", "before_and_after", "catch_up", "corrected", "events", "experiment_of",
+    "involving", "open_defects", "owned_by", "readers", "service_scores", "store", "tests_of", "verification", "verify",
 ]  # fmt: skip

@@ -17,7 +17,7 @@ from apps.targets.models import Target
 Kind = FindingEvent.Kind
 
 
-class Standing(NamedTuple):
+class ServiceScore(NamedTuple):
     """A service that was only tested as a dependency has a time, but no points."""
 
     score: Score
@@ -46,13 +46,13 @@ def events(start: datetime, end: datetime) -> QuerySet[FindingEvent]:
     return rows.filter(at__range=(start, end)).select_related("finding")
 
 
-def standings(targets: Iterable[Target]) -> dict[int, Standing]:
+def service_scores(targets: Iterable[Target]) -> dict[int, ServiceScore]:
     now, scores = timezone.now(), trials.scores(targets)
     times = {pk: [] if s.age is None else [now - timedelta(days=s.age)] for pk, s in scores.items()}
     for pk, at in tests_of(list(scores)):
         if pk in times and at:
             times[pk].append(at)
-    return {pk: Standing(score, max(times[pk], default=None)) for pk, score in scores.items()}
+    return {pk: ServiceScore(score, max(times[pk], default=None)) for pk, score in scores.items()}
 
 
 def tests_of(keys: list[int]) -> Iterator[tuple[int, datetime | None]]:

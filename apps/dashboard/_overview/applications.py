@@ -11,7 +11,7 @@ from django.urls import reverse
 from apps.accounts.visibility import once
 from apps.dashboard._overview import health
 from apps.dashboard._overview.services import Service
-from apps.dashboard._overview.snapshots import Snapshots, Standing
+from apps.dashboard._overview.snapshots import ServiceScore, Snapshots
 from apps.dashboard.attention import failing_under_test
 from apps.monitors.uptime import bars_in_words
 from apps.targets._applications import Application, applications
@@ -87,7 +87,7 @@ class Table:
     """Each mapping is by the key of a service."""
 
     services: Mapping[int, Service]
-    standings: Mapping[int, Standing]
+    service_scores: Mapping[int, ServiceScore]
     defects: Mapping[int, int]
     critical: Collection[int]  # the services with a critical defect
 
@@ -106,7 +106,7 @@ class Table:
         return not is_critical, not defects, min(map(self._score, services)), -defects
 
     def _score(self, service: Service) -> float:
-        total = self.standings[service.pk].score
+        total = self.service_scores[service.pk].score
         return math.inf if total is None else total
 
     def rows(self, shown: Sequence[Application], snapshots: Snapshots, now: datetime) -> list[ApplicationRow]:
@@ -131,7 +131,7 @@ class Table:
 
     def _row(self, service: Service, strip: list[str], status: tuple[str, bool]) -> ServiceRow:
         key, (words, is_down) = service.pk, status
-        score, tested_at = self.standings[key]
+        score, tested_at = self.service_scores[key]
         return ServiceRow(
             key,
             service.name,
@@ -148,12 +148,13 @@ class Table:
 
 def _summed(entry: ServiceRow, label: str, services: list[ServiceRow], scores: list[int]) -> ApplicationRow:
     down = sum(service.is_down for service in services)
+    status_of_all = f"{down} unhealthy" if down else ""
     return ApplicationRow(
         entry.id,
         entry.name,
         label,
         entry.kind,
-        status=entry.status if len(services) == 1 else f"{down} unhealthy" if down else "",
+        status=entry.status if len(services) == 1 else status_of_all,
         is_down=down > 0,
         health=health.merged(service.health for service in services),
         defects=sum(service.defects for service in services),

@@ -27,7 +27,7 @@ from apps.dashboard._overview.changes import (
 from apps.dashboard._overview.defects import DefectRow, describe
 from apps.dashboard._overview.key_figures import KeyFigures, Tile, of_runs, tiles
 from apps.dashboard._overview.services import Service, status_line, visible_services
-from apps.dashboard._overview.snapshots import Snapshots, Standing
+from apps.dashboard._overview.snapshots import ServiceScore, Snapshots
 from apps.dashboard.models import Period
 from apps.monitors import _story
 from apps.runs import _changes
@@ -85,8 +85,8 @@ class Overview:
         return Snapshots(set(self.services))
 
     @cached_property
-    def _standings(self) -> dict[int, Standing]:
-        return self._snapshots.standings()
+    def _service_scores(self) -> dict[int, ServiceScore]:
+        return self._snapshots.service_scores()
 
     @cached_property
     def _open_defects(self) -> list[tuple[int, bool]]:
@@ -136,7 +136,7 @@ class Overview:
 
     @property
     def _tested(self) -> int:
-        return sum(standing.tested_at is not None for standing in self._standings.values())
+        return sum(scored.tested_at is not None for scored in self._service_scores.values())
 
     @property
     def tiles(self) -> list[Tile]:
@@ -163,7 +163,9 @@ class Overview:
     @cached_property
     def _table(self) -> Table:
         critical = {service for service, is_critical in self._open_defects if is_critical}
-        return Table(self.services, self._standings, Counter(key for key, _ in self._open_defects), critical)
+        return Table(
+            self.services, self._service_scores, Counter(key for key, _ in self._open_defects), critical
+        )
 
     @cached_property
     def listing(self) -> paging.Listing:
@@ -194,7 +196,7 @@ class Overview:
     @cached_property
     def needs(self) -> list[attention.Item]:
         """These may quote errors, so only the page and the API have them."""
-        tested = ((key, self.services[key].name, one.tested_at) for key, one in self._standings.items())
+        tested = ((key, self.services[key].name, one.tested_at) for key, one in self._service_scores.items())
         return attention.for_overview(tested)
 
     @cached_property

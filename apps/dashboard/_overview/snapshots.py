@@ -27,7 +27,7 @@ USUAL_RUN = timedelta(days=1)  # the result of a longer run shows with the next 
 BATCH = 100  # services whose runs are read at once
 
 
-class Standing(NamedTuple):
+class ServiceScore(NamedTuple):
     score: int | None
     tested_at: datetime | None
 
@@ -42,8 +42,10 @@ class Snapshots:
             with suppress(DatabaseError), everything():  # the page is only slower without them
                 take()
             self._at = _taken_at()
-        rows = Snapshot.objects.values_list("pk", *Standing._fields) if self._at else ()
-        self._stored = {key: Standing(score, tested_at) for key, score, tested_at in rows if key in services}
+        rows = Snapshot.objects.values_list("pk", *ServiceScore._fields) if self._at else ()
+        self._stored = {
+            key: ServiceScore(score, tested_at) for key, score, tested_at in rows if key in services
+        }
         self._unchanged = self._stored.keys() - _changed_since(self._at) if self._at else set()
 
     @cached_property
@@ -55,10 +57,10 @@ class Snapshots:
         others = [service for service in self._changed if service.pk in keys]
         return known | earlier_scores(others) if others else known
 
-    def standings(self) -> dict[int, Standing]:
-        untested = dict.fromkeys(self._services, Standing(None, None))  # one may just have been deleted
+    def service_scores(self) -> dict[int, ServiceScore]:
+        untested = dict.fromkeys(self._services, ServiceScore(None, None))  # one may just have been deleted
         known = untested | {key: self._stored[key] for key in self._unchanged}
-        return known | _standings(self._changed) if self._changed else known
+        return known | _service_scores(self._changed) if self._changed else known
 
     def checks(self, period: Period, end: datetime) -> list[tuple[int, int]] | None:
         """Returns None unless the snapshots were taken at about that time."""
@@ -69,7 +71,7 @@ class Snapshots:
 
 def take() -> None:
     now, services, before = timezone.now(), Target.objects.in_bulk(), _taken_at()
-    standings = _standings(services.values())
+    service_scores = _service_scores(services.values())
     scores = _stored_scores(services.keys() - _changed_since(before)) if before else {}
     changed = [service for key, service in services.items() if key not in scores]
     for i in range(0, len(changed), BATCH):
@@ -81,9 +83,9 @@ def take() -> None:
             at=now,
             earlier_scores=scores[key],
             checks={period: sums.get(key, (0, 0)) for period, sums in checks.items()},
-            **standing._asdict(),
+            **scored._asdict(),
         )
-        for key, standing in standings.items()
+        for key, scored in service_scores.items()
     ]
     columns = ["at", "score", "earlier_scores", "tested_at", "checks"]
     Snapshot.objects.bulk_create(rows, update_conflicts=True, unique_fields=["target"], update_fields=columns)
@@ -99,10 +101,10 @@ def _taken_at() -> datetime | None:
     return at if at and timedelta(0) <= timezone.now() - at < MAX_AGE else None
 
 
-def _standings(services: Iterable[Target]) -> dict[int, Standing]:
+def _service_scores(services: Iterable[Target]) -> dict[int, ServiceScore]:
     with everything():  # a score is the same for each reader
-        found = _findings.standings(services)
-    return {key: Standing(one.score.total, one.tested_at) for key, one in found.items()}
+        found = _findings.service_scores(services)
+    return {key: ServiceScore(one.score.total, one.tested_at) for key, one in found.items()}
 
 
 def _changed_since(at: datetime) -> set[int]:

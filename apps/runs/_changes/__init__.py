@@ -1,7 +1,7 @@
 """What got worse or better: each run against the earlier runs of its experiment."""
 
 from apps.runs._changes.pairs import decide
-from apps.runs._changes.reading import Change, Changes, between, of_run, standing, undecided
+from apps.runs._changes.reading import Change, Changes, between, main_change, of_run, undecided
 from apps.runs._changes.storing import compare, compare_pending, forget
 
 __all__ = [
@@ -12,7 +12,7 @@ __all__ = [
     "compare_pending",
     "decide",
     "forget",
+    "main_change",
     "of_run",
-    "standing",
     "undecided",
 ]

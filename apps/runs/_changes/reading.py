@@ -75,7 +75,7 @@ def between(start: datetime, end: datetime) -> Changes:
     )
 
 
-def standing(run: Run) -> Change | None:
+def main_change(run: Run) -> Change | None:
     """Returns the main change that this run shows, also one that an earlier run brought."""
     return _main(_shown_by(run))
 

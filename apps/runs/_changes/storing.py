@@ -24,7 +24,7 @@ COUNTED = CONCLUSIVE & Q(run__archived=False) & ~Q(run__trigger__startswith="sea
 COSMETIC = ("name", "expect", "abort_when")  # keys of an experiment whose edit leaves its figures comparable
 
 
-class Standing(TypedDict):
+class LastingChange(TypedDict):
     """The latest shift of one figure."""
 
     shift: tuple[int, float, float, bool]
@@ -37,7 +37,7 @@ class Comparison(TypedDict, total=False):
     """Empty for a run that does not count."""
 
     earlier: int
-    figures: dict[str, Standing]
+    figures: dict[str, LastingChange]
     suspected: tuple[str, float, float]  # a figure that rose, before and after, where more runs must tell
 
 
@@ -87,7 +87,7 @@ def compare(experiment: int) -> None:
 def _comparisons(rows: Sequence[Row], documents: dict[int, Json]) -> Iterator[tuple[int, Comparison]]:
     by_run = {row.run: row for row in rows}
     series: dict[str, deque[Sample]] = defaultdict(lambda: deque(maxlen=WINDOW + 1))
-    standing: dict[str, Standing] = {}
+    lasting: dict[str, LastingChange] = {}
     kept_down: deque[float] = deque(maxlen=WINDOW)
     previous: Json = {}
     for row in rows:
@@ -96,26 +96,26 @@ def _comparisons(rows: Sequence[Row], documents: dict[int, Json]) -> Iterator[tu
             kept_down.clear()
         for name in names:
             series.pop(name, None)
-            standing.pop(name, None)
+            lasting.pop(name, None)
         previous, values = document, samples(row.run, row.measured, median(kept_down) if kept_down else None)
         if row.measured.kept_down is not None:
             kept_down.append(row.measured.kept_down)
         for name, sample in values.items():
             series[name].append(sample)
         if row.comparison:
-            standing = dict(row.comparison["figures"])
+            lasting = dict(row.comparison["figures"])
             continue
         for name in values:
-            old = Shift(*standing[name]["shift"]) if name in standing else None
+            old = Shift(*lasting[name]["shift"]) if name in lasting else None
             if (new := advance(old, list(series[name]), FIGURES[name].floor)) is None:
-                standing.pop(name, None)
+                lasting.pop(name, None)
             elif new != old:
                 first = by_run[new.run]
-                standing[name] = Standing(
+                lasting[name] = LastingChange(
                     shift=new, found_in=row.run, at=first.at.isoformat(), version=first.target_version
                 )
-        comparison = Comparison(earlier=max(map(len, series.values())) - 1, figures=dict(standing))
-        worse = {name for name, found in standing.items() if Shift(*found["shift"]).worse}
+        comparison = Comparison(earlier=max(map(len, series.values())) - 1, figures=dict(lasting))
+        worse = {name for name, found in lasting.items() if Shift(*found["shift"]).worse}
         judged = series if row.measured.doubt else values  # a run in doubt clears no suspicion
         for name in (name for name in FIGURES if name in judged and name not in worse):
             if rise := suspect(list(series[name]), FIGURES[name].floor):

@@ -124,8 +124,8 @@ def test_own_frames_stand_out_and_no_line_is_lost(text: str, own: list[int]) -> 
 def test_no_service_that_was_assessed_is_called_not_tested(admin_client: Client, shop: Target) -> None:
     other = factories.target("other")
     perform(services.begin(shop, Options(only=("down",)), by="ada"), HARD)
-    standings = _findings.standings(Target.objects.all())
-    assert [key for key, standing in standings.items() if not standing.tested_at] == [other.pk]
+    service_scores = _findings.service_scores(Target.objects.all())
+    assert [key for key, scored in service_scores.items() if not scored.tested_at] == [other.pk]
     pages = {s.name: admin_client.get(f"/services/{s.pk}/").text for s in Target.objects.all()}
     assert [name for name in ("cache", "db", "other") if "Not tested" in pages[name]] == ["other"]
     assert "1 open finding in shop" in pages["shop"]

@@ -281,8 +281,8 @@ def test_an_assessment_and_a_run_share_a_row_that_either_closes(admin_client, sh
     else:
         perform(services.run_again(finding(), "ada"))
     assert (history(), verdict(shop)[0]) == (["new", "fixed"], "held")
-    standings = _findings.standings(Target.objects.all())
-    assert {key for key, each in standings.items() if each.tested_at} == {shop.pk, run.target_id}
+    service_scores = _findings.service_scores(Target.objects.all())
+    assert {key for key, each in service_scores.items() if each.tested_at} == {shop.pk, run.target_id}
 
 
 @pytest.mark.systems
