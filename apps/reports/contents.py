@@ -263,57 +263,68 @@ def tiles_so_far(run: Run) -> dict[str, Tile]:
 def context(run: Run) -> dict[str, object]:
     """All that the page and every file of it show."""
     prefetch_related_objects([run], "report_notes")
-    result, before, shown = report(run), earlier(run), events(run)
-    measured = [event for event in shown if event["kind"] == "interval"]
-    intervals = list(of_calling_journeys((event["data"] for event in measured), result))
-    for event, interval in zip(measured, intervals, strict=True):
-        event["data"] = interval
-    back, marks, entry = steady_again(result), journeys.marks(result), entry_of(run, result)
-    summary = next((event["data"] for event in shown if event["kind"] == "run"), {})
-    collected, timeline = _evidence.evidence(result), _page.timeline(result, summary, intervals)
-    end, users = timeline.end if timeline else 0.0, result.users.probes if result.users else ()
-    others = {*(own.service for own in result.services), *(calls.to for calls in result.calls)}
-    tones = _colors.tones(others) | {result.target: _colors.tone(run.target_id)}
-    labeled = [replace(fault, line=fault.summary or fault.line) for fault in result.faults]
-    shapes = (intervals, labeled, end, back, probe_labels(result), result.unmeasured, marks)
-    draw = partial(charts, *shapes, tones=_line_tones(result, tones), users=users)
-    explanation = _page.explanation(result, summary, _evidence.excerpt(result, record_of(run)))
-    comparable = next((row for row in before if row["availability"] is not None), None)
-    tips, nodes = (
-        next_steps(run, result, entry),
-        [node["name"] for node in run.target_document.get("nodes", ())],
-    )
-    replaced = [*remedies.for_run(result, run.target.kind, nodes), TRY_MORE, RUN_AGAIN]  # by a finding's fix
+    result, shown = report(run), events(run)
+    plan = next((event["data"] for event in shown if event["kind"] == "run"), {})
+    people, violations = by_people(shown), consistency(result)
     return {
-        "tiles": tiles(result, comparable["recovery"] if comparable else ""),
-        "explanation": explanation,
-        "timeline": timeline,
-        "charts": draw(),
-        "narrow_charts": cache(partial(draw, width=_NARROW)),  # drawn only if the template asks
+        "run": run,
+        "report": result,
+        "run_plan": plan,
+        "hidden": run.veil.watched,
+        "explanation": _page.explanation(result, plan, _evidence.excerpt(result, record_of(run))),
+        "health_only": health_only(run, result),
+        "violations": violations,
+        "people_events": people,
+        "notes": [note for note in run.report_notes.all() if note.kind == "decision"],
+        **_tables(result),
+        **_drawings(run, result, plan, shown),
+        **_comparison(run, result),
+        **_recommendations(run, result),
+        # Three of these, under the keys that earlier releases returned.
+        "told_plan": plan,
+        "told": violations,
+        "said": people,
+    }
+
+
+def _tables(result: Result) -> dict[str, object]:
+    return {
         "data_checks": [
             *(check for check in result.checks if check.counted),
             *(effect for journey in result.journeys for effect in journey.effects),
         ],
         "details": details(result),
         "spread": spread(result),
-        "health_only": health_only(run, result),
         "journeys": journeys.rows(result),
-        "marks": marks,
         "calls": [
             (fault.line, row) for fault in result.faults for row in result.calls if row.fault == fault.id
         ],
         "unlisted_marks": journeys.unlisted_marks(result),
-        "hidden": run.veil.watched,
         "figures": figures.figures(result),
-        "advice": tips,
-        "other_advice": [tip for tip in tips if tip not in replaced],
-        "collected": collected,
-        "entry": entry,
-        "notes": [note for note in run.report_notes.all() if note.kind == "decision"],
-        "told_plan": summary,
-        "said": by_people(shown),
-        "run": run,
-        "report": result,
+        "collected": _evidence.evidence(result),
+    }
+
+
+def _drawings(run: Run, result: Result, plan: Json, shown: list[StoredEvent]) -> dict[str, object]:
+    """The timeline, the charts on paper, and the data from which the browser draws its own."""
+    measured = [event for event in shown if event["kind"] == "interval"]
+    intervals = list(of_calling_journeys((event["data"] for event in measured), result))
+    for event, interval in zip(measured, intervals, strict=True):
+        event["data"] = interval
+    timeline = _page.timeline(result, plan, intervals)
+    end = timeline.end if timeline else 0.0
+    users = result.users.probes if result.users else ()
+    recovered, marks = steady_again(result), journeys.marks(result)
+    others = {*(own.service for own in result.services), *(calls.to for calls in result.calls)}
+    tones = _colors.tones(others) | {result.target: _colors.tone(run.target_id)}
+    labeled = [replace(fault, line=fault.summary or fault.line) for fault in result.faults]
+    shapes = (intervals, labeled, end, recovered, probe_labels(result), result.unmeasured, marks)
+    draw = partial(charts, *shapes, tones=_line_tones(result, tones), users=users)
+    return {
+        "timeline": timeline,
+        "marks": marks,
+        "charts": draw(),
+        "narrow_charts": cache(partial(draw, width=_NARROW)),  # drawn only if the template asks
         "report_data": {
             "end": end,
             "tones": tones,
@@ -321,12 +332,29 @@ def context(run: Run) -> dict[str, object]:
             "faults": [fault.to_dict() for fault in labeled],
             "events": shown,
             "logs": _evidence.log_marks(result),
-            "back": back and asdict(back),
+            "back": recovered and asdict(recovered),
             "effects": [{"journey": j.name, **e.to_dict()} for j in result.journeys for e in j.effects],
         },
+    }
+
+
+def _comparison(run: Run, result: Result) -> dict[str, object]:
+    """The key figures, beside those of earlier runs."""
+    before = earlier(run)
+    comparable = next((row for row in before if row["availability"] is not None), None)
+    return {
+        "tiles": tiles(result, comparable["recovery"] if comparable else ""),
         "earlier": before,
         "comparable": comparable and comparable["id"],
-        "change": _changes.standing(run) if before else None,
+        "change": _changes.main_change(run) if before else None,
         "deltas": deltas(result, before),
-        "told": consistency(result),
     }
+
+
+def _recommendations(run: Run, result: Result) -> dict[str, object]:
+    """`other_advice` is what remains beside the fix of a finding."""
+    entry = entry_of(run, result)
+    tips = next_steps(run, result, entry)
+    nodes = [node["name"] for node in run.target_document.get("nodes", ())]
+    replaced = [*remedies.for_run(result, run.target.kind, nodes), TRY_MORE, RUN_AGAIN]
+    return {"entry": entry, "advice": tips, "other_advice": [tip for tip in tips if tip not in replaced]}
