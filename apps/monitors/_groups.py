@@ -67,9 +67,8 @@ def join(new: Collection[Incident]) -> None:
         for one in ongoing.values()
     }
     groups = _Groups(ongoing.values())
-    for one in sorted(
-        explained, key=lambda one: (-len(explained[one]), one.began)
-    ):  # the deepest cause first
+    # The deepest cause first.
+    for one in sorted(explained, key=lambda one: (-len(explained[one]), one.began)):
         for dependent in explained[one]:
             if keys & {one.pk, dependent.pk}:
                 groups.put(dependent, into=one)

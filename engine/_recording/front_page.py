@@ -87,9 +87,8 @@ def _path_for_checks(service: Target, given: str, path: str, answer: trial.Excha
             return "/"
         if names_login(bare := path.partition("?")[0]) and _get(service, bare).status == answer.status:
             return bare
-    return (
-        given if "?" in path else path
-    )  # a query, such as the way back from a login, may be valid only once
+    # A query, such as the way back from a login, may be valid only once.
+    return given if "?" in path else path
 
 
 def _with_timeout(service: Target) -> Target:

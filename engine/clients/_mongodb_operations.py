@@ -19,13 +19,8 @@ from engine.wire.mongodb import Hello, brief
 QUEUE = "queue"  # the id of the one document that holds it
 TOUCH = {"$inc": {"touched": 1}}
 COMMIT = "commitTransaction"
-CHANGES = (
-    "insert",
-    "update",
-    "findAndModify",
-    "create",
-    "drop",
-)  # outside of a transaction, these commit too
+# Outside of a transaction, these commit too.
+CHANGES = ("insert", "update", "findAndModify", "create", "drop")
 ABORT_TIMEOUT = 2.0  # seconds; after that the server aborts the transaction by itself
 # Unauthorized, WriteConflict, DocumentValidationFailure, DuplicateKey: the node is fine, and the write is not applied.
 MILD = (13, 112, 121, 11000)

@@ -17,6 +17,7 @@ _PREFIX = re.compile(  # what a supervisor or a logger puts before each line
     rf"(?:(?:{_TIME}:?(?: std(?:out|err) F)?|\w[\w.|-]{{0,40}} +\||\[(?!0x|signal |SQL|param|stacktr|previous)[^\]]{{1,80}}\]:?"
     rf"|\w{{3}} [ \d]\d {_TIME} \S+ [^\s:]+:|(?:{LEVELS})(?= \s*(?:File \"|at )| {{4}}))(?: |$)){{1,4}}"
 )
+# The kinds of lines, each with a letter. "j" is a line of JSON, and "p" any other.
 _KINDS = {
     "b": r"\s*$",  # blank
     "s": rf"\s?(?:{LEVELS})\b|\d+\.\d+\.\d+\.\d+ |(?:GET|POST|PUT|DELETE) /",  # starts another message
@@ -37,7 +38,7 @@ _KINDS = {
     "H": r"(?:/|node:|file:|\[\w+\])\S*:\d+$",  # where Node.js threw an uncaught error
     "V": r"Node\.js v\d",
     "E": r"[\w.$:\\]{0,200}(?:Error|Exception|Timeout)\b(?!\()|(?:\w+\.)+[A-Z][\w$]*(?::|$)|PHP Fatal",  # an exception
-}  # "p" is any other line, and "j" one of JSON
+}
 _KIND = re.compile("|".join(f"(?P<{letter}>{pattern})" for letter, pattern in _KINDS.items()))
 _PYTHON = r"T{1,9}(?:[sj]{0,5}[ifuz])*(?:[sj]{0,5}E|(?<=[ifu])p)?(?:b?[iu])*"
 _FRAMES = r"(?:[fiu]|b?c(?:[pb]{0,4}f)?)*"

@@ -41,9 +41,8 @@ def why_not_node(node: Node, kind: str, name: str, pids: Set[int]) -> str:
     host, port = split_address(node.own_address)
     if not processes.is_this_host(host):
         return f"{node.name} is at {host}, which is not this host; its {kind} cannot be controlled from here."
-    if port in ports.held_by(
-        pids, ports.sockets("self", ports.TCP)
-    ):  # no other process needs to be read then
+    # If these processes hold the port, no other process needs to be read.
+    if port in ports.held_by(pids, ports.sockets("self", ports.TCP)):
         return ""
     holders = processes.listeners(port)
     if holders and not holders & pids:  # it may have begun to listen since the last look

@@ -63,9 +63,8 @@ class QueuedPackets(Driver):
         except proxy.Gone:
             return Effect(False)
         effect = proxy.effect(answer, mark)
-        has_ended = not networks.path(
-            captured["namespace"], but=[answer["pid"]]
-        )  # only the actor is left in it
+        # The node has ended if only the actor is left in its network.
+        has_ended = not networks.path(captured["namespace"], but=[answer["pid"]])
         return replace(effect, holds=False) if has_ended else effect
 
     def unqueue(self, captured: Captured, mark: str) -> None:

@@ -174,9 +174,8 @@ def _addresses(text: str, usual: int) -> Iterator[tuple[str, int]]:
     """Reads a list of addresses or URLs. A URL may have a login and several hosts."""
     for url in re.split(r",\s*(?=[\w:+]+://)", text.lower()):
         schemes, _, rest = url.partition("://") if "://" in url else ("", "", url)
-        if {"srv", "tc"} & set(
-            words := re.split(r"[:+]", schemes)
-        ):  # the hosts are in DNS, or test containers
+        # Skip a URL whose hosts are in DNS, or are test containers.
+        if {"srv", "tc"} & set(words := re.split(r"[:+]", schemes)):
             continue
         port = next((_PORTS[word] for word in words if word in _PORTS), usual)
         hosts = re.split(r"[/?;]", rest, maxsplit=1)[0].rpartition("@")[2]

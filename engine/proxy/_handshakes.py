@@ -92,9 +92,8 @@ class Handshakes:
         try:
             with closing(Sockets()) as sockets:
                 listed = {found.inode: ends for ends, found in sockets.open_to(ports, [SYN_SENT])}
-                for inode in (
-                    known.keys() - listed.keys()
-                ):  # the list may skip a socket while others come and go
+                # The list may skip a socket while others come and go.
+                for inode in known.keys() - listed.keys():
                     if sockets.find(known[inode]) == (SYN_SENT, inode):
                         listed[inode] = known[inode]
         except OSError:  # no file is left, or the kernel has no inet_diag

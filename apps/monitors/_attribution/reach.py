@@ -21,11 +21,8 @@ from engine.target.entry import split_entry
 
 # After its run, an unverified rollback explains nothing: no alert would tell of the outage.
 IN_PLACE = ("injecting", "active", "healing", "stuck")
-WHOLE_SERVICE = (
-    "Cluster",
-    "Kubernetes",
-    "Custom",
-)  # groups of faults that may stop nodes that they don't name
+# Groups of faults that may stop nodes that they don't name.
+WHOLE_SERVICE = ("Cluster", "Kubernetes", "Custom")
 
 Pids = Callable[[int, str], Iterable[int]]
 

@@ -62,9 +62,8 @@ class RunGuard:
             self._is_foreign[name, footprint] = any(is_trespass(row, footprint, rival) for rival in rivals)
 
     def _reload(self) -> None:
-        with suppress(
-            DatabaseError
-        ):  # a run outlives a restart of the database, with the services that it knew
+        # A run outlives a restart of the database, with the services that it knew.
+        with suppress(DatabaseError):
             self._rows = stored()
         if threading.current_thread() is not self._thread:
             connection.close()  # the engine's threads know nothing of Django

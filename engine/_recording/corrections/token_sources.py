@@ -47,9 +47,8 @@ def choices(script: Script, seen: Seen) -> Iterator[Source]:
         for offer in _alike(text, value.name, seen.replies[i])
         if not stale.is_typed_in(seen.replies[i], offer)
     ]
-    yield from sorted(found, key=_rank)[
-        : 1 if logins.is_login(draft) else None
-    ]  # more could lock the account
+    # A login gets one try, since more could lock the account.
+    yield from sorted(found, key=_rank)[: 1 if logins.is_login(draft) else None]
 
 
 def _alike(text: str, name: str, reply: Reply) -> Iterator[Offer]:

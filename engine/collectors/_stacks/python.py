@@ -31,7 +31,6 @@ def threads(pid: int) -> list[Thread]:
 
 def _thread(pid: int, thread: Json, *, is_alone: bool) -> Thread:
     frames = (f'  File "{f["filename"]}", line {f["line"]}, in {f["name"]}' for f in thread["frames"])
-    is_main = (
-        is_alone or thread["thread_name"] == "MainThread"
-    )  # after a fork, Python may keep the parent's id
+    # After a fork, Python may keep the parent's id.
+    is_main = is_alone or thread["thread_name"] == "MainThread"
     return Thread(str(thread["thread_id"]), tuple(frames), pid if is_main else thread["os_thread_id"] or 0)

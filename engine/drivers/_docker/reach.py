@@ -18,11 +18,8 @@ from engine.host import container_flags
 from engine.target import split_address
 
 DESKTOP_HOST = "host.docker.internal"  # the user's host, for a container of Docker Desktop
-ANY = {
-    "": "127.0.0.1",
-    "0.0.0.0": "127.0.0.1",
-    "::": "::1",
-}  # loopback, for a port that is published on all addresses
+# Loopback, for a port that is published on all addresses.
+ANY = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}
 
 
 class Reach:

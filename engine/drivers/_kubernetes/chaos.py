@@ -16,12 +16,8 @@ from engine.target.capabilities import Captured, Effect, ReadBack
 from engine.text import join
 
 INJECT_TIMEOUT = 15.0  # seconds for Chaos Mesh to inject
-WHOLE_POD = (
-    "NetworkChaos",
-    "HTTPChaos",
-    "pod-kill",
-    "pod-failure",
-)  # kinds and actions that name no container
+# Kinds and actions that name no container.
+WHOLE_POD = ("NetworkChaos", "HTTPChaos", "pod-kill", "pod-failure")
 
 
 def why_not_available(api: Api, kind: str = "") -> str:

@@ -23,9 +23,8 @@ def _usual_file() -> Path:
 def connect(kubeconfig: str, context: str) -> Any:
     """A client; without both, of the cluster in which this code runs, else by ~/.kube/config. Raises EngineError."""
     file = Path(kubeconfig).expanduser() if kubeconfig else _usual_file()
-    if IN_CLUSTER not in os.environ and not os.path.exists(
-        file
-    ):  # without a cluster, the client is not needed
+    # Without a cluster, the client is not needed.
+    if IN_CLUSTER not in os.environ and not os.path.exists(file):
         raise _unconfigured(f"can't find {file}")
     extras.need("kubernetes")
     from kubernetes import config  # type: ignore[import-untyped]  # it has no types

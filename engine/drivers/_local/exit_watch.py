@@ -15,13 +15,8 @@ from engine.host._processes import lineage
 from engine.json_object import Json
 from engine.target import WORKER, Node
 
-APPLICATIONS = (
-    "",
-    "http",
-    "grpc",
-    "tcp",
-    WORKER,
-)  # the children of other kinds come and go with their clients
+# The children of other kinds come and go with their clients.
+APPLICATIONS = ("", "http", "grpc", "tcp", WORKER)
 MAX_LAG = 5 * 10**9  # ns by which a manager's exit may precede the poll before; more is a wrong clock
 RETRY_INTERVAL = 5.0  # seconds without a question to a host that gave no answer
 _served: dict[str, "ExitWatch"] = {}  # the watches of runs on other hosts, by id

@@ -144,9 +144,8 @@ class NodeLogs:
         self._pids = family[:MAX_PROCESSES]
         for path, link in (*found, *outputs.of_family(self._pids)):
             self._files.add_output(path, link, family)
-            if self.node.control == "lab" and path.endswith(
-                ".out"
-            ):  # Valkey opens its log anew for each line
+            # Valkey opens its log anew for each line.
+            if self.node.control == "lab" and path.endswith(".out"):
                 for beside in outputs.named(f"{path.removesuffix('.out')}.log"):
                     self._files.add_output(beside, beside, family)
 

@@ -23,9 +23,8 @@ _POKE_USER, _SYSCALL, _SEIZE, _INTERRUPT, _LISTEN, _SYSCALL_INFO = 6, 24, 0x4206
 _OPTIONS = 0x1 | 0x2 | 0x4 | 0x8 | 0x10  # mark the stops at system calls; follow forks, threads and exec
 _RESULT, _NUMBER = 10 * 8, 15 * 8  # rax and orig_rax
 _ENTRY, _X86_64, _EVENT_STOP = 1, 0xC000003E, 128
-_INFO = struct.Struct(
-    "=B3xI16xQ6Q"
-)  # the kind of stop, the architecture, the call's number and its arguments
+# The kind of stop, the architecture, the call's number and its arguments.
+_INFO = struct.Struct("=B3xI16xQ6Q")
 _ALL_THREADS, _AT_CWD = 0x40000000, -100
 _STOPPING = (signal.SIGSTOP, signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
 # By system call, the arguments with the descriptor, the size and the offset. None: the call has no such argument.

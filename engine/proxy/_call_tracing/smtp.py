@@ -22,9 +22,8 @@ class Smtp(Protocol):
         """The lines of a login and STARTTLS have no verb of these, and are no calls."""
         verb = found[1].decode().upper() if (found := _VERB.match(data)) else ""
         if self._awaits_message or verb == "BDAT":
-            return Named(
-                MESSAGE, "smtp", True, Refusal(_TRY_LATER)
-            )  # only a close keeps the server from sending it
+            # Only a close keeps the server from sending the mail.
+            return Named(MESSAGE, "smtp", True, Refusal(_TRY_LATER))
         # After a refused recipient the session goes on, and the others get the mail.
         goes_on = verb in ("MAIL FROM", "RCPT TO", "DATA") and data.find(b"\n") == len(data) - 1
         refusal = Refusal(_TRY_LATER, closes=False) if goes_on else Refusal(_CLOSING)

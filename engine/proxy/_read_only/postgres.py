@@ -20,14 +20,8 @@ _NO_STANDBY, _STANDBY = b"in_hot_standby\0off\0", b"in_hot_standby\0on\0"
 _ENDING = {"COMMIT", "END", "ROLLBACK", "ABORT"}  # in a failed transaction, no statement may precede these
 _HARMLESS = {*_ENDING, "BEGIN", "START", "SAVEPOINT", "RELEASE", "SET", "RESET", "DISCARD", "DEALLOCATE"}
 _STEPS = (b"P", b"B", b"E", b"C")  # parse, bind, execute and close
-_STEPS_DONE = (
-    b"1",
-    b"2",
-    b"3",
-    b"C",
-    b"s",
-    b"I",
-)  # each step ends with one of these, unless an error ends all
+# Each step ends with one of these, unless an error ends all.
+_STEPS_DONE = (b"1", b"2", b"3", b"C", b"s", b"I")
 
 
 def _message(kind: bytes, body: bytes) -> bytes:

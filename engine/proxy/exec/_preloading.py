@@ -65,10 +65,8 @@ def _readable() -> Path | None:
         return None
     copy = COPIES / f"chaosboard-preloads-{zlib.crc32(b''.join(map(Path.read_bytes, files))):08x}"
     if not copy.is_dir():
-        with (
-            tempfile.TemporaryDirectory(dir=COPIES) as parent,
-            suppress(OSError),
-        ):  # another `exec` may be faster
+        # Another `exec` may be faster.
+        with tempfile.TemporaryDirectory(dir=COPIES) as parent, suppress(OSError):
             (new := Path(parent, "new")).mkdir()
             for file in files:
                 shutil.copyfile(file, new / file.name).chmod(0o644)

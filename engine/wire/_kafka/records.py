@@ -9,9 +9,8 @@ from engine.wire import Lost
 from engine.wire._kafka.broker import Broker, Metadata, Partition, ServerError
 from engine.wire._kafka.cluster import Cluster
 
-OWN_TOPIC = re.compile(
-    r"chaosboard\.workload\.([0-9]{10})\.[\w.-]+", re.ASCII
-)  # with the time of its creation
+# The name of a workload's topic has the time of its creation.
+OWN_TOPIC = re.compile(r"chaosboard\.workload\.([0-9]{10})\.[\w.-]+", re.ASCII)
 TOPIC = re.compile(r"(?!\.\.?$)[\w.-]{1,249}", re.ASCII)
 TOPIC_RULE = "Use up to 249 letters, digits, dots, dashes and underscores."
 ALL = -1  # as acks
