@@ -40,10 +40,9 @@ def listing(excerpt: Excerpt, location: str | None = None) -> Listing:
     error = trace.error if trace else ""
     kept = {*range(HEAD if own else MAX_UNFOLDED), len(lines) - 1}
     kept |= {i for i, line in enumerate(lines) if error and error in line}
+    kinds = dict.fromkeys(kept, PLAIN) | dict.fromkeys(own, OWN)
     stretches = []
-    for kind, group in groupby(
-        range(len(lines)), lambda i: OWN if i in own else PLAIN if i in kept else FOLDED
-    ):
+    for kind, group in groupby(range(len(lines)), lambda i: kinds.get(i, FOLDED)):
         part = [lines[i] for i in group]
         is_short = len(lines) <= MAX_UNFOLDED or len(part) < MIN_FOLDED
         stretches.append(Stretch(PLAIN if kind == FOLDED and is_short else kind, part))

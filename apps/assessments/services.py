@@ -164,13 +164,12 @@ def _go_on(assessment: Assessment) -> None:
         consent.ask(assessment)
         return
     is_new = not assessment.attempts.exists()
-    action = (
-        Entry.Action.RESTARTED
-        if assessment.restart
-        else Entry.Action.STARTED
-        if is_new
-        else Entry.Action.RESUMED
-    )
+    if assessment.restart:
+        action = Entry.Action.RESTARTED
+    elif is_new:
+        action = Entry.Action.STARTED
+    else:
+        action = Entry.Action.RESUMED
     details = {
         "steps": assessment.steps,
         **{name: value for name, value in assessment.options.items() if value and value != USUAL.get(name)},

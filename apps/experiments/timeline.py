@@ -258,12 +258,13 @@ def _conditions(expect: Expect) -> list[str]:
         " during faults": (expect.availability_during_faults, expect.p99_during_faults),
         " on faulty nodes": (expect.faulty_node_availability,),
     }
+    crashes = f"crashes ≤ {expect.crashes}" if expect.crashes else "no crash"
     texts = [
         IMPACT_CONDITIONS.get(expect.impact or "", ""),
         *(f"{name} ≤ {short_time(limit)}" for name, limit in times.items() if limit is not None),
         *(bound(f"{limit}{when}") for when, limits in compared.items() for limit in limits if limit),
         "" if expect.leader_changes is None else f"leader changes ≤ {expect.leader_changes}",
-        "" if expect.crashes is None else f"crashes ≤ {expect.crashes}" if expect.crashes else "no crash",
+        "" if expect.crashes is None else crashes,
         "" if expect.calls_per_pass is None else f"calls per request ≤ {expect.calls_per_pass}",
         "" if expect.call_factor is None else f"call factor ≤ {expect.call_factor}",
         _lost(expect.lost_writes),

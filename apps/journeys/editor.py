@@ -73,9 +73,12 @@ class Editor:
             data, self.lines = document.load(self.form.cleaned_data["text"])
         else:
             data = self.form.document()
-            ordered = sorted(enumerate(self.requests), key=lambda row: row[0] - 1.5 * (str(row[0]) == up))
+            ordered = list(self.requests)
+            for i in range(1, len(ordered)):
+                if str(i) == up:
+                    ordered.insert(i - 1, ordered.pop(i))
             for part in PARTS:
-                rows = [row for _, row in ordered if row.cleaned_data["part"] == part]
+                rows = [row for row in ordered if row.cleaned_data["part"] == part]
                 data |= {part: [row.document() for row in rows]} if rows else {}
                 self._rows |= {f"{part}.{i}": row for i, row in enumerate(rows)}
         return _substituted(data, _NUMBERED, self._sealed)
@@ -87,10 +90,11 @@ class Editor:
             number, _, key = rest.partition(".")
             key = key.partition(".")[0]
             if row := self._rows.get(f"{part}.{number}"):
-                named = (
-                    "body" if key in KINDS else "address" if key == row.cleaned_data.get("source") else key
-                )
-                row.add_error(named if named in row.fields else None, problem.message)
+                if key in KINDS:
+                    key = "body"
+                elif key == row.cleaned_data.get("source"):
+                    key = "address"
+                row.add_error(key if key in row.fields else None, problem.message)
             elif not self.as_yaml and problem.where in self.form.fields:
                 self.form.add_error(problem.where, problem.message)
             else:

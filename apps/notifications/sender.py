@@ -196,7 +196,8 @@ def _fitted(service: Any, letter: _Letter) -> tuple[str, str, Any]:
     room = letter.room(service.body_maxlen - size(" ".join(getattr(service, "ping", None) or ())) * 2)
 
     def fits(title: str, body: str) -> bool:
-        return size(title + service.dialect_convert(body, format)) + TITLE_MARKUP * bool(title) <= room
+        markup = TITLE_MARKUP if title else 0
+        return size(title + service.dialect_convert(body, format)) + markup <= room
 
     title, body = letter.message.fitted(dialect, fits, service.title_maxlen)
     if service.body_max_line_count:

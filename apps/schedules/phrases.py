@@ -102,7 +102,8 @@ def _hour(time: re.Match[str] | None, part: str) -> int:
         return 0
     hour, is_of_twelve = int(time[1]), 1 <= int(time[1]) <= 12
     if time[3]:
-        meant = {hour % 12 + 12 * (time[3] == "pm")} if is_of_twelve else set()
+        start = 12 if time[3] == "pm" else 0
+        meant = {start + hour % 12} if is_of_twelve else set()
     elif part and is_of_twelve and not time[1].startswith("0"):
         meant = {hour % 12, hour % 12 + 12}
     else:

@@ -150,8 +150,9 @@ def delete_target(target: Target) -> None:
     experiments = list(target.experiments.listed().values_list("name", flat=True))
     if experiments:
         names = ", ".join(f"“{name}”" for name in experiments[:5])
+        noun = "experiment" if len(experiments) == 1 else "experiments"
         raise Refused(
-            f"{target.name} is in use by {len(experiments)} experiment{'s' * (len(experiments) > 1)}: {names}.",
+            f"{target.name} is in use by {len(experiments)} {noun}: {names}.",
             "Delete or change them first.",
         )
     _refuse_while_faulted(target)

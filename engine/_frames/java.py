@@ -69,8 +69,10 @@ def has_domain(package: str) -> bool:
 
 def organization(package: str) -> str:
     """`com.shop` of `com.shop.prices`, and `io.github.anna` of `io.github.anna.shop`."""
-    length = 3 if _SHARED_DOMAIN.match(package) else 2 if has_domain(package) else 1
-    return ".".join(package.split(".")[:length])
+    parts = package.split(".")
+    if _SHARED_DOMAIN.match(package):
+        return ".".join(parts[:3])
+    return ".".join(parts[:2]) if has_domain(package) else parts[0]
 
 
 def _witnessed(matches: Sequence[re.Match[str]]) -> list[str]:

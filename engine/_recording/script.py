@@ -59,7 +59,7 @@ class Seen:
         """Its answers are masked and cut, but still name their fields and cookies."""
         exchanges = [one for one in trial.exchanges if one.part in PARTS]
         first_step = 1 + max((one.number for one in exchanges if one.part == "setup"), default=-1)
-        placed = [(one.number + first_step * (one.part == "steps"), one) for one in exchanges]
+        placed = [(first_step + one.number if one.part == "steps" else one.number, one) for one in exchanges]
         replies = _joined((i, Reply(one.status, one.headers, one.body)) for i, one in placed if one.status)
         failed, error = next(((i, one.error) for i, one in placed if one.error), (None, ""))
         return cls(replies, failed, error, trial.mark)

@@ -103,7 +103,9 @@ class _Walk:
     def can_take(self, i: int) -> bool:
         state = self._state(i)
         if not self._only_reads[i] and self._readers:
-            other_readers = self._readers[self._key[i], state] - (self._expected[i] == (state,))
+            other_readers = self._readers[self._key[i], state]
+            if self._expected[i] == (state,):
+                other_readers -= 1
             if other_readers > 0:
                 return False
         return self._spec.step(state, self._steps[i].call) is not ILLEGAL

@@ -33,7 +33,7 @@ def around(trace: _frames.Trace | None, files: sources.Sources | None, mask: Cal
     dedented = textwrap.dedent("\n".join(shown).expandtabs(4)).rstrip().split("\n")
     return {
         "code": [
-            {"line": n, "text": line[:MAX_LINE] + "…" * (len(line) > MAX_LINE)}
+            {"line": n, "text": f"{line[:MAX_LINE]}…" if len(line) > MAX_LINE else line}
             for n, line in enumerate(dedented, first + 1)
         ]
     }

@@ -39,11 +39,15 @@ def level_of(line: str) -> str:
     """error, warning or info: the level that the line states, or else the one that its words suggest."""
     if stated := _STATED.search(line, 0, 120):
         word = (stated[1] or stated[2]).upper()
-        return "error" if word in _ERROR.split("|") else "warning" if word.startswith("W") else "info"
+        if word in _ERROR.split("|"):
+            return "error"
+        return "warning" if word.startswith("W") else "info"
     if " HTTP/" in line and (status := STATUS.search(line)):
         return "warning" if status[1] >= "500" else "info"
     words = line[:500].lower()
-    return "error" if _FAILURE.search(words) else "warning" if _TROUBLE.search(words) else "info"
+    if _FAILURE.search(words):
+        return "error"
+    return "warning" if _TROUBLE.search(words) else "info"
 
 
 def may_alarm(text: str) -> bool:

@@ -185,7 +185,7 @@ class Kernel(QueuedPackets):
         if not all(nft.is_ours(table, mark) for table in tables):
             return ReadBack(None, f"nftables has a table {nft.table_of(mark)} that chaosboard did not make")
         if tables or left:
-            what = [f"the table {nft.table_of(mark)}"] * bool(tables) + left
+            what = [f"the table {nft.table_of(mark)}", *left] if tables else left
             return ReadBack(False, f"{join(what)} is still in the network of {name}")
         return ReadBack(True, "the firewall rules are removed")
 

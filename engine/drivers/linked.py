@@ -88,7 +88,9 @@ class Linked(Process):
     def capture_packets(self, node: Node, peers: Sequence[Node]) -> Captured:
         """Raises Refused where connections of the nodes cannot be told apart, Unreachable where a node is down."""
         self.prepare(node)
-        own = self.listens() + [node.address] * (bool(node.upstream) and node.address not in self.listens())
+        own = list(self.listens())
+        if node.upstream and node.address not in own:
+            own.append(node.address)
         captured: Captured = {
             "name": node.name,
             "own": own,
@@ -152,7 +154,8 @@ class Linked(Process):
                 return ReadBack(None, str(error))
             except EngineError:
                 continue  # the link is closed, and nothing is left on it
-            left += [listen] * (mark in answer["marks"])
+            if mark in answer["marks"]:
+                left.append(listen)
         if left:
             return ReadBack(False, f"the links {', '.join(left)} are still disturbed")
         return ReadBack(True, f"nothing of it is left on the links of {captured['name']} and its peers")

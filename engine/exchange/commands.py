@@ -80,7 +80,9 @@ def _sorted(words: Sequence[str]) -> tuple[Part, list[str]]:
         elif name in options:
             raise NotKept(f"{name} is given twice.")
         else:
-            options[name] = (value if equals else next(rest, "") if word in VALUED else "") or GIVEN
+            if not equals and word in VALUED:
+                value = next(rest, "")
+            options[name] = value or GIVEN
     part = Part(options)
     part.entries()  # each has an account of its own
     return part, plain

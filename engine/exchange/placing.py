@@ -178,8 +178,9 @@ def _nodes(step: Step, service: Target | None, stand_in: Victim | None) -> tuple
     count = _how_many(step.nodes, replace(service, nodes=tuple(hit)))
     if len(hit) < len(service.nodes):
         return ", ".join(node.name for node in hit[:count]), notes
-    fits = _count(step.nodes, service) is not None
-    return step.nodes if fits else "one" if count == 1 else "all", notes
+    if _count(step.nodes, service) is not None:
+        return step.nodes, notes
+    return ("one" if count == 1 else "all"), notes
 
 
 def _pod_of(victim: Victim) -> list[tuple[str, Json]]:

@@ -86,8 +86,10 @@ class _Host:
     def why_not(self, name: str, needs: Needs) -> str | None:
         """As `drivers.driver_for` decides for a node; None where the driver does not offer `needs` on any host."""
         ways = [way for way in ways_of(needs) if all(map(self.drivers[name].offers, way))]
+        if not ways:
+            return None
         reasons = [next(filter(None, (self._ask(name, wanted) for wanted in way)), "") for way in ways]
-        return (reasons[-1] if all(reasons) else "") if ways else None
+        return reasons[-1] if all(reasons) else ""
 
     def _ask(self, name: str, capability: type) -> str:
         if capability is Contained:  # the driver would look for its container, and there is none

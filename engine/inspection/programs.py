@@ -183,7 +183,9 @@ def _script(words: Sequence[str], folder: str) -> str:
 def _package(folder: str) -> str:
     """The name in the package.json of a directory or of the one above `dist` or `src`, without its scope."""
     path = Path(folder)
-    for near in (path, path.parent)[: 1 + (path.name in UNTELLING)] if path.is_absolute() else ():
+    if not path.is_absolute():
+        return ""
+    for near in (path, path.parent) if path.name in UNTELLING else (path,):
         try:
             if (file := near / "package.json").is_file() and file.stat().st_size <= MAX_PACKAGE:
                 return _telling(json.loads(file.read_bytes())["name"].split("/")).lstrip("@")

@@ -64,7 +64,11 @@ class Spoken:
     @property
     def rank(self) -> int:
         """Of several ports of one node, clients use the one with the highest rank."""
-        return 3 if self.well else 2 if self.missing else int(self.kind != "tcp")
+        if self.well:
+            return 3
+        if self.missing:
+            return 2
+        return 0 if self.kind == "tcp" else 1
 
 
 def answered(work: Coroutine[Any, Any, T]) -> T:

@@ -62,7 +62,7 @@ def _signs(port: int, names: Iterable[str], software: str) -> int:
     tables = (BY_SOFTWARE, *(kind.auxiliary_ports for _, kind in kinds.every()))
     known = {number for word in ("", *_words(software)) for table in tables for number in table.get(word, ())}
     named = sum(bool(WORDS.fullmatch(word)) for name in names for word in _words(name))
-    return named + (port in ANYWHERE or port in known)
+    return named + 1 if port in ANYWHERE or port in known else named
 
 
 def _words(name: str) -> list[str]:

@@ -281,13 +281,14 @@ class Template:
         if isinstance(value, dict):
             self.add_bytes(b"{")
             for i, (name, part) in enumerate(value.items()):
-                self.add_bytes(b"," * bool(i) + orjson.dumps(name) + b":")
+                self.add_bytes(b"," if i else b"")
+                self.add_bytes(orjson.dumps(name) + b":")
                 self.add_json(part)
             self.add_bytes(b"}")
         elif isinstance(value, list):
             self.add_bytes(b"[")
             for i, part in enumerate(value):
-                self.add_bytes(b"," * bool(i))
+                self.add_bytes(b"," if i else b"")
                 self.add_json(part)
             self.add_bytes(b"]")
         elif not isinstance(value, str):
@@ -305,7 +306,7 @@ class Template:
         """A list repeats its field."""
         lists = ((name, value if isinstance(value, list) else [value]) for name, value in fields.items())
         for i, (name, value) in enumerate((name, value) for name, values in lists for value in values):
-            self.add_bytes(b"&" * bool(i))
+            self.add_bytes(b"&" if i else b"")
             self.add_name(name, in_url)
             self.add_bytes(b"=")
             self.add_text("" if value is None else as_text(value), in_url)

@@ -63,8 +63,11 @@ def rank(mark: str) -> int:
 def rules(port: int, rank: int, direction: str = "both") -> str:
     """The body of the nftables table. As through a link proxy, connecting takes no longer."""
     meant = f"{nft.LEASED} tcp flags & syn == 0"
-    requests = [f'  iifname != "lo" {meant} tcp dport {port} goto {CHAIN};'] * (direction != "from-node")
-    responses = [f'oifname != "lo" {meant} tcp sport {port} goto {CHAIN}'] * (direction != "to-node")
+    requests, responses = [], []
+    if direction != "from-node":
+        requests.append(f'  iifname != "lo" {meant} tcp dport {port} goto {CHAIN};')
+    if direction != "to-node":
+        responses.append(f'oifname != "lo" {meant} tcp sport {port} goto {CHAIN}')
     return "\n".join(
         (
             nft.lease(LEASE),

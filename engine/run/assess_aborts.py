@@ -30,7 +30,8 @@ def guarded(experiment: Experiment, step: Step, file: Experiment) -> Experiment:
         service = state.service or file.target
         own = "" if service == experiment.target else service
         state = replace(state, name=f"{state.name} of {service}", service=own)
-        states += [state] * (state not in states)
+        if state not in states:
+            states.append(state)
         conditions.append(replace(condition, probe=state.name))
     return replace(experiment, steady_state=tuple(states), abort_when=tuple(conditions))
 

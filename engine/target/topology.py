@@ -162,7 +162,7 @@ class _Nodes:
         """The nodes that `words` name, and the clients where they are named."""
         wanted = [word for word in words if word != CLIENTS]
         names = blast_radius.resolve(wanted, self.target, self.leader, self.dice) if wanted else []
-        return names + [CLIENTS] * (CLIENTS in words)
+        return [*names, CLIENTS] if CLIENTS in words else names
 
     def sides(self, left: Sequence[str], right: Sequence[str]) -> tuple[list[str], list[str]]:
         """The nodes on both sides of a link, of which one may be the REST."""

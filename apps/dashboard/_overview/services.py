@@ -27,8 +27,12 @@ class Service(NamedTuple):
         if self.state != UNHEALTHY:
             return {UP: "", UNCHECKED: "no recent checks"}.get(self.state, self.state), False
         up, total = sum(bool(is_up) for is_up, _ in self.nodes), len(self.nodes)
-        answers = up or any(is_failing for _, is_failing in self.nodes)
-        words = f"{up} of {total} up" if 0 < up < total else "degraded" if answers else "down"
+        if 0 < up < total:
+            words = f"{up} of {total} up"
+        elif up or any(is_failing for _, is_failing in self.nodes):
+            words = "degraded"
+        else:
+            words = "down"
         return (f"{words} during a run", False) if is_under_test else (words, True)
 
 

@@ -132,7 +132,8 @@ class Summary:
             return ""
         nodes = incident.checks[-1][1].keys() - {ENTRY, JOURNEYS}
         up = len(nodes - set(self.nodes))
-        verb = "answered" if incident.ended_at else "answers" if up == 1 else "answer"
+        present_tense = "answers" if up == 1 else "answer"
+        verb = "answered" if incident.ended_at else present_tense
         return f"{up} of {len(nodes)} nodes still {verb}" if up else ""
 
     def was_checked(self, row: Json) -> bool:

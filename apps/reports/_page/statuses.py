@@ -31,7 +31,9 @@ def of_node(intervals: Sequence[Interval], node: str) -> list[Span]:
         if not checks or not checks["total"]:
             return ""
         answered = checks.get("there", checks["good"])
-        return UP if answered == checks["total"] else PARTLY if answered else DOWN
+        if answered == checks["total"]:
+            return UP
+        return PARTLY if answered else DOWN
 
     return _spans(intervals, map(status, intervals))
 
@@ -49,7 +51,12 @@ def _of_probe(intervals: Sequence[Interval], probe: str, injected_at: float) -> 
         median = checks["p50"] or 0.0
         down_until = min(down_until, interval["t"] + median) if checks["good"] or median else inf
         is_slow = end > injected_at and median > slow
-        yield DOWN if end <= down_until else PARTLY if checks["good"] < checks["total"] or is_slow else UP
+        if end <= down_until:
+            yield DOWN
+        elif checks["good"] < checks["total"] or is_slow:
+            yield PARTLY
+        else:
+            yield UP
 
 
 def _spans(intervals: Sequence[Interval], statuses: Iterable[str]) -> list[Span]:

@@ -181,7 +181,12 @@ def beats(recent: Iterable[Any]) -> SafeString:
 
 @lru_cache
 def _bar(check: str | bool | None) -> str:
-    name = check if isinstance(check, str) else "none" if check is None else "up" if check else "down"
+    if isinstance(check, str):
+        name = check
+    elif check is None:
+        name = "none"
+    else:
+        name = "up" if check else "down"
     return f'<i class="{escape(name)}"></i>'
 
 

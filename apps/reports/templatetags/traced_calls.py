@@ -86,7 +86,7 @@ def _summary(calls: Sequence[traced_calls.TracedCall]) -> str:
     tried = sum(result.level != traced_calls.UNTESTED for result in results)
     callers = text.join(list(dict.fromkeys(call.service for call in calls)))
     took = f" in {text.seconds(calls[0].pass_took)}" if calls[0].pass_took else ""
-    share = f"{tried:,} of " * (tried < len(results))
+    share = f"{tried:,} of " if tried < len(results) else ""
     return f"{text.count(len(calls), 'call')} from {callers}{took} · {share}{text.count(len(results), 'fault')} tried"
 
 

@@ -34,9 +34,10 @@ def of_protocol(draft: Draft) -> Json:
     is_batch = draft.kind == "json" and isinstance(draft.body, list)
     first = next(iter(draft.body), None) if is_batch else draft.body
     is_call = isinstance(first, dict) and "method" in first and "id" in first
-    if key := "errors" if draft.operation else "error" if is_call else "":
-        return {"check": f"!([?{key}])" if is_batch else f"!{key}"}
-    return {}
+    if not (draft.operation or is_call):
+        return {}
+    key = "errors" if draft.operation else "error"
+    return {"check": f"!([?{key}])" if is_batch else f"!{key}"}
 
 
 def expected(draft: Draft, reply: Reply, typed: Collection[str], form: Reply | None) -> Json:

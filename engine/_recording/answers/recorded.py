@@ -92,11 +92,13 @@ def _named(one: Recorded) -> list[Value]:
     """The values in the URL that may name a thing: the end of the path, and the query."""
     last = [value for value in one.values if value.where == "path" and value.text][-1:]
     values = (*last, *(value for value in one.values if value.where == "query"))
-    return [
-        value
-        for value in values
-        if re.search(r"[^\W\d_]", value.text) and len(value.text) < 32 + 68 * (" " in value.text)
-    ]
+    return [value for value in values if _may_be_name(value.text)]
+
+
+def _may_be_name(text: str) -> bool:
+    """A name has a letter. A long word is a token, while a title of several words may be longer."""
+    limit = 100 if " " in text else 32
+    return bool(re.search(r"[^\W\d_]", text)) and len(text) < limit
 
 
 def _is_new(value: Value, one: Recorded, absent: set[str]) -> bool:

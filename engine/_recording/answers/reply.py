@@ -222,16 +222,21 @@ class Reply:
 
 
 def _any_such(word: str) -> str:
-    return r"\s+" if word.isspace() else r"[\w-]+" if varies(word) else re.escape(word).replace(r"\-", "-")
+    if word.isspace():
+        return r"\s+"
+    return r"[\w-]+" if varies(word) else re.escape(word).replace(r"\-", "-")
 
 
 def _in_url(url: str) -> Iterator[Offer]:
     """Each part of the path is found by the last word before it that is no id, which is its name."""
     path, _, query = re.sub(r"^(\w+:)?//[^/?#]*", "", url).partition("#")[0].partition("?")
-    name, lead = "", r"^(?:\w+://[^/]+)?" + "/" * path.startswith("/")
+    name, lead = "", r"^(?:\w+://[^/]+)?"
+    if path.startswith("/"):
+        lead += "/"
     for part in filter(None, path.split("/")):
         stem = re.sub(r"\.[a-z]{2,5}$", "", part)
-        yield Offer(name, f"url:{lead}([^/?#{'.' * (stem != part)}]+)", unquote(stem))
+        stops = "/?#" if stem == part else "/?#."
+        yield Offer(name, f"url:{lead}([^{stops}]+)", unquote(stem))
         name, lead = (name, f"{lead}[^/]+/") if varies(stem) else (part, f"(?:^|/){re.escape(part)}/")
     for name, value in parse_qsl(query):
         yield Offer(name, f"url:[?&]{re.escape(name)}=([^&#]+)", value)

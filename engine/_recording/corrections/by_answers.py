@@ -97,7 +97,9 @@ def fetched_anew(script: Script, seen: Seen) -> list[Problem]:
     for i, source in enumerate(script.setup):
         reply = seen.replies.get(i)
         names = [name for name in used if name in source.keep and not source.keep[name].startswith("url:")]
-        page = source.path if not source.writes else reply.locations[-1] if reply and reply.before else ""
+        page = source.path
+        if source.writes:  # only the page to which it redirected can be fetched again
+            page = reply.locations[-1] if reply and reply.before else ""
         if names and page:
             again = Draft(Call("", "GET", page), source.service, source.to)
             again.headers = {} if source.writes else dict(source.headers)

@@ -67,9 +67,8 @@ def suggest(document: Json) -> Suggestions:
 
 def _some(texts: Iterable[str]) -> str:
     listed = list(dict.fromkeys(texts))
-    return ", ".join(listed[:MAX_NAMED]) + f" and {len(listed) - MAX_NAMED:,} more" * (
-        len(listed) > MAX_NAMED
-    )
+    named, others = ", ".join(listed[:MAX_NAMED]), listed[MAX_NAMED:]
+    return f"{named} and {len(others):,} more" if others else named
 
 
 def _visits(recorded: Sequence[Exchange]) -> list[Visit]:
@@ -105,8 +104,9 @@ class _Accounts:
     def __init__(self, recorded: Sequence[Exchange], harms: dict[Exchange, str]) -> None:
         self._sign_ups = defaultdict[str, list[Exchange]](list)
         for one in recorded:
-            for password in one.recorded.draft.passwords if one.is_action and not one.is_refused else ():
-                self._sign_ups[password.text] += [one] * (one not in harms)
+            if one.is_action and not one.is_refused and one not in harms:
+                for password in one.recorded.draft.passwords:
+                    self._sign_ups[password.text].append(one)
         self._last_end = max((one.number for one in harms if harm.may_end_account(one)), default=-1)
 
     def sign_up_of(self, login: Exchange) -> Exchange | None:

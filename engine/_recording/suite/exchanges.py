@@ -207,11 +207,11 @@ class _Sources:
         words = words_of(value.name)
         is_id = value.where == "path" or bool({*words[-1:]} & {*_IDS, "ids"})
         kinds = [_kind(value.name) or _kind(marking.noun(exchange.recorded.draft))]
-        kinds += [""] * (is_random(value.text) or (is_id and bool(exchange.recorded.draft.operation)))
-        if value.where == "path" and value.text.isdecimal():  # as in /notes/edit/3
-            kinds += [_kind(part.text) for part in exchange.parts[-3:] if part.text.isalpha()][:-1] * (
-                not value.name.endswith("s")
-            )
+        if is_random(value.text) or (is_id and exchange.recorded.draft.operation):
+            kinds.append("")
+        # as in /notes/edit/3
+        if value.where == "path" and value.text.isdecimal() and not value.name.endswith("s"):
+            kinds += [_kind(part.text) for part in exchange.parts[-3:] if part.text.isalpha()][:-1]
         return next(
             (self._made[kind, value.text] for kind in kinds if (kind, value.text) in self._made), None
         )

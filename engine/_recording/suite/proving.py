@@ -51,8 +51,9 @@ def named(journeys: Journeys) -> Journeys:
     taken: list[str] = []
     for journey in (played.journey for played, _ in journeys if played.journey):
         writes = [step for step in Script(journey).steps if step.writes]
-        last = writes and marking.noun(writes[-1])
-        others = [last, f"{journey['name']}-edit" * (len(writes) > 1)] if writes else ["browse"]
+        others = [marking.noun(writes[-1]) if writes else "browse"]
+        if len(writes) > 1:
+            others.append(f"{journey['name']}-edit")
         free = (name for name in (journey["name"], *others) if name and name not in taken)
         journey["name"] = next(free, None) or free_name(journey["name"], taken)
         taken.append(journey["name"])

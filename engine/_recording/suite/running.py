@@ -126,11 +126,13 @@ def _name_tests(entries: Sequence[Json], reports: Sequence[Json]) -> None:
         worker, at = entry.pop("_worker", None), datetime.fromisoformat(entry["startedDateTime"]).timestamp()
         begun = [report for report in reports if report["worker"] == worker and report["began"] <= at]
         if test := max(begun, key=lambda report: report["began"], default=None):
-            is_cleanup = test["cleanup"] and test["cleanup"] <= at
             entry["_test"] = f"{test['test']}[{test['began']}]"  # as pytest tells the runs of a test apart
-            entry["_phase"] = (
-                exchanges.FAILED if test["failed"] else exchanges.TEARDOWN if is_cleanup else "call"
-            )
+            if test["failed"]:
+                entry["_phase"] = exchanges.FAILED
+            elif test["cleanup"] and test["cleanup"] <= at:
+                entry["_phase"] = exchanges.TEARDOWN
+            else:
+                entry["_phase"] = "call"
 
 
 def _malformed(requests: Sequence[str]) -> tuple[str, str]:

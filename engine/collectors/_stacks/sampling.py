@@ -279,5 +279,6 @@ def _stack(frames: tuple[str, ...], root: str, own: list[str]) -> tuple[Frames, 
     first_own = next((i for i, frame in enumerate(parsed) if frame.is_own), len(parsed))
     half = MAX_FRAMES // 2
     resume = max(half, first_own - half // 2)
-    kept = [*frames[:half], *["\t..."] * (resume > half), *frames[resume : resume + half]]
+    gap = ["\t..."] if resume > half else []
+    kept = [*frames[:half], *gap, *frames[resume : resume + half]]
     return parsed[: first_own + 1], Stack("\n".join([*heading, *kept]), root, own, trace)

@@ -75,9 +75,10 @@ class Containers(Selector):
         short = re.sub(f"^{re.escape(self.project)}[-_]", "", name) if self.project else name
         zones = [value for key, value in labels.items() if key.rpartition("/")[2] == "zone"]
         tags = [tag for tag in (labels.get(SERVICE), *zones) if tag and not re.search(r"[\s,]", tag)]
+        placeholder = nowhere(short, self.port) if self.port else ""
         return Node(
             name=short,
-            address=hosts[0] if hosts else nowhere(short, self.port) if self.port else "",
+            address=hosts[0] if hosts else placeholder,
             control="docker",
             control_params={"container": name, **({"base_url": self.base_url} if self.base_url else {})},
             tags=tuple(dict.fromkeys(tags)),

@@ -102,9 +102,13 @@ class Pods(Selector):
             "kubeconfig": self.kubeconfig,
         }
         driver: Json = {"namespace": self.namespace, "pod": pod["metadata"]["name"]}
+        if self.port is None:
+            address = ""
+        elif not ip:
+            address = nowhere(name, self.port)
         return Node(
             name=name,
-            address="" if self.port is None else address if ip else nowhere(name, self.port),
+            address=address,
             control="kubernetes",
             control_params={**driver, **{key: value for key, value in reached.items() if value}},
             tags=(zone,) if zone else (),

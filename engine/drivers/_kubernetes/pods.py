@@ -232,7 +232,9 @@ def _exits(containers: list[Object], before: str, now: str) -> Iterator[exit_sta
 
     last: Object = max(containers, key=lambda one: [end["finishedAt"] for end in ends(one)], default={})
     is_down = bool({"terminated", "waiting"} & set(last.get("state") or {}))
-    lives = [now] * is_down + [before] * (before not in ("", now))
+    lives = [now] if is_down else []
+    if before not in ("", now):
+        lives.append(before)
     for id, end in zip(lives, ends(last), strict=False):
         # Kubernetes cuts the time to seconds. The end of that second never precedes the cause of the exit.
         ago = time.time() - datetime.fromisoformat(end["finishedAt"]).timestamp() - 1

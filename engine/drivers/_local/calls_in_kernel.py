@@ -97,7 +97,8 @@ class InKernel:
         if "through" in captured:
             return ""
         tables = in_networks(captured, lambda: mark in nft.marks(), everywhere=captured["whole"])
-        return ", ".join(actor.left(mark) + [f"the table {nft.table_of(mark)}"] * any(tables))
+        left = actor.left(mark)
+        return ", ".join([*left, f"the table {nft.table_of(mark)}"] if any(tables) else left)
 
 
 @host_snapshot.once
@@ -150,7 +151,8 @@ def _as_seen(service: Destination, namespace: int) -> list[str]:
     for host, port in map(split_address, service.addresses):
         known.append((host, port))
         if host in ("localhost", *LOOPBACK) or (port in everywhere and (host in here or is_loopback(host))):
-            known += [(other, port) for other in (*LOOPBACK, *here * (port in everywhere))]
+            others = (*LOOPBACK, *here) if port in everywhere else LOOPBACK
+            known += [(other, port) for other in others]
     seen = (end for end in dict.fromkeys(known) if namespace == networks.number() or not is_loopback(end[0]))
     return [f"[{host}]:{port}" if ":" in host else f"{host}:{port}" for host, port in seen]
 

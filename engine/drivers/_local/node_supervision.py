@@ -99,7 +99,9 @@ class _Container(Supervision):
 
     def capture(self) -> Captured:
         grace = self._inspect().get("Config", {}).get("StopTimeout")
-        return {"grace": DOCKER_GRACE if grace is None else MAX_GRACE if grace < 0 else grace}
+        if grace is None:
+            return {"grace": DOCKER_GRACE}
+        return {"grace": MAX_GRACE if grace < 0 else grace}
 
     def state(self) -> State:
         attrs = self._inspect()

@@ -201,7 +201,11 @@ class _Reader:
                 f"{name.replace('=', '%3D')}={value}".replace("&", "%26")
                 for name, value in _pairs(parts.get("query"))
             )
-            text = f"{scheme}{_joined(host, '.')}{port}{'/' * bool(path)}{path}{'?' * bool(query)}{query}"
+            text = f"{scheme}{_joined(host, '.')}{port}"
+            if path:
+                text += f"/{path}"
+            if query:
+                text += f"?{query}"
         in_path = dict(_pairs(parts.get("variable")))
         text = re.sub(r"(?<=/):([A-Za-z_][\w-]*)", lambda at: in_path.get(at[1]) or f"{{{{{at[1]}}}}}", text)
         text = self._fill(text).strip()
@@ -290,10 +294,9 @@ def _pairs(entries: list[Json] | Json | None) -> Iterator[tuple[str, str]]:
     for entry in entries or ():
         name, value = entry.get("key") or entry.get("id"), entry.get("value")
         if name and not entry.get("disabled") and entry.get("enabled", True):
-            yield (
-                str(name),
-                value if isinstance(value, str) else "" if value is None else orjson.dumps(value).decode(),
-            )
+            if value is None:
+                value = ""
+            yield str(name), value if isinstance(value, str) else orjson.dumps(value).decode()
 
 
 def _header_pairs(headers: str | list[Json] | None) -> Iterator[tuple[str, str]]:

@@ -47,7 +47,8 @@ def flow_of(script: str) -> Flow:
                 skips.append(not guards)
             elif not _ITSELF.fullmatch(to := found["to"].strip()):
                 is_literal = to in ("null", "") or (re.fullmatch(STRING, to) and "${" not in to)
-                jumps.append(Jump(("" if to == "null" else to[1:-1]) if is_literal else None, guards))
+                name = "" if to == "null" else to[1:-1]
+                jumps.append(Jump(name if is_literal else None, guards))
         elif token == "pm.test" or token in _CONDITIONS:
             words += [] if token in ("function", "=>") and "pm.test" in words else [token]
         elif token in ("(", ")"):
@@ -83,6 +84,7 @@ def reached(stops: Sequence[Stop]) -> tuple[list[int], list[int]]:
         if sure and (to := sure[-1].to) is not None:
             at = places.get(to, len(stops))
         else:
-            doubtful += [at] * any(jump.to != "" for jump in jumps)
+            if any(jump.to != "" for jump in jumps):
+                doubtful.append(at)
             at += 1
     return list(order), doubtful

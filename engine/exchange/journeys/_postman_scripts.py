@@ -73,7 +73,10 @@ def _parts(text: str, separators: tuple[str, ...]) -> Iterator[str]:
     """The first expression in `text`, split at the separators outside of brackets."""
     part, depth = "", 0
     for token in (found[0] for found in _TOKEN.finditer(text)):
-        depth += (token in ("(", "[", "{")) - (token in (")", "]", "}"))
+        if token in ("(", "[", "{"):
+            depth += 1
+        elif token in (")", "]", "}"):
+            depth -= 1
         if depth < 0 or (depth == 0 and token in (";", ",", "\n")):
             break
         if depth == 0 and token in separators:

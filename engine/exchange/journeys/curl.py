@@ -69,7 +69,7 @@ class _Command:
         self.options, self.urls = self._parsed(words)
 
     def _parsed(self, words: list[str]) -> tuple[list[tuple[str, str]], list[str]]:
-        short = "".join(letter + ":" * (name in WITH_VALUE) for letter, name in SHORT.items())
+        short = "".join(f"{letter}:" if name in WITH_VALUE else letter for letter, name in SHORT.items())
         flags = {word[2:] for word in words if re.fullmatch(r"--\w[\w.-]*", word)} - WITH_VALUE
         try:
             options, urls = getopt.gnu_getopt(words, short, [*flags, *(f"{name}=" for name in WITH_VALUE)])
@@ -146,9 +146,8 @@ class _Command:
     def _data(self, option: str, value: str) -> str:
         if option == "data-urlencode" and not re.match(r"[^=]*@", value):
             name, equals, content = value.partition("=") if "=" in value else ("", "", value)
-            return (name + equals if name else "") + quote_plus(
-                content, safe="{}$" * bool(VARIABLE.search(content))
-            )
+            quoted = quote_plus(content, safe="{}$" if VARIABLE.search(content) else "")
+            return name + equals + quoted if name else quoted
         if option == "data-raw" or (not value.startswith("@") and option != "data-urlencode"):
             return value
         if value == "@-" and self.source.input is not None:

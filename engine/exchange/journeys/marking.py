@@ -174,7 +174,9 @@ def _rank(value: Value, draft: Draft, later: Sequence[Draft]) -> tuple[int, floa
     if is_typed and is_shown and (named < len(CARRIERS) or not (is_random(text) or text.isupper())):
         return 0, named
     if named < len(CARRIERS):
-        return 3 if not text else 1 if value.where == "body" else 2, named
+        if not text:
+            return 3, named
+        return (1, named) if value.where == "body" else (2, named)
     return (2, named) if is_prose and value.where == "body" else None
 
 

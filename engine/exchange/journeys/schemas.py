@@ -120,10 +120,9 @@ class Schemas:
             )
         if kind in ("integer", "number"):
             least = _number(schema, "exclusiveMinimum", _number(schema, "minimum", 1) - 1) + 1
-            value = min(
-                max(least + (schema.get("exclusiveMinimum") is True), 1),
-                _number(schema, "maximum", float("inf")),
-            )
+            if schema.get("exclusiveMinimum") is True:  # OpenAPI 3.0 has a flag beside `minimum`
+                least += 1
+            value = min(max(least, 1), _number(schema, "maximum", float("inf")))
             return int(value) if kind == "integer" else value
         if kind == "boolean":
             return False

@@ -164,7 +164,8 @@ def _python(process: Process) -> Iterator[str]:
     script = "" if "-c" in words[:2] else process.script
     programs = [word for flag, word in pairwise(words) if flag == "-m" and word == script]
     programs += re.findall(r"-packages/(\w+)", script) or process.imports(script, _PYTHON_IMPORT)
-    programs += [script] * (script == words[0])
+    if script == words[0]:
+        programs.append(script)
     for name in named:
         programs += process.imports(f"{name}.py", _PYTHON_IMPORT)
     programs = [name for name in (each.partition(".")[0] for each in programs) if name.isidentifier()]

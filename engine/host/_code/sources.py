@@ -69,8 +69,13 @@ class Sources:
             os.close(descriptor)
 
     def _check(self, status: os.stat_result, right: int) -> None:
-        shift = 6 if status.st_uid == self._user else 3 if status.st_gid == self._group else 0
-        if self._user and not status.st_mode >> shift & right:
+        if status.st_uid == self._user:
+            rights = (status.st_mode & stat.S_IRWXU) >> 6
+        elif status.st_gid == self._group:
+            rights = (status.st_mode & stat.S_IRWXG) >> 3
+        else:
+            rights = status.st_mode & stat.S_IRWXO
+        if self._user and not rights & right:
             raise PermissionError
 
 

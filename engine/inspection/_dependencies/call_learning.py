@@ -118,7 +118,8 @@ def learn(watch: Watch, *, ask: bool = True) -> Learnt:
                 found.get(call.called),
                 call.caller.is_worker,
             )
-            needs[caller] += [name] * (not is_listed)
+            if not is_listed:
+                needs[caller].append(name)
     described = {party: found[party].service if party in found else party.service for party in calls.parties}
     services = {s.name: replace(s, depends_on=tuple(needs[s.name])) for s in described.values() if s}
     new = {one.service.name: replace(one, service=services[one.service.name]) for one in found.values()}

@@ -95,7 +95,8 @@ class Cluster:
 def _where(namespaces: Collection[str]) -> str:
     if "" in namespaces:
         return "in all namespaces"
-    return f"in namespace{'s' * (len(namespaces) > 1)} {listed(sorted(namespaces))}"
+    noun = "namespaces" if len(namespaces) > 1 else "namespace"
+    return f"in {noun} {listed(sorted(namespaces))}"
 
 
 def as_field(item: answers.Object) -> Field:

@@ -47,7 +47,8 @@ def behind(node: Node) -> Discovery:
     others = [_usable(one) for one in found if one.service.name in needed[1:]]
     if addresses.isdisjoint(own):  # a pod's own address is no entry address
         scheme = "https://" if node.connection.tls else "http://"
-        entry = scheme * (node.connection.tls != front.service.connection.tls) + node.address
+        is_same_scheme = node.connection.tls == front.service.connection.tls
+        entry = node.address if is_same_scheme else scheme + node.address
         front = replace(front, service=replace(front.service, entry=entry))
     return Discovery((*others, front), problems)
 

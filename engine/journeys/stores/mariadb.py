@@ -24,4 +24,6 @@ async def read(effect: Effect, node: Node) -> Reading:
             rows = await server.ask("EXECUTE effect")
     except (ServerError, Lost) as error:
         raise Failure(str(error)) from None
-    return REPLICA if role.why_not else FOLLOWED if role.followed else PRIMARY, rows
+    if role.why_not:
+        return REPLICA, rows
+    return (FOLLOWED if role.followed else PRIMARY), rows

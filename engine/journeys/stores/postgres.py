@@ -26,4 +26,6 @@ async def read(effect: Effect, node: Node) -> Reading:
         raise Failure(error.diag.message_primary or postgres.first_line(str(error))) from None
     finally:
         await connection.close()
-    return REPLICA if standby else FOLLOWED if followed else PRIMARY, rows
+    if standby:
+        return REPLICA, rows
+    return (FOLLOWED if followed else PRIMARY), rows

@@ -23,7 +23,9 @@ async def read(effect: Effect, node: Node) -> Reading:
         raise Failure(without_arguments(error) or f"no answer within {CONNECT_TIMEOUT} s") from None
     finally:
         await client.close()
-    return REPLICA if role.name == "slave" else FOLLOWED if role.replicas else PRIMARY, found
+    if role.name == "slave":
+        return REPLICA, found
+    return (FOLLOWED if role.replicas else PRIMARY), found
 
 
 async def _entries(client: Redis, command: str, arguments: tuple[str, ...]) -> list[Any]:

@@ -29,6 +29,7 @@ _FROM = re.compile(r"\bFROM" + _TABLE, re.IGNORECASE)
 _VERB = re.compile(r"[\s(]*([A-Za-z]{2,12})\b")
 _PREPOSITIONS = {"INSERT": " INTO", "REPLACE": " INTO", "MERGE": " INTO", "DELETE": " FROM", "UPDATE": ""}
 _LOCK_CLAUSE = re.compile(r"\b(?:FOR(?:\s+NO\s+KEY)?|DO|KEY)\s+UPDATE\b", re.IGNORECASE)
+# These hardly ever fail.
 TRANSACTION = (
     "BEGIN",
     "START",
@@ -40,7 +41,7 @@ TRANSACTION = (
     "RESET",
     "DISCARD",
     "DEALLOCATE",
-)  # these hardly ever fail
+)
 
 
 class Refusal(NamedTuple):
@@ -114,4 +115,6 @@ def _table(name: str) -> str:
 
 def joined(names: Iterable[str]) -> str:
     different = list(dict.fromkeys(names))
-    return "; ".join(different[:MAX_PARTS] + ["…"] * (len(different) > MAX_PARTS))[:MAX_NAME]
+    if len(different) > MAX_PARTS:
+        different = [*different[:MAX_PARTS], "…"]
+    return "; ".join(different)[:MAX_NAME]

@@ -13,6 +13,8 @@ from engine.proxy.http2.streams import MAX_ENDED
 
 STATIC = 61  # entries of HPACK's static table
 MAX_ENTRIES = 4096  # of the node's table: 128 KiB have room for no more
+# The kinds of fields in a header block, by the bits that their first byte leaves for a number (RFC 7541, section 6).
+_INDEXED, _ADDED_LITERAL, _SIZE_UPDATE, _LITERAL = 7, 6, 5, 4
 
 
 @dataclass(slots=True)
@@ -108,19 +110,18 @@ class FrozenTable:
     def translate(self, block: bytes) -> bytes:
         made, at = [], 0
         while at < len(block):
-            first = block[at]
-            bits = 7 if first & 0x80 else 6 if first & 0x40 else 5 if first & 0x20 else 4
+            bits = _prefix_bits(block[at])
             index, used = decode_integer(block[at : at + 8], bits)
             at += used
-            if bits == 5:
+            if bits == _SIZE_UPDATE:
                 self._sizes.append(index)
                 continue
             name, value = self._entry(index)
             if not index:
                 name, at = _string(block, at)
-            if bits != 7:
+            if bits != _INDEXED:
                 value, at = _string(block, at)
-            if bits == 6:
+            if bits == _ADDED_LITERAL:
                 self._entries.appendleft((name, value))
                 self._added += 1
             made.append(_field(name, value))
@@ -153,3 +154,11 @@ def _string(block: bytes, at: int) -> tuple[bytes, int]:
     """The string at `at` as it is encoded, with its length, and its end."""
     size, used = decode_integer(block[at : at + 8], 7)
     return block[at : at + used + size], at + used + size
+
+
+def _prefix_bits(first: int) -> int:
+    if first & 0x80:
+        return _INDEXED
+    if first & 0x40:
+        return _ADDED_LITERAL
+    return _SIZE_UPDATE if first & 0x20 else _LITERAL

@@ -144,7 +144,8 @@ class Session:
         self._stop_request(block.stream)
         self._owed += len(body)
         head = frames.headers(block.stream, headers.write(fields), not body)
-        self.down.insert(head + frames.last_data(block.stream, body) * bool(body))
+        data = frames.last_data(block.stream, body) if body else b""
+        self.down.insert(head + data)
         if not block.ends:
             self.down.insert(frames.reset(block.stream, NO_ERROR))  # the client need not send the rest
 

@@ -143,5 +143,6 @@ def elements(mark: str, verb: str, connections: Collection[Ends]) -> str:
             for ends in connections
             if len(ends.destination) == size
         )
-        commands += [f"{verb} element inet {nft.table_of(mark)} calls{version} {{ {keys} }}"] * bool(keys)
+        if keys:
+            commands.append(f"{verb} element inet {nft.table_of(mark)} calls{version} {{ {keys} }}")
     return "\n".join(commands)

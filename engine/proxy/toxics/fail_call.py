@@ -188,7 +188,9 @@ class FailCall(_Requests):
         if self._quiet is not None:
             self._quiet.cancel()
         quiet = QUIET_IN_TLS if self._reader.is_encrypted else QUIET
-        self._quiet = self.flow.loop.after(quiet + self._tracer.longest_pause * bool(self._cut), self._finish)
+        if self._cut:
+            quiet += self._tracer.longest_pause
+        self._quiet = self.flow.loop.after(quiet, self._finish)
 
     def _finish(self) -> None:
         if self.flow.pending or self.flow.backlog:

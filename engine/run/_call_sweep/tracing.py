@@ -18,10 +18,8 @@ from engine.target.disturbances import CALL_FAULTS, REQUEST_LOST, RESPONSE_CUT, 
 
 TRACES, MAX_PASSES = 3, 10
 MAX_CALLS = 500  # of one journey; later ones are not listed
-QUIET, MAX_AFTERMATH = (
-    0.25,
-    3.0,
-)  # seconds without a call that end a trace, and the most that it waits for that
+QUIET = 0.25  # seconds without a call that end a trace
+MAX_AFTERMATH = 3.0  # seconds that a trace waits for such a pause
 IDLE = 2.0  # seconds for which background calls are watched
 MIN_PERIOD = 0.2  # seconds between two background calls that are not of one burst
 
@@ -153,12 +151,11 @@ def _common(
         (arrow, name), exchange = key, seen[0][1]
         places[arrow] += 1
         is_answered = all(each["ended"] for _, each in seen)
-        unfit = [
-            *[SERVER_ERROR] * (not exchange["refusable"]),
-            *[RESPONSE_LOST, RESPONSE_CUT] * (not is_answered),
-            *[RESPONSE_CUT]
-            * (name == smtp.START),  # clients accept half of a 354, and so lose the mail's request
-        ]
+        unfit = [] if exchange["refusable"] else [SERVER_ERROR]
+        if not is_answered:
+            unfit += [RESPONSE_LOST, RESPONSE_CUT]
+        if name == smtp.START:  # clients accept half of a 354, and so lose the mail's request
+            unfit.append(RESPONSE_CUT)
         title = _shown(name, values) if name and not arrow.spec["hides_names"] else f"Call {places[arrow]}"
         call = _call(arrow, visitor.journey.name, title, exchange, [f for f in CALL_FAULTS if f not in unfit])
         shown[arrow, title] += 1
@@ -205,10 +202,11 @@ def _values_of(visitor: Visitor) -> set[str]:
 def _texts(value: object) -> Iterator[str]:
     if isinstance(value, str) and not templates.has_secret(value):
         yield value
-    for part in (
-        value.values() if isinstance(value, dict) else value if isinstance(value, list | tuple) else ()
-    ):
-        yield from _texts(part)
+    elif isinstance(value, dict):
+        yield from _texts(list(value.values()))
+    elif isinstance(value, list | tuple):
+        for part in value:
+            yield from _texts(part)
 
 
 def _shown(name: str, values: set[str]) -> str:

@@ -176,9 +176,8 @@ class Trier:
         if not visitor.journey.effects:
             return
         is_read = await visitor.read([visit.number for _, visit in own[-1:]])
-        patience = max(
-            [self.redelivery * bool(visitor.delay), *(e.patience for e in visitor.journey.effects)]
-        )
+        redelivery = self.redelivery if visitor.delay else 0.0
+        patience = max(redelivery, *(effect.patience for effect in visitor.journey.effects))
         for tried, visit in own if is_read else own[-1:]:
             before = dict(tried)
             if is_read:
@@ -246,7 +245,8 @@ async def _cut_of(traced: Traced, tried: Try, patience: float) -> tuple[str, boo
         own = [each for each in await traced.arrow.since(tried["began"]) if each["name"] == traced.name]
         cut, is_repeated = next(filter(None, (each.get("cut") for each in own)), ""), len(own) > traced.usual
         if cut:
-            end = min(end, now_ns() + int(patience * NS) * (cut == _cuts.STREAM))
+            wait = patience if cut == _cuts.STREAM else 0.0
+            end = min(end, now_ns() + int(wait * NS))
         if is_repeated or not tried["is_hit"] or now_ns() >= end:
             return cut, is_repeated
         await asyncio.sleep(POLL_INTERVAL)

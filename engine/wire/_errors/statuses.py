@@ -19,7 +19,9 @@ def cause(status: int, words: str) -> Cause:
 
 def telling_words(words: str) -> str:
     """Returns only the fixed phrase by which an answer shows a rate limit, for a service that may not be quoted."""
-    return "rate limit" if _LIMITED.search(words) else NGINX_PAGE if NGINX_PAGE in words else ""
+    if _LIMITED.search(words):
+        return "rate limit"
+    return NGINX_PAGE if NGINX_PAGE in words else ""
 
 
 def cause_in_text(error: str) -> Cause:
