@@ -77,6 +77,8 @@ engine.assessment.outage_signs
     why_no_failover_is_known -> engine.assessment.rules.single_point:why_no_failover_is_known
 
 engine.assessment.plan_parts
+    CHANGES -> engine.faults._released:CHANGES
+    ENDS_NODES -> engine.faults._released:ENDS_NODES
     OF_CALLS -> engine.assessment._released:OF_CALLS
     OF_NODES -> engine.assessment._released:OF_NODES
     QUESTIONS -> engine.assessment._released:QUESTIONS
@@ -268,6 +270,15 @@ engine.elements -> engine.history.set_elements
 
 engine.errors
     there_are -> suggest
+
+engine.judge.headline
+    TRANSACTIONS = "the transactions are "
+
+engine.judge.probe_recovery
+    SLOWING -> engine.faults._released:SLOWING
+
+engine.judge.recording
+    SILENCING -> engine.faults._released:SILENCING
 
 engine.evidence -> engine.judge.recording
     Recorded -> Recording
@@ -844,7 +855,7 @@ engine.runner -> engine.run.runner
 engine.series -> engine.judge.readings
 
 engine.shares -> engine.judge.load_share
-    GONE -> engine.judge.recording:SILENCING
+    GONE -> engine.faults._released:SILENCING
     PARTS = ("before", "during", "after")
     answered_while_gone -> engine.run.first_release:answered_while_gone
     shares -> engine.run.first_release:shares

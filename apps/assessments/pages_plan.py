@@ -52,11 +52,7 @@ def _choice(steps: list[Step], unselected: Collection[str]) -> Choice:
 
 def _label(step: Step) -> str:
     """`Kills nodes · Locks db`."""
-    return " · ".join(
-        action.removesuffix(" of") if action.endswith(" of") else f"{action} {services}"
-        for warning in _wording.warnings_of([step])
-        for action, services in warning.actions.items()
-    )
+    return " · ".join(label for warning in _wording.warnings_of([step]) for label in warning.labels)
 
 
 def context(plan: Plan, unselected: Collection[str] = ()) -> dict[str, object]:

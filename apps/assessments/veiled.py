@@ -12,6 +12,7 @@ from apps.assessments import _private
 from apps.runs._access import call_names
 from apps.runs.involved import Involved
 from apps.runs.veil import Veil
+from engine import faults
 from engine.assessment.result import Finding
 from engine.errors import EngineError, Refused
 from engine.json_object import Json
@@ -93,8 +94,8 @@ def _shown(value: Any, veil: Veil, key: str = "") -> Any:
         return veil.error(call_names.in_text(value)) if key in ("reason", "pace") else veil.text(value)
     if key == "entries":  # without any, it would claim that all calls were tried
         return [HIDDEN_CALL] * bool(value)
-    if key == "fail-call":
-        value = {name: item for name, item in value.items() if name != "only"}
+    if isinstance(value, dict) and (private := faults.named(key).private_parameters):
+        value = {name: item for name, item in value.items() if name not in private}
     if isinstance(value, list):
         return [_shown(item, veil, "services" if key == "services" else "") for item in value]
     if key == "document":  # its probes and journeys have details that no name reveals

@@ -31,6 +31,7 @@ from engine.experiment.documents import ExperimentDocument
 from engine.experiment.load import LoadCommand
 from engine.experiment.parts import TARGET_LIMITS, USER_LIMITS
 from engine.faults import REGISTRY as FAULTS
+from engine.faults import named as named_fault
 from engine.inspection import catalogue
 from engine.probes import REGISTRY as PROBES
 from engine.target import Target as EngineTarget
@@ -82,7 +83,6 @@ TEXTS = {  # name: label, help, placeholder
     "expect_gives_up_within": ("gives up within", "Longest wait for one answer of the dependency.", "3s"),
 }
 _USER_FIELDS = tuple(f"expect_{key}" for key in USER_LIMITS)
-_CALL_VERBS = {"latency": "Delay", "http-delay": "Delay", "partition": "Cut off"}
 CALL_LIMITS = ("expect_calls_per_pass", "expect_call_factor", "expect_gives_up_within")
 NODE_LIMITS = tuple(name for key in TARGET_LIMITS if (name := f"expect_{key}") not in CALL_LIMITS)
 MAX_OPTIONS = 4  # parameters of a fault that are shown; the others are folded
@@ -261,7 +261,7 @@ class EditorForm(forms.Form):
             if takes_destination(kind):
                 to = self.fields[f"{prefix}-to"]
                 to.label, to.help_text = (
-                    f"{_CALL_VERBS.get(kind, 'Affect')} its calls to:",
+                    f"{named_fault(kind).wording.verb} its calls to:",
                     "Required: here, this fault only works on outgoing calls."
                     if self._needs_destination(kind, service)
                     else "Leave empty to affect incoming traffic.",

@@ -6,6 +6,7 @@ from typing import Any
 from apps.targets import hidden
 from engine.document import dump
 from engine.experiment import DEPENDENTS
+from engine.faults import named as named_fault
 from engine.json_object import Json
 from engine.target import Target
 
@@ -27,7 +28,7 @@ def document(row: object, stored: Json) -> Json:
     calling["faults"] = [
         _without_nodes(f) if f.get("service") in names else f for f in calling["faults"] or ()
     ]
-    calling["faults"] = [_without_entries(fault) for fault in calling["faults"] or ()]
+    calling["faults"] = [_without_private_parameters(fault) for fault in calling["faults"] or ()]
     parts = {
         **_renamed(calling, names),
         "watch": [
@@ -84,11 +85,12 @@ def _without_nodes(fault: Json) -> Json:
     }
 
 
-def _without_entries(fault: Json) -> Json:
-    """Each fault of a verification lists the calls of all its services."""
-    if not isinstance(parameters := fault.get("fail-call"), dict):
-        return fault
-    return fault | {"fail-call": {key: value for key, value in parameters.items() if key != "only"}}
+def _without_private_parameters(fault: Json) -> Json:
+    shown = dict(fault)
+    for kind, given in fault.items():
+        if isinstance(given, dict) and (private := named_fault(kind).private_parameters):
+            shown[kind] = {name: value for name, value in given.items() if name not in private}
+    return shown
 
 
 def _of(entry: Json, names: dict[str, str]) -> Json:

@@ -56,7 +56,8 @@ def _step(step: Step, probes: list[Json], before: float, now: float, check: floa
 
 def _fault(fault: Json, before: float, now: float, check: float, limit: float) -> Json:
     until = Until.read(fault["until"]) if "until" in fault else Until()
-    if now < before and (until.good_passes or fault.get("partition", {}).get("between") == "peers"):
+    cuts_peers = any(isinstance(given, dict) and given.get("between") == "peers" for given in fault.values())
+    if now < before and (until.good_passes or cuts_peers):
         # A cut-off leader must still get some writes, and a frozen node some requests.
         seconds, good = max(until.seconds, math.ceil(MIN_PASSES / now)), min(until.good_passes, SAMPLE)
         longest = min(math.ceil(_seconds(fault, "for") + max(seconds, good / now)), limit)
@@ -65,9 +66,8 @@ def _fault(fault: Json, before: float, now: float, check: float, limit: float) -
         }
     if not (until.passes or until.steady):
         return fault
-    affordable = (
-        int(now * (SAMPLE_TIME if until.passes <= SAMPLE else LONGEST)) if now < before else until.passes
-    )
+    allowed_time = SAMPLE_TIME if until.passes <= SAMPLE else LONGEST
+    affordable = int(now * allowed_time) if now < before else until.passes
     passes = min(until.passes, max(MIN_PASSES, affordable))
     more = max(passes / now - until.passes / before, check - until.seconds)
     at_most = until.at_most and max(until.at_most, min(math.ceil(until.at_most + more), limit))

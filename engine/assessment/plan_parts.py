@@ -4,9 +4,9 @@ from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 from typing import Annotated
 
-from engine import units
+from engine import faults, units
 from engine.experiment.until import Until
-from engine.faults import REGISTRY as FAULTS
+from engine.faults import DataWarning, FaultTrait
 from engine.json_object import Json, JsonObject
 from engine.judge.result import Result
 from engine.target.capabilities import Evict, Kill, Restart, Wrap, ways_of
@@ -23,32 +23,20 @@ CHECK = "(check)"  # the key of the step that tells whether the application work
 CALLS, EACH_CALL = "calls", "(calls)"  # the question that fails each call, and the key of its step
 # What a page can offer for a fault that was not tested
 CONTINUE, JOURNEY, DRIVER, DEPENDENCY, SETTINGS = "continue", "journey", "driver", "dependency", "settings"
-ENDS_NODES = {
-    "kill": "kills",
-    "stop": "stops",
-    "scale": "stops",
-    "restart": "restarts",
-    "rolling-restart": "restarts",
-    "deploy": "restarts",
-    "cold-start": "restarts",
-}
 MEMORY_LOST = "Data that is only in their memory is lost."
-# Other faults that need consent as a kill does: the verb before the service, and whom or what they hit
-CHANGES = {
-    "detach-replica": ("stops the replicas of", "All their clients read old data meanwhile."),
-    "fail-writes": ("fails the disk writes of", "A weak service may destroy its files."),
-    "lock-table": ("locks", "The writes of all clients wait meanwhile."),
-    "read-only": ("changes a setting of", "Other clients may lose their sessions and be refused too."),
-    "transfer-leader": ("changes the leader of", "All clients must reconnect."),
-}
 
 
 def _ending(kind: str) -> str:
-    """Returns the verb for a fault that may end a node, also that of a plug-in; "" for any other word."""
-    if kind in ENDS_NODES or kind not in FAULTS:
-        return ENDS_NODES.get(kind, "")
-    needs = {need for way in ways_of(FAULTS.get(kind).needs) for need in way}
-    return "kills" if needs & {Kill, Evict} else "restarts" if needs & {Restart, Wrap} else ""
+    """Returns the verb for a fault that may end a node; "" for any other word."""
+    if kind not in faults.REGISTRY:
+        return ""
+    fault = faults.REGISTRY.get(kind)
+    if fault.ending_verb:
+        return fault.ending_verb
+    needs = {need for way in ways_of(fault.needs) for need in way}
+    if needs & {Kill, Evict}:
+        return "kills"
+    return "restarts" if needs & {Restart, Wrap} else ""
 
 
 def active_limit(fault: Json) -> float:
@@ -150,17 +138,33 @@ class Step(JsonObject):
     def changes(self) -> list[tuple[str, str, str]]:
         """As `endings`, of each fault that changes a store or fails a disk."""
         return [
-            (self.question(f"f{i}"), CHANGES[kind][0], fault.get("service", self.service))
+            (self.question(f"f{i}"), warning.action, fault.get("service", self.service))
             for i, fault in enumerate(self.document.get("faults", ()))
-            for kind in fault.keys() & CHANGES.keys()
+            for key in fault
+            if (warning := faults.named(key).data_warning)
+        ]
+
+    @property
+    def data_warnings(self) -> list[tuple[str, DataWarning, str]]:
+        """The kind, the warning and the service of each of `changes`."""
+        return [
+            (key, warning, fault.get("service", self.service))
+            for fault in self.document.get("faults", ())
+            for key in fault
+            if (warning := faults.named(key).data_warning)
         ]
 
     @property
     def reach(self) -> str:
         """Says that a step about calls pauses or stops the dependency, which hits all its callers; "" otherwise."""
-        kinds = {kind for fault in self.document.get("faults", ()) for kind in fault}
-        kinds |= {"stop"} if "scale" in kinds else set()
-        verbs = [f"{kind}s" for kind in ("pause", "stop") if kind in kinds and self.key.startswith(ALL_CALLS)]
+        if not self.key.startswith(ALL_CALLS):
+            return ""
+        kinds = [faults.named(key) for fault in self.document.get("faults", ()) for key in fault]
+        verbs = []
+        if any(FaultTrait.FREEZES in kind.traits for kind in kinds):
+            verbs.append("pauses")
+        if any(kind.ending_verb == "stops" for kind in kinds):
+            verbs.append("stops")
         return f"{capitalize(join(verbs))} {self.dependency} itself, for all its callers." if verbs else ""
 
     def with_warning(self) -> "Step":
@@ -169,9 +173,10 @@ class Step(JsonObject):
         for verb, service in self.node_actions:
             verbs.setdefault(service, {})[verb] = None
         sentences = [f"{capitalize(join(list(own)))} nodes of {name}." for name, own in verbs.items()]
-        sentences += [MEMORY_LOST] * bool(verbs)
-        hits = dict(CHANGES.values())
-        sentences += (f"{capitalize(verb)} {name}. {hits[verb]}" for _, verb, name in self.changes)
+        if verbs:
+            sentences.append(MEMORY_LOST)
+        for _, warning, service in self.data_warnings:
+            sentences.append(f"{capitalize(warning.action)} {service}. {warning.consequence}")
         return replace(self, warning=" ".join(sentences))
 
 
@@ -276,6 +281,4 @@ class Try:
     step: str
     run: str
     result: Result
-    took: float = field(
-        default=0.0, compare=False
-    )  # with its start and its analysis; 0 where that is unknown
+    took: float = field(default=0.0, compare=False)  # with its start and its analysis; 0 if unknown

@@ -4,13 +4,13 @@ import math
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from enum import IntEnum, auto
 
 from engine.assessment import _quick, _seen_calls, plan_choice, questions
 from engine.assessment._call_question import steps as each_call
 from engine.assessment._commands import estimates
 from engine.assessment.plan_parts import (
     ALL_CALLS,
-    CHANGES,
     CHECK,
     DEPENDENCY,
     EACH_CALL,
@@ -41,6 +41,7 @@ from engine.experiment import Step as ExperimentStep
 from engine.experiment.from_document import ExperimentReader
 from engine.experiment.plan import problems_of
 from engine.experiment.templates.promises import CLUSTER, shape_of
+from engine.faults import named as named_fault
 from engine.host._processes import host_snapshot
 from engine.inspection._dependencies import call_learning, failover
 from engine.json_object import Json
@@ -81,7 +82,7 @@ def plan(
         planner.add_nodes_of(service)
     for name in filter(_fails_single_calls, questions.in_order()):
         planner.add_each_call(name)
-    steps = sorted(planner.steps, key=lambda step: _rank(step, scope))
+    steps = sorted(planner.steps, key=lambda step: _stage(step, scope))
     steps += [
         step for search in questions.searches() for step in search.steps(steps, scope.journeys, options)
     ]
@@ -144,20 +145,41 @@ def _lacking(scope: Scope, *, has_calls: bool) -> list[NotTested]:
     return found
 
 
-def _rank(step: Step, scope: Scope) -> int:
-    """A caller that never reconnects to a store ends the assessment, unless it is restarted. So stores come late."""
-    dependency, of_nodes = scope.known[step.dependency], questions.named(step.asked[0]).of_nodes
-    if step.key == EACH_CALL:  # it is quick, and spares later steps their lost responses
-        return -1
-    if (first := questions.named(step.asked[0])).own_step:
-        return 8 if of_nodes else 7 if first.traits & questions.LIFECYCLE else 5
-    if dependency.kind in (*SPEAKS_HTTP, WORKER):
-        return 1 if of_nodes else 0
-    if of_nodes:
-        return 2 if shape_of(dependency) == CLUSTER else 6  # only a failover shows lost writes
+class _Stage(IntEnum):
+    """The order of the steps. A caller that never reconnects to a store ends the assessment, so stores come late."""
+
+    EACH_CALL = auto()  # it is quick, and spares later steps their lost responses
+    CALLS_TO_APPLICATION = auto()
+    NODES_OF_APPLICATION = auto()
+    NODES_OF_CLUSTER = auto()  # only a failover shows lost writes
+    CALLS_TO_OPTIONAL_STORE = auto()
+    CALLS_TO_STORE = auto()
+    CALLS_ASKED_ALONE = auto()
+    NODES_OF_STORE = auto()
+    LIFECYCLE_OF_CALLER = auto()
+    NODES_ASKED_ALONE = auto()
+
+
+def _stage(step: Step, scope: Scope) -> _Stage:
+    dependency, question = scope.known[step.dependency], questions.named(step.asked[0])
+    is_application = dependency.kind in (*SPEAKS_HTTP, WORKER)
+    if step.key == EACH_CALL:
+        return _Stage.EACH_CALL
+    if question.of_nodes:
+        if question.own_step:
+            return _Stage.NODES_ASKED_ALONE
+        if is_application:
+            return _Stage.NODES_OF_APPLICATION
+        return _Stage.NODES_OF_CLUSTER if shape_of(dependency) == CLUSTER else _Stage.NODES_OF_STORE
+    if question.own_step:
+        is_lifecycle = question.traits & questions.LIFECYCLE
+        return _Stage.LIFECYCLE_OF_CALLER if is_lifecycle else _Stage.CALLS_ASKED_ALONE
+    if is_application:
+        return _Stage.CALLS_TO_APPLICATION
     if all(map(_loses_responses, step.asked)):
-        return 5
-    return 3 if any(dependency.name in scope.known[caller].optional for caller in step.callers) else 4
+        return _Stage.CALLS_ASKED_ALONE
+    is_optional = any(dependency.name in scope.known[caller].optional for caller in step.callers)
+    return _Stage.CALLS_TO_OPTIONAL_STORE if is_optional else _Stage.CALLS_TO_STORE
 
 
 def _loses_responses(question: str) -> bool:
@@ -339,7 +361,7 @@ class _Planner:
         for service in (target, hit):
             if not service.nodes:
                 raise Refused(f"No node of {service.name} was found.", "Start it, or correct its selector.")
-        by_login = not CHANGES.keys().isdisjoint(document["faults"][-1])
+        by_login = any(named_fault(key).data_warning for key in document["faults"][-1])
         if not by_login and not any(node.control or node.upstream for node in hit.nodes):
             raise Refused(
                 f"{hit.name} has no driver.",

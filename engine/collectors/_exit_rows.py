@@ -5,23 +5,10 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
 from engine.collectors import Entry, NodeRecording
+from engine.faults import FaultTrait, named
 from engine.json_object import Json
 
 UNKNOWN: Json = {"status": None, "signal": None, "out_of_memory": None, "worker": False}
-# Faults that always end their node, and faults that do so with some drivers or parameters.
-ENDING = (
-    "kill",
-    "stop",
-    "restart",
-    "rolling-restart",
-    "deploy",
-    "cold-start",
-    "crash-loop",
-    "evict",
-    "corrupt-files",
-    "truncate-files",
-)
-MAY_END = ("kill-process", "scale", "cordon", "clock-skew", "clock-strobe", "chaos-mesh", "exec", "action")
 STOPPED = (None, "SIGKILL", "SIGTERM", "SIGINT", 0, 130, 137, 143)  # how a process ends that is told to
 MAX_DELAY = 3.0  # seconds by which a poll may see an exit late
 
@@ -94,15 +81,15 @@ def _next_life(lives: Sequence[Entry], end: Json) -> float | None:
 
 def _caused_by(fault: Json, exits: Sequence[Json]) -> Iterator[Json]:
     """A successor that fails by itself while the fault lasts is not among them."""
-    name, until = fault["name"], fault.get("healed_at") or math.inf
-    is_due = name in ENDING
+    traits, until = named(fault["name"]).traits, fault.get("healed_at") or math.inf
+    is_due = FaultTrait.ENDS_NODE in traits
     for end in exits:
         if not fault["injected_at"] <= end["at"] <= until + (MAX_DELAY if is_due else 0):
             continue
         was_stopped = (end["signal"] or end["status"]) in STOPPED or f"({end['signal']})" in fault["line"]
         if end["out_of_memory"]:
-            if name in ("memory", "throttle"):
+            if FaultTrait.EXHAUSTS_MEMORY in traits:
                 yield end
-        elif is_due or (was_stopped and name in ENDING + MAY_END):
+        elif is_due or (was_stopped and traits & (FaultTrait.ENDS_NODE | FaultTrait.MAY_END_NODE)):
             yield end
         is_due = is_due and end["worker"]

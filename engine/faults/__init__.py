@@ -12,6 +12,7 @@ from typing import Any, ClassVar, Literal
 
 from engine.drivers import Driver, driver_for, drivers_of, why_not_supported
 from engine.errors import Refused
+from engine.faults._facts import DataWarning, FaultTrait, Wording
 from engine.host._processes import host_snapshot
 from engine.parameters import param
 from engine.registry import Registry
@@ -47,15 +48,18 @@ class Fault(ABC):
     needs: ClassVar[Needs]
     breaks: ClassVar[Part] = "Processes"
     asks: ClassVar[str] = ""  # the question of an assessment whose rules also read an experiment with it
+    wording: ClassVar[Wording] = Wording()
+    traits: ClassVar[FaultTrait] = FaultTrait.NONE
+    data_warning: ClassVar[DataWarning | None] = None  # if it changes a store or fails its disk
+    ending_verb: ClassVar[str] = ""  # in a plan's warning: kills, stops or restarts; by default from `needs`
+    private_parameters: ClassVar[tuple[str, ...]] = ()  # they may tell of the services of other teams
     ends_by_record: ClassVar[bool] = False  # only its undo record says when it ends
     continuous: ClassVar[bool] = False  # until its end, the system shows whether it is in effect
     measures: ClassVar[str] = ""  # what `effect` measures, for the fault library: `requests hit`
     sample_interval: ClassVar[float] = 0.5  # seconds between two calls of `effect`; less in a short fault
     silences: ClassVar[bool] = False  # calls get no answer, so the run takes stacks of the callers
     sequential: ClassVar[bool] = False  # injected into one node after another
-    outlasts: ClassVar[bool] = (
-        False  # with `during`: captured before the outer fault, and rolled back after it
-    )
+    outlasts: ClassVar[bool] = False  # with `during`: captured before the outer fault, rolled back after it
     keeps_duration: ClassVar[bool] = False  # after an injection that is Delayed, it ends that much later
     setup: ClassVar[float] = 0.0  # seconds that an injection may take, which are no part of the duration
 
@@ -91,6 +95,15 @@ class Fault(ABC):
     def takes_over(self) -> bool:
         """Whether the usual load pauses, and the journeys try each call in turn while the fault is active."""
         return False
+
+    @property
+    def allows_restart(self) -> bool:
+        """With the trait LEAVES_DOWN: whether a supervisor may start the node before the rollback."""
+        return False
+
+    def question(self, duration: float) -> str:
+        """`asks`, narrowed by the parameters and the planned seconds; "" if no question fits."""
+        return self.asks
 
     def at_once(self, nodes: int) -> int:
         """How many nodes have the fault at the same time, of `nodes` that it hits."""
@@ -288,4 +301,9 @@ def others(target: Target, names: Sequence[str]) -> tuple[Node, ...]:
 
 
 REGISTRY: Registry[Fault] = Registry(__name__, Fault, "fault", family="faults")  # type: ignore[type-abstract]  # the family's base
-__all__ = ["REGISTRY", "Fault"]
+__all__ = ["REGISTRY", "DataWarning", "Fault", "FaultTrait", "Wording"]
+
+
+def named(name: str) -> type[Fault]:
+    """A stored fault that is no longer installed gets the defaults of the base class."""
+    return REGISTRY.get(name) if name in REGISTRY else REGISTRY.base

@@ -27,5 +27,6 @@ def restarted(driver: Any, node: Node, captured: Captured) -> Effect:
     now: ReadBack = driver.running(node, captured)
     if now.gone is None:
         return Effect(None, now.text)
-    verb = "did not end" if now.untouched else "restarted" if now.gone else "stopped"
-    return Effect(not now.untouched, f"{verb} {victim(node, captured)}")
+    if now.untouched:
+        return Effect(False, f"did not end {victim(node, captured)}")
+    return Effect(True, f"{'restarted' if now.gone else 'stopped'} {victim(node, captured)}")

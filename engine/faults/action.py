@@ -8,7 +8,7 @@ from typing import Any, ClassVar
 from engine import state
 from engine.drivers import Driver
 from engine.errors import EngineError
-from engine.faults import Fault, Part
+from engine.faults import Fault, FaultTrait, Part
 from engine.host import actor
 from engine.json_object import Json
 from engine.parameters import param
@@ -24,6 +24,7 @@ class Action(Fault):
     """Call an action of a Chaos Toolkit extension, and its rollback when the fault ends."""
 
     title = "Chaos Toolkit action"
+    traits = FaultTrait.MAY_END_NODE
 
     action: str = param(
         privilege="function",

@@ -2,6 +2,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from engine import units
+from engine.faults import FaultTrait, Wording
 from engine.faults._links.link_faults import _PacketFault
 from engine.parameters import param
 from engine.target.disturbances import LinkDisturbance, PacketDisturbance
@@ -13,6 +14,8 @@ class Bandwidth(_PacketFault):
     """Limit the bandwidth between clients and the node, per connection and direction."""
 
     title = "Low bandwidth"
+    wording = Wording(of_nodes="throttled", of_calls="throttled")
+    traits = FaultTrait.SLOWS | FaultTrait.ONLY_DELAYS
 
     rate: float = param(100_000.0, unit="size", help="Bytes per second.", least=1.0)
 

@@ -3,6 +3,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from engine.errors import Refused
+from engine.faults import FaultTrait
 from engine.faults._cluster import ClusterEffects, ClusterFault
 from engine.json_object import Json
 from engine.parameters import param
@@ -32,6 +33,7 @@ class ChaosMesh(ClusterFault):
     """Inject a fault with a Chaos Mesh resource, deleted when the fault ends."""
 
     title = "Chaos Mesh resource"
+    traits = FaultTrait.MAY_END_NODE
 
     resource: Json = param(
         help="Chaos Mesh resource, for example {kind: NetworkChaos, spec: {action: delay, delay: {latency: 100ms}}}. "

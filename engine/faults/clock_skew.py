@@ -4,6 +4,7 @@ from typing import Any
 
 from engine import units
 from engine.errors import EngineError, Refused
+from engine.faults import FaultTrait
 from engine.faults._clock import _ClockFault
 from engine.faults._container import is_container
 from engine.host import faketime, time_spaces, wrapping
@@ -20,6 +21,8 @@ class ClockSkew(_ClockFault):
     A process started with FAKETIME_TIMESTAMP_FILE is not restarted. It follows when libfaketime reads that
     file again, by default within 10 s.
     """
+
+    traits = FaultTrait.MAY_END_NODE
 
     clock: str = param(
         "wall",

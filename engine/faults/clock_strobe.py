@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from engine import units
+from engine.faults import FaultTrait
 from engine.faults._clock import _ClockFault
 from engine.faults._container import is_container
 from engine.host import actor, faketime
@@ -26,6 +27,7 @@ class ClockStrobe(_ClockFault):
     """
 
     title = "Jumping clock"
+    traits = FaultTrait.MAY_END_NODE
 
     every: float = param(1.0, unit="duration", help="Time between two jumps.", least=0.01)
 

@@ -9,7 +9,7 @@ import psutil
 
 from engine.drivers._local import node_supervision
 from engine.errors import EngineError
-from engine.faults import _ending
+from engine.faults import FaultTrait, _ending
 from engine.faults._managed import _ManagedRestart
 from engine.host import ports, processes
 from engine.target import Node
@@ -28,6 +28,9 @@ STAYS_UP = 2.0
 @dataclass(frozen=True)
 class ColdStart(_ManagedRestart):
     """Restart the node once during another fault, and leave further starts to its supervisor."""
+
+    traits = FaultTrait.RESTARTS
+    ending_verb = "restarts"
 
     measures: ClassVar[str] = "whether the node came up by itself"
 
@@ -80,7 +83,8 @@ class ColdStart(_ManagedRestart):
             and now > max(back, start["changed"], 0 if "serves" in start else start["busy"]) + STAYS_UP
         )
         is_up = is_up or (is_ready and now > max(back, start["changed"]) + OUTAGE)
-        outcome = "running" if state.life else "abandoned" if start["abandoned"] else "waiting"
+        outcome_if_down = "abandoned" if start["abandoned"] else "waiting"
+        outcome = "running" if state.life else outcome_if_down
         captured["observed"] |= {"outcome": outcome, "manager": state.manager, "has_parent": state.has_parent}
         figure = f"restarted {_ending.victim(node, captured)}{'' if state.life else ', and it stayed down'}"
         return Effect(True, figure, ended=is_up or (start["abandoned"] and now > back + node_supervision.LAG))

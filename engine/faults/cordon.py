@@ -5,7 +5,7 @@ from typing import ClassVar
 
 from engine.drivers import control
 from engine.errors import EngineError
-from engine.faults import Selection
+from engine.faults import FaultTrait, Selection
 from engine.faults._cluster import ClusterEffects, ClusterFault
 from engine.parameters import param
 from engine.target import Node, Target
@@ -19,6 +19,7 @@ class Cordon(ClusterFault):
     """Mark the Kubernetes node of the pod as unschedulable, and optionally drain it."""
 
     title = "Cordon or drain"
+    traits = FaultTrait.MAY_END_NODE
 
     drain: bool = param(
         False, help="Also evict all pods on that Kubernetes node, including those of other services."

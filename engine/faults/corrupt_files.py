@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from engine.faults import FaultTrait
 from engine.faults._files import OnFiles, patterns, written
 from engine.parameters import param
 from engine.text import join, share
@@ -24,6 +25,7 @@ class CorruptFiles(OnFiles):
     """
 
     title = "Corrupted files"
+    traits = FaultTrait.ENDS_NODE
 
     bytes: int = param(
         64,

@@ -11,7 +11,7 @@ import psutil
 
 from engine import state, units
 from engine.errors import EngineError, Refused
-from engine.faults import Fault, Part
+from engine.faults import Fault, FaultTrait, Part, Wording
 from engine.faults._container import WITHIN, container_groups
 from engine.host import actor, cgroups
 from engine.parameters import param
@@ -30,6 +30,8 @@ class Cpu(Fault):
     """Put CPU load on the node's host; on a container, within its limits."""
 
     title = "CPU load"
+    wording = Wording(of_nodes="short of CPU")
+    traits = FaultTrait.SLOWS
 
     load: float = param(1.0, unit="share", help="Load of each core.", least=0.01, most=1.0)
     workers: int | None = param(None, help="Number of cores to load. Default: all.", least=1)

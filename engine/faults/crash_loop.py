@@ -5,7 +5,7 @@ from typing import Any, ClassVar
 
 from engine.drivers import Driver
 from engine.errors import EngineError
-from engine.faults import Fault
+from engine.faults import Fault, FaultTrait, Wording
 from engine.host import actor
 from engine.parameters import param
 from engine.target import Node
@@ -21,6 +21,9 @@ LATE = 3.0  # seconds by which a crash may be late before the loop counts as bro
 @dataclass(frozen=True)
 class CrashLoop(Fault):
     """Kill and restart the process repeatedly."""
+
+    wording = Wording(of_nodes="crashing")
+    traits = FaultTrait.ENDS_NODE | FaultTrait.INTERRUPTS_JOBS
 
     lives: float = param(1.0, unit="duration", help="Uptime before each kill.", least=0.05)
     down: float = param(0.5, unit="duration", help="Downtime before each start.")
@@ -66,7 +69,8 @@ class CrashLoop(Fault):
         life, now = driver.life(node, ""), time.monotonic()
         first_seen: dict[str, float] = captured.setdefault("lives", {})
         age = now - first_seen.setdefault(life.id, now) if life and life.id else 0.0
-        crashes = 1 + len(first_seen) - bool(life and life.id)
+        ended = len(first_seen) - 1 if life and life.id else len(first_seen)
+        crashes = 1 + ended  # the captured life is not among those seen
         return Effect(age < self.lives + LATE, f"crashed {node.name} at least {count(crashes, 'time')}")
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:

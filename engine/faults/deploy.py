@@ -10,7 +10,7 @@ from engine.clock import NS, now_ns
 from engine.drivers import Driver, control
 from engine.drivers._local import node_supervision
 from engine.errors import EngineError, Refused
-from engine.faults import Selection, _ending
+from engine.faults import FaultTrait, Selection, Wording, _ending
 from engine.faults._cluster import Rollout
 from engine.faults._managed import _ManagedRestart
 from engine.host._sockets import open_requests
@@ -34,6 +34,9 @@ class Deploy(_ManagedRestart):
     """
 
     title = "Deploy under load"
+    wording = Wording(of_nodes="deployed")
+    traits = FaultTrait.RESTARTS
+    ending_verb = "restarts"
 
     after: float = param(0.0, unit="duration", help="Least wait before the signal.", most=10.0)
     wait: float = param(3.0, unit="duration", help="Longest further wait for an open request.", most=10.0)

@@ -5,7 +5,7 @@ from typing import Any, ClassVar
 from engine.drivers import driver_for
 from engine.drivers._stores import LacksRight
 from engine.errors import EngineError
-from engine.faults import Fault, Part
+from engine.faults import DataWarning, Fault, Part
 from engine.parameters import param
 from engine.target import Node, Target
 from engine.target.capabilities import Captured, Effect, ReadBack
@@ -21,6 +21,10 @@ class DetachReplica(Fault):
     replicas again after some seconds. PostgreSQL, MySQL and MariaDB: the replicas serve stale data, and no
     data is lost.
     """
+
+    data_warning = DataWarning(
+        "stops the replicas of", "All their clients read old data meanwhile.", "stops the replicas"
+    )
 
     nodes: list[str] = param(["followers"], unit="names", help="Followers, or names of replicas.")
 

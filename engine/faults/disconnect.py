@@ -2,6 +2,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from engine.faults import Wording
 from engine.faults._links.open_connections import _OpenConnectionsFault
 from engine.parameters import param
 from engine.target.disturbances import LinkDisturbance
@@ -12,6 +13,7 @@ class Disconnect(_OpenConnectionsFault):
     """Reset the open connections once, as a quick restart does. New ones work."""
 
     title = "Disconnect once"
+    wording = Wording(of_nodes="disconnected", of_calls="disconnected")
 
     fail_lookups: bool = param(False, help="Also fail DNS lookups of the service in `to` (needs root).")
 

@@ -12,7 +12,7 @@ import psutil
 
 from engine import units
 from engine.errors import EngineError, Refused
-from engine.faults import Fault, Part
+from engine.faults import Fault, Part, Wording
 from engine.faults._container import is_container
 from engine.host import actor, mounts, processes, reserves
 from engine.host.processes import short
@@ -34,6 +34,7 @@ class DiskFill(Fault):
     """Fill the disk with one large file; of a container, the disk under one of its own directories."""
 
     title = "Fill the disk"
+    wording = Wording(of_nodes="short of disk space")
 
     directory: str = param(help="Directory whose disk is filled, on the node's host or in its container.")
     size: float | None = param(None, unit="size", help="Size of the file.", least=1)

@@ -2,6 +2,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from engine import units
+from engine.faults import FaultTrait
 from engine.faults._dns import _DnsFault
 from engine.host.name_server import Harm
 from engine.parameters import param
@@ -15,6 +16,7 @@ class DnsDelay(_DnsFault):
     """
 
     title = "DNS delay"
+    traits = FaultTrait.ONLY_DELAYS
 
     delay: float = param(1.0, unit="duration", help="Delay of each response.", most=60.0)
     jitter: float = param(0.0, unit="duration", help="Jitter (±).", most=60.0)

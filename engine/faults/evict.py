@@ -2,6 +2,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from engine.faults import FaultTrait, Wording
 from engine.faults._cluster import ClusterEffects, ClusterFault
 from engine.target import Node
 from engine.target.capabilities import Captured, Effect, ReadBack
@@ -14,6 +15,8 @@ class Evict(ClusterFault):
     """Evict the pod, as in a cluster upgrade. A disruption budget can prevent it."""
 
     title = "Evict pod"
+    wording = Wording(of_nodes="evicted", is_sudden=True)
+    traits = FaultTrait.ENDS_NODE | FaultTrait.INTERRUPTS_JOBS
     measures: ClassVar[str] = "whether the pod is gone"
     needs: ClassVar[type] = CanEvict
 

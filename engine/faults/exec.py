@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from engine.drivers import Driver
-from engine.faults import Fault, Part
+from engine.faults import Fault, FaultTrait, Part
 from engine.json_object import Json
 from engine.parameters import param
 from engine.target import Node
@@ -18,6 +18,7 @@ class Exec(Fault):
     """Run a command inside the node, and a rollback command when the fault ends."""
 
     title = "Custom command"
+    traits = FaultTrait.MAY_END_NODE
 
     command: list[str] = param(
         privilege="program",

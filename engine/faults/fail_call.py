@@ -3,7 +3,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from engine.drivers import RemoteDriver, driver_for
-from engine.faults import Part
+from engine.faults import Part, Wording
 from engine.faults._links.link_faults import _LinkFault
 from engine.parameters import param
 from engine.target import Target
@@ -23,6 +23,8 @@ class FailCall(_LinkFault):
     """
 
     title = "Fail one call"
+    wording = Wording(of_calls="failing one by one")
+    private_parameters = ("only",)  # a verification lists the calls of all its services
     breaks: ClassVar[Part] = "Requests"
     measures: ClassVar[str] = "requests hit"
 
@@ -66,10 +68,9 @@ class FailCall(_LinkFault):
         if (reasons := super().why_not_supported(target)) or not self.each:
             return reasons
         drivers = (driver_for(node, self.required())[1] for node in self.candidates(target))
-        is_remote = any(isinstance(driver, RemoteDriver) for driver in drivers)
-        return [
-            f"Single calls can be traced only on this host. Run chaosboard beside {target.name}."
-        ] * is_remote
+        if any(isinstance(driver, RemoteDriver) for driver in drivers):
+            return [f"Single calls can be traced only on this host. Run chaosboard beside {target.name}."]
+        return []
 
     def why_not_extend(self, captured: Captured) -> str:
         return "It follows each connection from its start."

@@ -9,7 +9,7 @@ from typing import Any, ClassVar
 
 from engine import state
 from engine.errors import Refused
-from engine.faults import Fault, Part
+from engine.faults import DataWarning, Fault, Part, Wording
 from engine.faults._links.open_connections import NOTHING_TO_HIT
 from engine.host import actor
 from engine.host._actors import actor_notes, failed_writes
@@ -32,6 +32,10 @@ class FailWrites(Fault):
     """
 
     title = "No space left"
+    wording = Wording(of_nodes="out of disk space")
+    data_warning = DataWarning(
+        "fails the disk writes of", "A weak service may destroy its files.", "fails the disk writes"
+    )
 
     directories: list[str] = param([], unit="paths", help="Only files below these directories. Default: all.")
     may_miss: bool = param(False, help="Count the fault as tested even if it finds nothing to hit.")

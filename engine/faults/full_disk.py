@@ -4,6 +4,7 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from engine.errors import EngineError, Refused
+from engine.faults import Wording
 from engine.faults._files import OnData
 from engine.host import backups, directories, memory_disks, mounts, reserves
 from engine.parameters import param
@@ -24,6 +25,7 @@ class FullDisk(OnData):
     """
 
     title = "Restart on a full disk"
+    wording = Wording(of_nodes="out of disk space")
 
     spare: float = param(2.0**20, unit="size", help="Free space for the node.", least=PAGE)
 

@@ -2,6 +2,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from engine.faults import Wording
 from engine.faults._links.request_faults import _RequestFault
 from engine.parameters import param
 from engine.target.disturbances import LinkDisturbance
@@ -21,6 +22,7 @@ class GrpcAbort(_RequestFault):
     """
 
     title = "gRPC errors"
+    wording = Wording(of_calls="failing")
 
     code: str = param("UNAVAILABLE", help="gRPC status code.", choices=CODES)
     message: str = param("", help="gRPC status message.")

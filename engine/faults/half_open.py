@@ -2,6 +2,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from engine.faults import Wording
 from engine.faults._links.open_connections import _OpenConnectionsFault
 from engine.target.disturbances import LinkDisturbance
 
@@ -14,6 +15,7 @@ class HalfOpen(_OpenConnectionsFault):
     """
 
     title = "Half-open connections"
+    wording = Wording(of_calls="silenced")
     asks: ClassVar[str] = "half-open"
     silences: ClassVar[bool] = True
 

@@ -2,6 +2,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from engine.faults import FaultTrait, Wording
 from engine.faults._links.link_faults import _LinkFault
 from engine.parameters import param
 from engine.target.disturbances import LinkDisturbance
@@ -15,6 +16,8 @@ class Hang(_LinkFault):
     """
 
     title = "Hanging responses"
+    wording = Wording(of_nodes="hanging", of_calls="hanging")
+    traits = FaultTrait.NO_ANSWER
 
     at: str = param(
         "read",
@@ -24,6 +27,9 @@ class Hang(_LinkFault):
 
     asks: ClassVar[str] = "hanging"
     silences: ClassVar[bool] = True
+
+    def question(self, duration: float) -> str:
+        return "unreachable" if self.at == "connect" else self.asks
 
     def line(self, nodes: Sequence[str]) -> str:
         what = "calls and attempts to connect" if self.at == "connect" else "calls"

@@ -3,6 +3,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from engine.faults import Wording
 from engine.faults._links.request_faults import _RequestFault
 from engine.parameters import param
 from engine.target.disturbances import LinkDisturbance
@@ -17,6 +18,7 @@ class HttpAbort(_RequestFault):
     """
 
     title = "HTTP errors"
+    wording = Wording(of_nodes="failing", of_calls="failing")
 
     status: int = param(503, help="HTTP status code.", least=200, most=599)
     reset: bool = param(False, help="Reset the connection instead of responding.")
@@ -26,6 +28,10 @@ class HttpAbort(_RequestFault):
     )
 
     asks: ClassVar[str] = "errors"
+
+    def question(self, duration: float) -> str:
+        """The caller may take a status below 429 for an answer."""
+        return self.asks if self.status >= 429 else ""
 
     def line(self, nodes: Sequence[str]) -> str:
         which = self.told(nodes, f"{self.method} requests".strip())

@@ -3,6 +3,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from engine import units
+from engine.faults import FaultTrait, Wording
 from engine.faults._links.request_faults import _RequestFault
 from engine.parameters import param
 from engine.target.disturbances import LinkDisturbance
@@ -16,6 +17,8 @@ class HttpDelay(_RequestFault):
     """
 
     title = "HTTP delay"
+    wording = Wording(of_nodes="slowed down", of_calls="delayed", verb="Delay")
+    traits = FaultTrait.SLOWS | FaultTrait.ONLY_DELAYS
 
     delay: float = param(0.1, unit="duration", help="Delay of each request.", most=600.0)
     method: str = param("", help="HTTP method of affected requests, for example POST.")

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from engine import state, units
-from engine.faults import Fault, Part
+from engine.faults import Fault, FaultTrait, Part
 from engine.host import actor, reserves
 from engine.parameters import param
 from engine.target import Node
@@ -24,6 +24,7 @@ class Io(Fault):
     """Put I/O load on a disk of the node's host."""
 
     title = "Disk load"
+    traits = FaultTrait.SLOWS
 
     directory: str = param(help="Directory on the node's host to write to.")
     writers: int = param(1, help="Number of parallel writers.", least=1, most=64)

@@ -3,7 +3,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from engine.drivers import Driver
-from engine.faults import Fault, Part
+from engine.faults import Fault, FaultTrait, Part, Wording
 from engine.target import Node
 from engine.target.capabilities import Captured, Contained, Effect, ReadBack
 from engine.target.capabilities import Isolate as CanIsolate
@@ -15,6 +15,8 @@ class Isolate(Fault):
     """Disconnect the node from all its networks."""
 
     title = "Network isolation"
+    wording = Wording(of_nodes="cut off")
+    traits = FaultTrait.NO_ANSWER | FaultTrait.BLOCKS_CLIENTS
     asks: ClassVar[str] = "hanging"
     silences: ClassVar[bool] = True
     breaks: ClassVar[Part] = "Network"

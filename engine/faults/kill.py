@@ -5,7 +5,7 @@ from typing import Any, ClassVar
 
 from engine.drivers import Driver, control
 from engine.errors import Refused
-from engine.faults import Fault, _ending
+from engine.faults import Fault, FaultTrait, Wording, _ending
 from engine.host import actor
 from engine.host.processes import SIGNALS
 from engine.parameters import param
@@ -19,6 +19,10 @@ from engine.text import join
 @dataclass(frozen=True)
 class Kill(Fault):
     """Kill the process with a signal and restart it when the fault ends."""
+
+    wording = Wording(of_nodes="killed", is_sudden=True)
+    traits = FaultTrait.RESTARTS | FaultTrait.LEAVES_DOWN | FaultTrait.NO_ANSWER
+    ending_verb = "kills"
 
     signal: str = param("KILL", help="Signal to send, for example KILL or TERM.")
     keep_down: bool = param(False, help="Prevent a restart by the supervisor until the fault ends.")
@@ -39,6 +43,13 @@ class Kill(Fault):
 
     def required(self) -> Needs:
         return (CanKill, CanKeepDown) if self.keep_down else CanKill
+
+    @property
+    def allows_restart(self) -> bool:
+        return not self.keep_down
+
+    def question(self, duration: float) -> str:
+        return "node-killed" if self.signal == "KILL" else self.asks
 
     def line(self, nodes: Sequence[str]) -> str:
         return f"kill {join(nodes)} (SIG{self.signal})"

@@ -6,7 +6,7 @@ from typing import Any, ClassVar
 import psutil
 
 from engine.errors import EngineError, Refused
-from engine.faults import Fault
+from engine.faults import Fault, FaultTrait
 from engine.host import processes
 from engine.host.processes import SIGNALS, Identity
 from engine.parameters import param
@@ -23,6 +23,7 @@ class KillProcess(Fault):
     """
 
     title = "Kill inside a container"
+    traits = FaultTrait.MAY_END_NODE | FaultTrait.INTERRUPTS_JOBS
 
     process: str = param(help="Part of the command line of the process, for example gunicorn: worker.")
     signal: str = param(

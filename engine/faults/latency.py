@@ -3,6 +3,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from engine import units
+from engine.faults import FaultTrait, Wording
 from engine.faults._links.link_faults import _ShapingFault
 from engine.parameters import param
 from engine.target.capabilities import Either, Needs, Network, Queueing, Redirect, Shaping
@@ -13,6 +14,9 @@ from engine.text import join
 @dataclass(frozen=True)
 class Latency(_ShapingFault):
     """Add network latency between a node and its clients or peers."""
+
+    wording = Wording(of_nodes="slowed down", of_calls="delayed", verb="Delay")
+    traits = FaultTrait.SLOWS | FaultTrait.ONLY_DELAYS
 
     delay: float = param(0.1, unit="duration", help="Delay added in each delayed direction.", most=60.0)
     jitter: float = param(0.0, unit="duration", help="Jitter (±).", most=60.0)

@@ -5,7 +5,7 @@ from typing import Any, ClassVar
 
 from engine.drivers import driver_for
 from engine.errors import EngineError
-from engine.faults import Fault, Part
+from engine.faults import DataWarning, Fault, Part, Wording
 from engine.host import actor
 from engine.parameters import param
 from engine.state import MARK
@@ -23,6 +23,8 @@ class LockTable(Fault):
     """
 
     title = "Lock a table"
+    wording = Wording(of_nodes="locked")
+    data_warning = DataWarning("locks", "The writes of all clients wait meanwhile.")
 
     nodes: list[str] = param(["leader"], unit="names", help="Leader, all, or node names.")
     table: str = param("", help="Table, as in orders or shop.orders. Empty for Redis.")
@@ -61,7 +63,9 @@ class LockTable(Fault):
             if not actor.left(mark):
                 raise
             is_held = True
-        return Effect(is_held, (f"locked {self.table}" if self.table else "paused the writes") * is_held)
+        if not is_held:
+            return Effect(False)
+        return Effect(True, f"locked {self.table}" if self.table else "paused the writes")
 
     def heal(self, driver: Lock, node: Node, captured: Captured, mark: str) -> None:
         actor.end(mark)

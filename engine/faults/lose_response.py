@@ -2,6 +2,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from engine.faults import Wording
 from engine.faults._links.request_faults import _RequestFault
 from engine.parameters import param
 from engine.target.disturbances import LinkDisturbance
@@ -15,6 +16,7 @@ class LoseResponse(_RequestFault):
     """
 
     title = "Lost responses"
+    wording = Wording(of_nodes="losing responses", of_calls="losing responses")
 
     reset: bool = param(False, help="Reset the connection instead of leaving the caller waiting.")
     method: str = param("", help="HTTP method of affected requests, for example POST.")

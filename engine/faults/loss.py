@@ -2,6 +2,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from engine import units
+from engine.faults import Wording
 from engine.faults._links.link_faults import _PacketFault
 from engine.parameters import param
 from engine.target.disturbances import LinkDisturbance, PacketDisturbance
@@ -16,6 +17,7 @@ class Loss(_PacketFault):
     """
 
     title = "Packet loss"
+    wording = Wording(of_nodes="losing packets", of_calls="losing packets")
 
     share: float = param(0.1, unit="share", help="Share of dropped packets or connections.", most=1.0)
 

@@ -12,7 +12,7 @@ from typing import Any, ClassVar
 import psutil
 
 from engine import state, units
-from engine.faults import Fault, Part
+from engine.faults import Fault, FaultTrait, Part, Wording
 from engine.faults._container import WITHIN, container_groups
 from engine.host import actor, cgroups, reserves
 from engine.parameters import param
@@ -36,6 +36,8 @@ class Memory(Fault):
     """Use up memory on the node's host, within a safe limit; on a container, within its own."""
 
     title = "Memory pressure"
+    wording = Wording(of_nodes="short of memory")
+    traits = FaultTrait.EXHAUSTS_MEMORY
 
     size: float | None = param(None, unit="size", help="Amount of memory to take.", least=2**20)
     share: float | None = param(

@@ -2,7 +2,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
-from engine.faults import Part
+from engine.faults import Part, Wording
 from engine.faults._links.link_faults import _LinkFault
 from engine.parameters import param
 from engine.target import Node
@@ -20,6 +20,7 @@ class MoveAddress(_LinkFault):
     """
 
     title = "New address"
+    wording = Wording(of_calls="refused at the old address")
     asks: ClassVar[str] = "moved"
     breaks: ClassVar[Part] = "DNS"
     needs: ClassVar[Needs] = ReachesCalls

@@ -9,7 +9,7 @@ from typing import Any, ClassVar
 from engine import kinds
 from engine.drivers import driver_for, why_not_supported
 from engine.errors import Refused
-from engine.faults import NodeFault, Selection, others
+from engine.faults import FaultTrait, NodeFault, Selection, Wording, others
 from engine.faults._links.link_faults import _PacketFault
 from engine.parameters import param
 from engine.target import Node, Target, sides
@@ -50,6 +50,9 @@ class Partition(_PacketFault):
     of their host, traffic from a node's address counts as that node's, including probes of chaosboard.
     If they share an address too, the TCP connections between their processes are blocked.
     """
+
+    wording = Wording(of_nodes="cut off", of_calls="cut off", verb="Cut off")
+    traits = FaultTrait.NO_ANSWER
 
     direction: str = param("both", help="Blocked direction.", choices=tuple(_LINES))
     topology: str = param("", help=f"Links to block: {', '.join(kind for kind in KINDS if kind != BY_HAND)}.")
@@ -97,6 +100,9 @@ class Partition(_PacketFault):
         ports = self._ports()
         where = f" at {'port' if len(ports) == 1 else 'ports'} {join(ports)}" if ports else ""
         return where + ANSWERS[self.answer]
+
+    def question(self, duration: float) -> str:
+        return self.asks if self.answer == "silence" else "down"
 
     def line(self, nodes: Sequence[str]) -> str:
         if to := self.destination:
@@ -302,7 +308,12 @@ def _without_majority(cuts: Cuts, target: Target, leader: str | None) -> list[st
     """The nodes that reach no majority, where the coordinator is. Of two halves, that of the leader."""
     names = [node.name for node in target.nodes]
     reached = {a: [b for b in names if not {(a, b), (b, a)} <= cuts] for a in names}
-    return [a for a in names if 2 * len(reached[a]) - ((leader or names[0]) in reached[a]) < len(names)]
+
+    def lacks_majority(group: list[str]) -> bool:
+        is_half_with_leader = 2 * len(group) == len(names) and (leader or names[0]) in group
+        return 2 * len(group) < len(names) or is_half_with_leader
+
+    return [name for name in names if lacks_majority(reached[name])]
 
 
 def _ends(cuts: Cuts) -> set[str]:

@@ -3,7 +3,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from engine.errors import Refused
-from engine.faults import Fault, _ending
+from engine.faults import Fault, FaultTrait, Wording, _ending
 from engine.target import Node
 from engine.target.capabilities import Captured, Effect, ReadBack
 from engine.target.capabilities import Pause as CanPause
@@ -13,6 +13,9 @@ from engine.text import join
 @dataclass(frozen=True)
 class Pause(Fault):
     """Freeze the process (SIGSTOP). Connections stay open but get no response."""
+
+    wording = Wording(of_nodes="paused")
+    traits = FaultTrait.FREEZES | FaultTrait.NO_ANSWER
 
     asks: ClassVar[str] = "hanging"
     needs: ClassVar[type] = CanPause

@@ -7,7 +7,7 @@ from typing import Any, ClassVar
 from engine import units
 from engine.drivers import driver_for
 from engine.drivers._stores import exposed_sessions, still_open, write_marker
-from engine.faults import Fault, Part
+from engine.faults import DataWarning, Fault, Part, Wording
 from engine.host import actor
 from engine.host._actors import actor_notes
 from engine.json_object import Json
@@ -39,6 +39,12 @@ class ReadOnly(Fault):
     """
 
     title = "Read-only sessions"
+    wording = Wording(of_nodes="read-only")
+    data_warning = DataWarning(
+        "changes a setting of",
+        "Other clients may lose their sessions and be refused too.",
+        "changes a setting",
+    )
 
     nodes: list[str] = param(["leader"], unit="names", help="Leader, all, or node names.")
     user: str = param(
@@ -53,6 +59,10 @@ class ReadOnly(Fault):
     measures: ClassVar[str] = "read-only sessions"
     ends_by_record: ClassVar[bool] = True
     setup: ClassVar[float] = 30.0
+
+    def question(self, duration: float) -> str:
+        """The caller needs half of the time to replace its connections."""
+        return self.asks if self.lasts <= duration / 2 else ""
 
     def line(self, nodes: Sequence[str]) -> str:
         return f"open new sessions in {join(nodes)} read-only for {units.show(self.lasts, 'duration')}"

@@ -3,7 +3,7 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from engine import units
-from engine.faults import Part
+from engine.faults import Part, Wording
 from engine.faults._links.link_faults import _LinkFault
 from engine.faults._links.open_connections import NOTHING_TO_HIT
 from engine.parameters import param
@@ -21,12 +21,17 @@ class RefuseWrites(_LinkFault):
     """
 
     title = "Read-only connections"
+    wording = Wording(of_nodes="read-only", of_calls="read-only")
     asks: ClassVar[str] = "read-only"
     breaks: ClassVar[Part] = "Requests"
     measures: ClassVar[str] = "writes refused"
 
     lasts: float = param(3.0, unit="duration", least=0.1, help="Time in which new connections are read-only.")
     may_miss: bool = param(False, help="Count the fault as tested even if it finds nothing to hit.")
+
+    def question(self, duration: float) -> str:
+        """The caller needs half of the time to replace its connections."""
+        return self.asks if self.lasts <= duration / 2 else ""
 
     def line(self, nodes: Sequence[str]) -> str:
         return f"open new connections {self.whom(nodes)} read-only for {units.show(self.lasts, 'duration')}"

@@ -3,6 +3,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from engine import units
+from engine.faults import FaultTrait, Wording
 from engine.faults._links.link_faults import _LinkFault
 from engine.parameters import param
 from engine.target.disturbances import LinkDisturbance
@@ -13,6 +14,8 @@ class Reset(_LinkFault):
     """Reset all open and new connections to the node."""
 
     title = "Connection resets"
+    wording = Wording(of_calls="reset")
+    traits = FaultTrait.NO_ANSWER
 
     after: float = param(0.0, unit="duration", help="Lifetime of a connection before the reset.", most=3600.0)
 

@@ -3,7 +3,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from engine.drivers import Driver
-from engine.faults import Fault, _ending
+from engine.faults import Fault, FaultTrait, Wording, _ending
 from engine.parameters import param
 from engine.target import Node
 from engine.target.capabilities import Captured, Effect, ReadBack
@@ -14,6 +14,10 @@ from engine.text import join
 @dataclass(frozen=True)
 class Restart(Fault):
     """Restart the process gracefully, as in a deployment."""
+
+    wording = Wording(of_nodes="restarted")
+    traits = FaultTrait.RESTARTS | FaultTrait.STARTS_IN_INJECTION
+    ending_verb = "restarts"
 
     grace: float = param(5.0, unit="duration", help="Grace period before SIGKILL.")
 

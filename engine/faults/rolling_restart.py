@@ -6,7 +6,7 @@ from typing import ClassVar
 from engine.clock import monotonic
 from engine.drivers import Driver
 from engine.errors import _NotStarted
-from engine.faults import Fault, _ending
+from engine.faults import Fault, FaultTrait, Wording, _ending
 from engine.parameters import param
 from engine.target import Node
 from engine.target.capabilities import Captured, Effect, ReadBack
@@ -19,6 +19,10 @@ POLL_INTERVAL = 0.05  # seconds
 @dataclass(frozen=True)
 class RollingRestart(Fault):
     """Restart the nodes one after another, as in a careful deployment."""
+
+    wording = Wording(of_nodes="restarted")
+    traits = FaultTrait.RESTARTS
+    ending_verb = "restarts"
 
     nodes: list[str] = param(["all"], unit="names", help="Nodes to restart, in the order of the service.")
     grace: float = param(5.0, unit="duration", help="Grace period before SIGKILL.")

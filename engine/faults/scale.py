@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import ClassVar, cast
 
 from engine.drivers import driver_for
+from engine.faults import FaultTrait
 from engine.faults._cluster import ClusterEffects, ClusterFault
 from engine.parameters import param
 from engine.target import Node, Target
@@ -17,6 +18,8 @@ class Scale(ClusterFault):
     """Change the number of replicas of the pod's workload until the fault ends."""
 
     title = "Scale replicas"
+    traits = FaultTrait.MAY_END_NODE
+    ending_verb = "stops"
 
     replicas: int = param(0, help="Number of replicas. 0 stops the whole workload.", least=0)
 

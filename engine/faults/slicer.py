@@ -2,6 +2,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from engine import units
+from engine.faults import FaultTrait
 from engine.faults._links.link_faults import _LinkFault
 from engine.parameters import param
 from engine.target.disturbances import LinkDisturbance
@@ -13,6 +14,7 @@ class Slicer(_LinkFault):
     """Split the traffic between clients and the node into small packets."""
 
     title = "Tiny packets"
+    traits = FaultTrait.SLOWS
 
     size: float = param(64.0, unit="size", help="Average packet size.", least=1.0)
     variation: float = param(0.0, unit="size", help="Variation of the size (±).")

@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from engine import units
-from engine.faults import Fault, Part
+from engine.faults import Fault, FaultTrait, Part
 from engine.host import disk_limits, reserves
 from engine.parameters import param
 from engine.target import Node
@@ -18,6 +18,8 @@ class SlowDisk(Fault):
 
     With control groups v1, writes through the cache of the kernel aren't limited.
     """
+
+    traits = FaultTrait.SLOWS
 
     rate: float = param(2.0**20, unit="size", help="Bytes per second, each for reads and writes.", least=4096)
     operations: int | None = param(

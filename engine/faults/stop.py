@@ -2,7 +2,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
-from engine.faults import Fault, _ending
+from engine.faults import Fault, FaultTrait, Wording, _ending
 from engine.parameters import param
 from engine.target import Node
 from engine.target.capabilities import Captured, Effect, ReadBack
@@ -13,6 +13,10 @@ from engine.text import join
 @dataclass(frozen=True)
 class Stop(Fault):
     """Shut the process down gracefully and restart it when the fault ends."""
+
+    wording = Wording(of_nodes="stopped")
+    traits = FaultTrait.RESTARTS | FaultTrait.LEAVES_DOWN | FaultTrait.NO_ANSWER
+    ending_verb = "stops"
 
     grace: float = param(5.0, unit="duration", help="Grace period before SIGKILL.")
 

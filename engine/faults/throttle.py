@@ -5,7 +5,7 @@ from typing import Any, ClassVar, Protocol, runtime_checkable
 from engine import units
 from engine.drivers import Driver
 from engine.errors import Refused
-from engine.faults import Fault, Part
+from engine.faults import Fault, FaultTrait, Part, Wording
 from engine.host.reserves import about
 from engine.parameters import param
 from engine.target import Node
@@ -29,6 +29,8 @@ class Throttle(Fault):
     """Limit CPU or memory of the node, as with a low container limit."""
 
     title = "CPU or memory limit"
+    wording = Wording(of_nodes="throttled")
+    traits = FaultTrait.EXHAUSTS_MEMORY | FaultTrait.SLOWS
 
     cpu: float | None = param(
         None,

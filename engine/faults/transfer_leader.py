@@ -3,7 +3,7 @@ from dataclasses import dataclass
 from typing import ClassVar, Protocol, runtime_checkable
 
 from engine.drivers import Driver
-from engine.faults import Fault, Part
+from engine.faults import DataWarning, Fault, Part
 from engine.parameters import param
 from engine.target import Node
 from engine.target.capabilities import Captured, Effect, ReadBack
@@ -31,6 +31,7 @@ class TransferLeader(Fault):
     """
 
     title = "Leader change"
+    data_warning = DataWarning("changes the leader of", "All clients must reconnect.", "changes the leader")
 
     nodes: list[str] = param(["leader"], unit="names", help="Leader, or the name of the current leader.")
     to: str = param("", help="New leader, by its name in the service. Default: any.")

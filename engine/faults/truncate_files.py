@@ -3,6 +3,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from engine.faults import FaultTrait
 from engine.faults._files import OnFiles, patterns, written
 from engine.parameters import param
 from engine.text import join
@@ -19,6 +20,7 @@ class TruncateFiles(OnFiles):
     """
 
     title = "Truncated files"
+    traits = FaultTrait.ENDS_NODE
 
     bytes: float = param(512.0, unit="size", help="Bytes to cut off each file.", least=1)
 

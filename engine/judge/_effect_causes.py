@@ -7,6 +7,7 @@ from numpy.typing import NDArray
 
 from engine.clock import NS
 from engine.experiment import destinations
+from engine.faults import FaultTrait
 from engine.faults._links import request_faults
 from engine.journeys import recorded
 from engine.journeys.marks import Marks
@@ -19,20 +20,6 @@ from engine.target import WORKER
 UNDER_WAY = NS  # before an injection, in which the fault can still harm a pass
 SETTLED = NS // 4  # after its pass, in which a prompt effect has arrived
 MIN_STALLED = 2  # of the last passes of a run
-DELAYING = frozenset({"latency", "http-delay", "dns-delay", "bandwidth"})
-ENDING = frozenset(
-    {
-        "kill",
-        "kill-process",
-        "crash-loop",
-        "evict",
-        "stop",
-        "restart",
-        "rolling-restart",
-        "deploy",
-        "cold-start",
-    }
-)
 PAGE_SIZES = frozenset({10, 15, 20, 25, 30, 40, 50, 100, 200, 250, 500, 1000})
 
 
@@ -81,7 +68,8 @@ class Causes:
         redelivering = (
             fault.id
             for fault in sorted(run.faults, key=lambda fault: fault.injected_at)
-            if fault.name in ENDING or (self._read_at and fault.name not in DELAYING)
+            if fault.has(FaultTrait.INTERRUPTS_JOBS)
+            or (self._read_at and not fault.has(FaultTrait.ONLY_DELAYS))
         )
         over = self._over_before(twice, run.first_injection)
         over &= self._marks.due(twice) < run.first_injection - UNDER_WAY
@@ -126,7 +114,7 @@ class Causes:
         if not np.isin(self._early, found).all():
             return ""
         start, end = due(int(found[-1])) - UNDER_WAY, due(int(later[0])) + SETTLED
-        harsh = (fault for fault in run.faults if fault.name not in DELAYING)
+        harsh = (fault for fault in run.faults if not fault.has(FaultTrait.ONLY_DELAYS))
         at_fault = any(
             at and start <= run.ns(at) <= end for f in harsh for at in (f.injected_at, f.healed_at)
         )

@@ -4,9 +4,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from engine.events import Event
+from engine.faults import FaultTrait
 from engine.judge.result import Fault
-
-LEAVING_DOWN = ("kill", "stop")  # faults that last until their nodes run again
 
 
 def added(fault: Fault, events: Sequence[Event], target: str) -> Fault:
@@ -15,7 +14,7 @@ def added(fault: Fault, events: Sequence[Event], target: str) -> Fault:
     rollback = next((data for data in own if data["state"] == "clean"), None)
     if rollback is None:
         return fault
-    if fault.name not in LEAVING_DOWN:
+    if not fault.has(FaultTrait.LEAVES_DOWN):
         return replace(fault, ended_at=rollback.get("lifted_at"))
     if "restarted_at" in rollback:
         return replace(fault, ended_at=rollback["restarted_at"], started_by_rollback=True)

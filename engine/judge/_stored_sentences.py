@@ -1,4 +1,6 @@
-"""Releases up to 0.2.0 stored only a sentence on why a fault was not tested. These are their words, not today's."""
+"""Earlier releases stored only a sentence where records now have a field. These are their words, not today's."""
+
+import re
 
 from engine._causes import Cause
 
@@ -7,6 +9,28 @@ _BEGINNINGS = {"hit ": Cause.NO_HITS, "no effect": Cause.NEVER_ACTIVE}
 
 
 def cause_of_untested(untested: str) -> Cause:
+    """Of a fault, up to 0.2.0."""
     if any(words in untested for words in _CUT_SHORT):
         return Cause.CUT_SHORT
     return next((cause for words, cause in _BEGINNINGS.items() if untested.startswith(words)), Cause.OTHER)
+
+
+def connections_hit(effect: str) -> int:
+    """Of a fault, up to 0.3.0."""
+    hits = re.search(r"hit ([\d,]+) connection", effect)
+    return int(hits[1].replace(",", "")) if hits else 0
+
+
+def hit_nothing(effect: str) -> bool:
+    """Of a fault, up to 0.3.0."""
+    return effect == "nothing to hit"
+
+
+def is_out_of_time(stopped: str) -> bool:
+    """Of the tries of single calls, up to 0.3.0."""
+    return "time ran out" in stopped
+
+
+def why_unexpected(why: str) -> str:
+    """Of a finding about a queue, up to 0.3.0."""
+    return why.removeprefix("it came out, and ")

@@ -3,7 +3,7 @@
 import numpy as np
 
 from engine import drivers, text
-from engine.faults import REGISTRY as FAULTS
+from engine.faults import FaultTrait, named
 from engine.judge.during_faults import restarts_node
 from engine.judge.recording import Recording
 from engine.judge.result import Fault
@@ -46,7 +46,7 @@ def count_crashes(turns: list[Turn], faults: list[Fault]) -> int:
 
 
 def _may_end_node(fault: Fault) -> bool:
-    return fault.name != "pause" and not (fault.name in FAULTS and FAULTS.get(fault.name).breaks in SPARING)
+    return not fault.has(FaultTrait.FREEZES) and named(fault.name).breaks not in SPARING
 
 
 def _turns(run: Recording, n: int, node: Node) -> list[Turn]:

@@ -10,6 +10,7 @@ from engine.clock import NS
 from engine.experiment import SteadyState
 from engine.experiment.journeys import JourneyState
 from engine.experiment.tolerance import Comparison, Tolerance
+from engine.faults import FaultTrait
 from engine.judge import _ended_by_restart, recovery, result
 from engine.judge.expectations import NOT_RECOVERED
 from engine.judge.limits import expect_of, expect_of_journey, named
@@ -25,7 +26,6 @@ LAST_ANSWERS = 1.0  # seconds beyond the timeout in which the last checks of a r
 MAX_UP = 0.1  # share of good checks of a service that counts as down for a whole fault
 MIN_CHECKS = 5
 MIN_SLOW = 4.9  # seconds: in a fault of less than 5 s, a circuit breaker may have no time to open
-SLOWING = frozenset({"bandwidth", "cpu", "http-delay", "io", "latency", "slicer", "slow-disk", "throttle"})
 
 
 def recoveries(run: Recording, state: Instrument) -> list[Recovery]:
@@ -190,7 +190,8 @@ def brought_down(run: Recording) -> list[Judgement]:
         return []
     found: dict[str, Judgement] = {}
     watched = [state for state in run.instruments if _must_answer(run, state)]
-    for fault, state in product((fault for fault in run.faults if fault.name in SLOWING), watched):
+    slowing = [fault for fault in run.faults if fault.has(FaultTrait.SLOWS)]
+    for fault, state in product(slowing, watched):
         start, end = run.ns(fault.injected_at), run.ns(fault.healing_at or fault.injected_at)
         elsewhere = (w for f, w in zip(run.faults, run.windows, strict=True) if f.service != fault.service)
         if state.service == fault.service or any(a < end and (b or run.end) > start for a, b in elsewhere):

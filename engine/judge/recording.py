@@ -12,6 +12,7 @@ from engine import samples
 from engine.events import Event, read
 from engine.experiment import Experiment, SteadyState, journeys
 from engine.experiment.journeys import JourneyState
+from engine.faults import FaultTrait
 from engine.history import History, in_run
 from engine.history import read as read_history
 from engine.journeys import recorded
@@ -28,7 +29,6 @@ from engine.target import Target
 
 Window = tuple[int, int | None]  # injected, healed: monotonic ns
 Instrument = SteadyState | JourneyState
-SILENCING = frozenset({"kill", "pause", "stop"})  # faults under which a node cannot answer at all
 MAX_LAST_WORDS = 0.5  # seconds in which a node may still answer after the signal, on a busy host
 TIMES = {  # which time of a fault each of its states tells
     "injecting": "injected_at",
@@ -126,7 +126,7 @@ class Recording:
         started = [(e.data["node"], e.at) for e in own if e.kind == "note" and e.data.get("running")]
         found = []
         for fault in self.faults_on():
-            for node in fault.nodes if fault.name in SILENCING else ():
+            for node in fault.nodes if fault.has(FaultTrait.ABSENT) else ():
                 ends = [at for name, at in started if name == node and at > fault.injected_at]
                 ends += [] if fault.healing_at is None else [fault.healing_at]
                 end = self.ns(min(ends)) if ends else self.end
@@ -226,8 +226,10 @@ class Recording:
     def own_waits(self) -> list[tuple[int, int]]:
         """The times in which chaosboard waited for a supervisor in vain, in order and without overlaps."""
         waits: list[tuple[int, int]] = []
-        # `restart` starts the node again in its injection, all others in their rollback.
-        begins = ((f.injected_at if f.name == "restart" else f.healing_at, f.own_wait) for f in self.faults)
+        begins = (
+            (f.injected_at if f.has(FaultTrait.STARTS_IN_INJECTION) else f.healing_at, f.own_wait)
+            for f in self.faults
+        )
         for at, length in sorted((at, length) for at, length in begins if at is not None and length):
             start = max(self.ns(at), waits[-1][1]) if waits else self.ns(at)
             waits.append((start, max(start, self.ns(at + length))))

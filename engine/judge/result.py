@@ -1,13 +1,16 @@
 """The result of a run."""
 
 import re
-from dataclasses import dataclass, field
-from typing import Annotated, Any
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import Annotated, Any, Self
 
 from engine import text
+from engine.faults import FaultTrait
+from engine.faults import named as named_fault
 from engine.json_object import JsonObject, markdown
+from engine.judge import _stored_sentences
 from engine.judge._call_table.traced_calls import CallArrow, TracedCall
-from engine.judge._stored_sentences import cause_of_untested
 from engine.judge.call_result import CallsUnderFault
 from engine.judge.journey_result import JourneyResult, OwnLoad
 from engine.verdict import Judgement, Verdict
@@ -75,15 +78,31 @@ class Fault(JsonObject):
     started_by_rollback: Annotated[
         bool | None, "true if chaosboard started the node again, false if a supervisor did; null if unknown"
     ] = None
+    connections_hit: Annotated[int, "0 if the fault counts none, or only estimates them"] = 0
+    hit_nothing: Annotated[bool, "whether a fault with `may_miss` found nothing to hit"] = False
 
     def __post_init__(self) -> None:
         if self.untested and not self.untested_cause:
-            object.__setattr__(self, "untested_cause", cause_of_untested(self.untested).value)
+            object.__setattr__(
+                self, "untested_cause", _stored_sentences.cause_of_untested(self.untested).value
+            )
+
+    @classmethod
+    def from_dict(cls, data: Mapping[str, Any]) -> Self:
+        fault = super().from_dict(data)
+        if "connections_hit" in data:
+            return fault
+        hits = _stored_sentences.connections_hit(fault.effect)
+        return replace(fault, connections_hit=hits, hit_nothing=_stored_sentences.hit_nothing(fault.effect))
 
     @property
     def late(self) -> float:
         """By how many seconds the injection was late; 0 where that is no more than it usually takes."""
         return lateness(self.due_at, self.injected_at)
+
+    def has(self, traits: FaultTrait) -> bool:
+        """Whether its kind has one of these traits. A kind that is no longer installed has none."""
+        return bool(named_fault(self.name).traits & traits)
 
 
 @dataclass(frozen=True)

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from engine import text
 from engine._causes import Cause
+from engine.faults import FaultTrait
 from engine.judge.readings import Readings
 from engine.judge.recovery import Resumed, resumed
 from engine.judge.result import Fault, Traffic
@@ -33,9 +34,8 @@ def traffic(fault: Fault, flows: Mapping[str, Readings], ns: Callable[[float], i
         for name, flow in flows_resumed.items()
         if flow.stopped or name in fault.nodes
     ]
-    if (
-        fault.name == "isolate" and not fault.untested
-    ):  # as where no network plug-in enforces the policies of Kubernetes
+    # Clients get through where no network plug-in enforces the policies of Kubernetes.
+    if fault.has(FaultTrait.BLOCKS_CLIENTS) and not fault.untested:
         since = (ns(fault.injected_at) + ns(healing)) // 2  # it may take its time
         reached = [n for n in fault.nodes if n in flows and _passed(flows[n], since, ns(healing))]
         if reached:

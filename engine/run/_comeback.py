@@ -6,11 +6,11 @@ from contextlib import suppress
 
 from engine import undo
 from engine.errors import EngineError
+from engine.faults import FaultTrait
 from engine.run.window import FaultWindow
 from engine.undo import UndoRecord
 from engine.undo._restarts import exited_nodes
 
-FAULTS = ("kill", "stop", "restart", "rolling-restart", "deploy", "cold-start")
 POLL_INTERVAL = 0.2  # seconds
 WATCH = 30.0  # seconds after the rollback in which an exit counts as a failed start
 PROOF = 4.0  # seconds that a run waits for such an exit, if no port shows that the node works
@@ -34,7 +34,8 @@ class Comeback(threading.Thread):
 
     @staticmethod
     def suits(window: FaultWindow) -> bool:
-        return window.step.kind in FAULTS and any(r.driver in exited_nodes.DRIVERS for r in window.records)
+        starts_node = FaultTrait.STARTS_NODE in window.step.fault.traits
+        return starts_node and any(r.driver in exited_nodes.DRIVERS for r in window.records)
 
     def is_up_for(self, seconds: float) -> bool:
         """Whether the next fault may begin. Nodes that came up late get these `seconds` to work first."""

@@ -17,13 +17,15 @@ from typing import Any
 from engine import checkers, errors, inspection, probes, undo
 from engine._compatibility import dictionaries
 from engine.experiment import Experiment
+from engine.faults import FaultTrait
+from engine.faults import named as named_fault
 from engine.history import History
 from engine.history.columns import Span
 from engine.host import faketime, namespaces, processes, respawn, wrapping
 from engine.json_object import Json, JsonObject
 from engine.judge import consistency, leadership, load_share, result, story
 from engine.judge.readings import Readings
-from engine.judge.recording import SILENCING, Absence
+from engine.judge.recording import Absence
 from engine.judge.traffic import traffic as with_traffic
 from engine.lab.cluster import Cluster
 from engine.lab.programs import Program
@@ -99,7 +101,7 @@ def answered_while_gone(
     absences = (
         Absence(node, fault["line"], *window)
         for fault, window in zip(faults, windows, strict=True)
-        if fault["name"] in SILENCING
+        if named_fault(fault["name"]).traits & FaultTrait.ABSENT
         for node in fault["nodes"]
     )
     return [row.to_dict() for row in load_share.answered_while_gone(history, absences)]

@@ -1,7 +1,6 @@
 """Finds the question of an assessment that a fault of an experiment amounts to."""
 
 from engine.assessment.plan_parts import (
-    DOWN,
     HANGING,
     LEADER_KILLED,
     LOST_RESPONSE,
@@ -21,8 +20,10 @@ def question_of(planned: Step, fault: Fault, service: Target, result: Result, *,
     """Returns "" if the fault asks none. `service` is the one whose nodes it hit."""
     question, is_one = _by_parameters(planned), len(fault.nodes) == 1
     hits_leader = len(service.nodes) > 1 and _hits_leader(planned, fault, result)
-    if planned.kind == "kill" and is_one and vars(planned.fault)["signal"].removeprefix("SIG") == "KILL":
+    if question == NODE_KILLED and is_one:
         return LEADER_KILLED if hits_leader else NODE_KILLED
+    if question == NODE_KILLED:
+        return RESTART
     hits_all_calls = planned.fault.destination or hits_leader or len(fault.nodes) >= len(service.nodes)
     if hits_all_calls or question in (RESTART, SLOW, LOST_RESPONSE):
         return question
@@ -30,23 +31,12 @@ def question_of(planned: Step, fault: Fault, service: Target, result: Result, *,
 
 
 def _by_parameters(planned: Step) -> str:
-    given, question = vars(planned.fault), planned.fault.asks
+    given, question = vars(planned.fault), planned.fault.question(planned.duration)
     is_partial = any(map(given.get, NARROWING)) or given.get("share", 1) < 1
     if given.get("between") == "peers" or (is_partial and question not in (SLOW, LOST_RESPONSE)):
         return ""
-    if given.get("status", 500) < 429:  # the caller may take such a status for an answer
-        return ""
-    if (
-        given.get("lasts", 0) > planned.duration / 2
-    ):  # the caller had too little time to replace its connections
-        return ""
-    if (
-        question == "idle-reset" and given.get("idle", 0) < IDLE
-    ):  # a pool trusts a connection that it has just used
-        return ""
-    if given.get("answer", "silence") != "silence":
-        return DOWN
-    return "unreachable" if given.get("at") == "connect" else question
+    # A pool trusts a connection that it has just used.
+    return "" if question == "idle-reset" and given.get("idle", 0) < IDLE else question
 
 
 def _hits_leader(planned: Step, fault: Fault, result: Result) -> bool:

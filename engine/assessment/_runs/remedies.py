@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from engine import kinds, text
 from engine.assessment._settings import USUAL as USUAL
 from engine.assessment._settings import as_fix, remedy
+from engine.faults import FaultTrait
 from engine.judge._users import LIMITS as USER_LIMITS
 from engine.judge._users import slow_above
 from engine.judge.cluster_limits import NEW_LEADER
@@ -19,7 +20,6 @@ from engine.kinds import Finding, Remedy
 from engine.verdict import Verdict
 from engine.workloads import REGISTRY as WORKLOADS
 
-WITHOUT_ANSWER = ("hang", "isolate", "kill", "partition", "pause", "reset", "stop")  # kinds of faults
 LONG_WAIT = 0.9  # seconds: just below the usual timeout of a check
 
 
@@ -137,7 +137,7 @@ def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
     wait = users.p99_wait or users.p99 or 0.0  # earlier releases stored it as `p99`
     if users.recovery.broken and users.recovery.time_to_recover_from_injected is None:
         return
-    if result.impact == "slower" and is_behind and fault.name in WITHOUT_ANSWER:
+    if result.impact == "slower" and is_behind and fault.has(FaultTrait.NO_ANSWER):
         if result.verdict is Verdict.VIOLATED:
             yield Advice(f"Set a shorter timeout on the calls to {service}, or add a circuit breaker.")
     elif result.impact == "slower" and is_behind:

@@ -3,30 +3,31 @@
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from engine.assessment.plan_parts import CHANGES, MEMORY_LOST, TIPPING_POINT, Step
+from engine.assessment.plan_parts import MEMORY_LOST, TIPPING_POINT, Step
 from engine.text import capitalize, join
 
 
 class PlanWarning(NamedTuple):
     actions: dict[str, str]  # `Kills nodes of`: `api and db`
     consequence: str
+    labels: tuple[str, ...] = ()  # of the actions: `Kills nodes`, `Locks db`
 
     def __str__(self) -> str:
         return " ".join([*(f"{action} {names}." for action, names in self.actions.items()), self.consequence])
 
 
+class _Action(NamedTuple):
+    words: str
+    service: str
+    label: str = ""  # by default the words with their services
+
+
 def warnings_of(steps: Sequence[Step]) -> list[PlanWarning]:
-    verbs: dict[str, set[str]] = {}  # by service
-    for verb, service in (each for step in steps for each in step.node_actions):
-        verbs.setdefault(service, set()).add(verb)
-    changes = [(verb, service) for step in steps for _, verb, service in step.changes]
+    reaching = [_Action("pauses or stops", step.dependency) for step in steps if step.reach]
     found = [
-        _warning(((f"{join(sorted(own))} nodes of", name) for name, own in verbs.items()), MEMORY_LOST),
-        *(_warning((each for each in changes if each[0] == verb), hit) for verb, hit in CHANGES.values()),
-        _warning(
-            (("pauses or stops", step.dependency) for step in steps if step.reach),
-            "This affects every caller.",
-        ),
+        _warning(_on_nodes(steps), MEMORY_LOST),
+        *(_warning(actions, consequence) for consequence, actions in _on_data(steps).items()),
+        _warning(reaching, "This affects every caller."),
     ]
     # The last step of a dependency has its highest load.
     loads = {(step.service, step.dependency): step.warning for step in steps if TIPPING_POINT in step.asked}
@@ -35,8 +36,29 @@ def warnings_of(steps: Sequence[Step]) -> list[PlanWarning]:
     ]
 
 
-def _warning(actions: Iterable[tuple[str, str]], consequence: str) -> PlanWarning:
-    services: dict[str, list[str]] = {}
-    for action, service in dict.fromkeys(actions):
-        services.setdefault(capitalize(action), []).append(service)
-    return PlanWarning({action: join(names) for action, names in services.items()}, consequence)
+def _on_nodes(steps: Sequence[Step]) -> list[_Action]:
+    verbs: dict[str, set[str]] = {}  # by service
+    for verb, service in (each for step in steps for each in step.node_actions):
+        verbs.setdefault(service, set()).add(verb)
+    labels = {service: f"{join(sorted(own))} nodes" for service, own in verbs.items()}
+    return [_Action(f"{label} of", service, label) for service, label in labels.items()]
+
+
+def _on_data(steps: Sequence[Step]) -> dict[str, list[_Action]]:
+    """Returns the actions by their consequence, in the order of the faults' names."""
+    actions: dict[str, list[_Action]] = {}
+    changes = (each for step in steps for each in step.data_warnings)
+    for _, warning, service in sorted(changes, key=lambda change: change[0]):
+        actions.setdefault(warning.consequence, []).append(_Action(warning.action, service, warning.label))
+    return actions
+
+
+def _warning(actions: Iterable[_Action], consequence: str) -> PlanWarning:
+    services: dict[tuple[str, str], list[str]] = {}
+    for words, service, label in dict.fromkeys(actions):
+        services.setdefault((capitalize(words), capitalize(label)), []).append(service)
+    return PlanWarning(
+        {words: join(names) for (words, _), names in services.items()},
+        consequence,
+        tuple(label or f"{words} {join(names)}" for (words, label), names in services.items()),
+    )

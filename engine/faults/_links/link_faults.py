@@ -100,9 +100,9 @@ class _LinkFault(Fault):
 
     def _directed(self, how: LinkDisturbance, direction: str) -> LinkDisturbance:
         """The node of a link is the one that is called, so `to` turns the direction."""
-        return (
-            how if direction == "both" else {**how, "direction": _TURNED[direction] if self.to else direction}
-        )
+        if direction == "both":
+            return how
+        return {**how, "direction": _TURNED[direction] if self.to else direction}
 
     @abstractmethod
     def how(self) -> LinkDisturbance:
@@ -312,7 +312,8 @@ class _ShapingFault(_PacketFault):
 
     def announced(self, target: Target) -> str:
         is_partial = any(not (node.control or node.upstream) for node in self.candidates(target))
-        return super().announced(target) + ", for calls from this host" * (is_partial and not self.to)
+        line = super().announced(target)
+        return f"{line}, for calls from this host" if is_partial and not self.to else line
 
     def rehearse(self, target: Target) -> None:
         super().rehearse(target)

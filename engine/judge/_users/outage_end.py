@@ -3,12 +3,12 @@
 from dataclasses import replace
 
 from engine import text
+from engine.faults import FaultTrait
 from engine.judge._users.words import fault_of, words_of
 from engine.judge.recording import Recording
 from engine.judge.result import Fault, Result
 
 START, ROLLBACK, SERVICE = "start", "rollback", "service"
-STOPPING = ("kill", "stop")  # the rollback of these starts the node, unless a supervisor has
 SAME_MOMENT = 0.5  # seconds
 
 
@@ -29,7 +29,7 @@ def with_outage_end(run: Recording, result: Result) -> Result:
     )
     if not was_out or fault.started_by_rollback is False:
         return replace(result, outage_ended_by=SERVICE, service_recovery_time=took, outage_end_text=words)
-    if fault.name in STOPPING and fault.started_by_rollback is None:
+    if fault.has(FaultTrait.LEAVES_DOWN) and fault.started_by_rollback is None:
         return result
     rest = round(min(max(back - ended, 0.0), took), 6)
     if fault.started_by_rollback:
@@ -44,7 +44,7 @@ def _start_in_words(run: Recording, result: Result, fault: Fault, started: float
     _, _, name, is_singular = words_of(run, fault)
     it, they = ("it", "it") if is_singular else ("them", "they")
     after = text.seconds(started - fault.injected_at)
-    if fault.name == "kill" and not getattr(fault_of(run, fault), "keep_down", False):
+    if (planned := fault_of(run, fault)) and planned.allows_restart:
         words = f"Nothing restarted {name}. chaosboard started {it} after {after}"
     else:
         words = f"chaosboard kept {name} down, and started {it} after {after}"
