@@ -79,6 +79,7 @@ class FindingDetails(_Span):
     """What a finding may tell, depending on its kind."""
 
     why: NotRequired[str]
+    origin: Annotated[NotRequired[str], "why an unexpected value can't be in the queue"]
     key: NotRequired[Any]
     operations: Annotated[NotRequired[list[ShownOperation]], "that show it"]
     cycle: Annotated[NotRequired[list[CycleEdge]], "which transaction must have come before which, and why"]

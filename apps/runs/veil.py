@@ -251,6 +251,7 @@ class Veil:
             **{key: fault.get(key) and LEFT_OUT for key in (*OF_FAULTS, "open")},
             **{key: [] for key in ("nodes", "links", "cuts", "traffic")},
             "service": name,
+            "connections_hit": 0,
             **dict.fromkeys(("line", "summary"), f"{fault.get('fault') or fault.get('name')} in {name}"),
         }
         return {key: shown.get(key, item) for key, item in fault.items()}

@@ -33,6 +33,12 @@ class Cause(StrEnum):
     CUT_SHORT = "cut short"  # it ended early, or its measurements did
     UNREAD = "unread"  # TLS kept it from the calls
 
+    # A node does no work.
+    NOT_RUNNING = "not running"  # it has no process
+
+    # A checker has no verdict.
+    UNDECIDED = "undecided"  # its time ran out
+
     # A run has not answered a question.
     NO_EFFECT = "no effect"
 

@@ -14,7 +14,6 @@ from engine.assessment.plan_parts import CHECK, Plan, Step, Try
 from engine.assessment.question_answers import answers, left_exited
 from engine.assessment.questions import Trait
 from engine.experiment.until import Until
-from engine.faults._links import open_connections
 from engine.json_object import Json
 from engine.judge.call_result import CallsUnderFault
 from engine.judge.journey_result import FAILED, UNAFFECTED, UNTESTED, JourneyResult, JourneyUnderFault
@@ -73,7 +72,7 @@ class Observation:
     @property
     def hit_nothing(self) -> bool:
         """Whether the caller had no open connection, or made no lookup, for a fault that allows that."""
-        return self.fault.effect == open_connections.NOTHING_TO_HIT
+        return self.fault.hit_nothing
 
     def has(self, trait: Trait) -> bool:
         """Whether its question has the trait."""

@@ -10,6 +10,7 @@ from typing import Any, ClassVar
 
 import numpy as np
 
+from engine._causes import Reason
 from engine.checkers import Checker, shown
 from engine.checkers._cycles import NamedCycle, cycles
 from engine.checkers._graph import KINDS, TIME, Edge, Graph
@@ -248,9 +249,8 @@ class Transactional(Checker):
 
     def _judgement(self, verdict: Verdict, headline: str, findings: list[Finding]) -> Judgement:
         measured = count(len(findings), "contradiction") if findings else verdict.word
-        return Judgement(
-            self.NAME, verdict, headline, f"the transactions are {self.level}", measured, findings
-        )
+        expected = Reason(f"the transactions are {self.level}", subject=self.level)
+        return Judgement(self.NAME, verdict, headline, expected, measured, findings)
 
 
 def _describe(t: Transactions, edge: Edge) -> CycleEdge:

@@ -63,7 +63,7 @@ def _unexpected(key: Any, queue: Messages) -> Iterator[Finding]:
     for number, value in enumerate(values):
         why = "its enqueue certainly failed" if value in queue.failed else "no client enqueued it"
         finding: Finding = {"kind": "unexpected", **of_key(key), "value": value}
-        finding["why"] = f"it came out, and {why}"
+        finding["why"], finding["origin"] = f"it came out, and {why}", why
         if number < MAX_SHOWN:
             finding["operations"] = [shown(queue.first_taken[value])]
         yield finding

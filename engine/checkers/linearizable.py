@@ -5,6 +5,7 @@ from typing import ClassVar, NamedTuple
 
 import numpy as np
 
+from engine._causes import Cause, Reason
 from engine.checkers import Checker, shown
 from engine.checkers._core import Core, core
 from engine.checkers._live import Registers
@@ -220,7 +221,7 @@ class _Check:
         if self.undecided:
             where = "" if keys == 1 else f" for {count(self.undecided, 'key')} of {keys:,}"
             headline = f"undecided{where} after {timeout}; a longer timeout may decide it"
-            return judgement(Verdict.UNKNOWN, headline, [])
+            return judgement(Verdict.UNKNOWN, Reason(headline, Cause.UNDECIDED), [])
         asked = int((self.c.index >= 0).sum())  # without the writes of initial values
         headline = f"one order explains all answers of {count(asked, 'operation')}"
         if not self.checker.certify:

@@ -263,5 +263,7 @@ class _Sweep:
         if value is not None:
             finding["value"] = self.c.values.values[value]
         finding["why"] = WHYS[kind].format(why)
+        if kind == "unexpected":
+            finding["origin"] = why
         finding["rows"] = [int(self.rows[i]) for i in dict.fromkeys(map(int, operations))]
         return finding

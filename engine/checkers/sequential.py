@@ -7,6 +7,7 @@ from typing import Any, ClassVar
 
 import numpy as np
 
+from engine._causes import Cause, Reason
 from engine.checkers import Checker, shown
 from engine.checkers._cycles import any_cycle
 from engine.checkers._graph import KINDS, RW, WW, Edge
@@ -133,7 +134,7 @@ class _Check:
         result = interleaving(self.spec, self.steps, self.deadline, self.is_unique)
         if result.possible is None:
             headline = f"undecided after {self.checker.timeout:g} s; a longer timeout may decide it"
-            return _judgement(Verdict.UNKNOWN, headline, [])
+            return _judgement(Verdict.UNKNOWN, Reason(headline, Cause.UNDECIDED), [])
         if result.possible:
             return self._held(result.order)
         core = _minimized(self.spec, self.steps, min(self.deadline, time.monotonic() + MAX_SHRINKING))

@@ -111,9 +111,12 @@ class _Watch:
                     {**common, **row, **masked, **code, "own": [*map(watched.mask, row["own"])]}, at=at
                 )
             if hang.during and not any(row["new"] for _, row in rows):
-                missing = watched.mask(f"No stack of {watched.node.name}: {hang.why_nothing_is_new()}")
+                why = hang.why_nothing_is_new()
+                missing = watched.mask(f"No stack of {watched.node.name}: {why}")
                 native = {"native": True} if hang.during[-1].is_native else {}
-                watched.record({**common, **native, "missing": missing}, at=hang.during[-1].at)
+                watched.record(
+                    {**common, **native, "missing": missing, "why": watched.mask(why)}, at=hang.during[-1].at
+                )
 
     def _start(self, wanted_by: dict[str, list[Sample]]) -> None:
         if wanted_by and not self._pending:

@@ -11,7 +11,7 @@ from pathlib import Path
 from engine import state
 from engine.drivers import Driver, _starting
 from engine.drivers._heirs import Heirs, heirs
-from engine.drivers._processes import why_not_working
+from engine.drivers._processes import not_running, why_not_working
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import _footprints, processes, respawn, successors, under_exec
 from engine.host._processes import host_snapshot
@@ -97,7 +97,7 @@ class FoundProcess(Driver):
             except Unreachable as error:
                 if self.pid_file and _is_unreadable(self._file()):
                     raise
-                return f"not running: {uncapitalize(error.message).rstrip('.')}"
+                return not_running(uncapitalize(error.message).rstrip("."))
             _last_found[key] = time.monotonic(), process
         return why_not_working(process)
 

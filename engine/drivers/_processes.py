@@ -5,6 +5,7 @@ from collections.abc import Callable, Set
 
 import psutil
 
+from engine._causes import Cause, Reason
 from engine.host import ports, processes
 from engine.target import Node, split_address
 
@@ -23,11 +24,16 @@ def wait_until(done: Callable[[], object], seconds: float, interval: float = 0.0
     return True
 
 
+def not_running(detail: str = "") -> Reason:
+    """The answer of `why_not_running` for a node without a process."""
+    return Reason(f"not running: {detail}" if detail else "not running", Cause.NOT_RUNNING)
+
+
 def why_not_working(process: processes.Identity) -> str:
     """`not running` or `paused`; "" for a process that runs."""
     word = processes.status(process)
     if word == "gone":
-        return "not running"
+        return not_running()
     return "paused" if word == psutil.STATUS_STOPPED or processes.is_frozen(process["pid"]) else ""
 
 

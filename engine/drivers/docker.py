@@ -15,7 +15,7 @@ from engine.drivers._docker.engine import ACT_TIMEOUT, READ_TIMEOUT
 from engine.drivers._docker.nodes import Containers
 from engine.drivers._docker.reach import Reach, within_networks
 from engine.drivers._logs.stream import LogStream
-from engine.drivers._processes import why_not_working
+from engine.drivers._processes import not_running, why_not_working
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import cgroups, container_flags, group_limits, hierarchies
 from engine.host._footprints import Footprint
@@ -151,13 +151,13 @@ class Docker(Driver):
             for entry in containers.listed(api, all=True, filters={"name": self.container}):
                 is_meant = f"/{self.container}" in entry["Names"] and not swarm.slot_of(entry["Labels"])
                 if is_meant and entry["State"] in ("exited", "restarting"):
-                    return f"not running: container {entry['State']}"
+                    return not_running(f"container {entry['State']}")
             attrs = swarm.find(api, self.container)
         if attrs is None:
-            return f"not running: there is no container {self.container}"
+            return not_running(f"there is no container {self.container}")
         now = attrs["State"]
         if now["Status"] != "running":
-            return "paused" if now["Status"] == "paused" else f"not running: container {now['Status']}"
+            return "paused" if now["Status"] == "paused" else not_running(f"container {now['Status']}")
         if containers.is_here(attrs["Id"], now["Pid"]):  # Docker doesn't know of SIGSTOP
             with contextlib.suppress(Unreachable):
                 return why_not_working(identity(now["Pid"]))

@@ -35,6 +35,7 @@ from engine.drivers._kubernetes.answers import Object, Place
 from engine.drivers._kubernetes.api import Api
 from engine.drivers._kubernetes.members import Pods
 from engine.drivers._logs.stream import LogStream
+from engine.drivers._processes import not_running
 from engine.drivers.agent import Agent
 from engine.drivers.ephemeral import Ephemeral
 from engine.drivers.pod import pids_in
@@ -192,11 +193,11 @@ class Kubernetes(Driver):
         try:
             pod = self._find(self._api(quick=True), node)
         except pods.NoPod as error:
-            return f"not running: {uncapitalize(error.message).rstrip('.')}"
+            return not_running(uncapitalize(error.message).rstrip("."))
         if pods.ending(pod):
-            return "not running: the pod is ending"
+            return not_running("the pod is ending")
         runs = containers.running_id(pod, self._container(pod, node)) and pods.ready(pod)
-        return "" if runs else f"not running: {pods.why_not_ready(pod)}"
+        return "" if runs else not_running(pods.why_not_ready(pod))
 
     def why_not_offered(self, capability: type) -> str:
         if extras.to_install(["kubernetes"]):  # the run asks, once it has installed the client

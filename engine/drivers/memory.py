@@ -8,6 +8,7 @@ from typing import Any, ClassVar
 
 from engine import state
 from engine.drivers import Driver
+from engine.drivers._processes import not_running
 from engine.host._footprints import Footprint
 from engine.json_object import Json
 from engine.parameters import param
@@ -37,7 +38,9 @@ class Memory(Driver):
 
     def why_not_running(self, node: Node) -> str:
         now = self.look(node.name)
-        return "not running" if now.get("down") else "paused" if now.get("paused") else ""
+        if now.get("down"):
+            return not_running()
+        return "paused" if now.get("paused") else ""
 
     def _set(self, name: str, **what: bool) -> None:
         path = self._file(name)

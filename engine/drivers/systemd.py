@@ -18,7 +18,7 @@ from engine.drivers._host_nodes import Units
 from engine.drivers._local import systemctl
 from engine.drivers._logs import journal
 from engine.drivers._logs.stream import LogStream
-from engine.drivers._processes import wait_until, why_not_node, why_not_working
+from engine.drivers._processes import not_running, wait_until, why_not_node, why_not_working
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import _footprints, group_limits, networks, processes
 from engine.host.processes import Identity, identity, status
@@ -100,13 +100,13 @@ class Systemd(Driver):
     def why_not_running(self, node: Node) -> str:
         unit = self._show()
         if unit["LoadState"] == "not-found":
-            return f"not running: there is no unit {self.unit}"
+            return not_running(f"there is no unit {self.unit}")
         if unit["ActiveState"] not in ("active", "reloading"):
-            return f"not running: {systemctl.ending(unit) or unit['ActiveState']}"
+            return not_running(systemctl.ending(unit) or unit["ActiveState"])
         if unit["FreezerState"] not in ("", "running"):
             return "paused"
         living = _identities(self._pids(unit))
-        return why_not_working(living[0]) if living else "not running: the unit has no process"
+        return why_not_working(living[0]) if living else not_running("the unit has no process")
 
     def _why_not_inject(self, unit: dict[str, str], node: Node) -> str:
         kind = unit["Id"].rpartition(".")[2]

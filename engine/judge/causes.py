@@ -1,6 +1,7 @@
 """Where a run went wrong: the probe or the operations that failed, their first error, and the fault of that time."""
 
 from collections.abc import Iterator
+from typing import Any
 
 import numpy as np
 
@@ -47,16 +48,28 @@ def _first_failure(run: Recording, name: str) -> tuple[int, int] | None:
     return int(due[first]), int(ended[first])
 
 
+def _pass(run: Recording, i: int, due: int) -> Any:
+    return run.passes[(run.passes["probe"] == i) & (run.passes["scheduled"] == due)][0]
+
+
+def failed_request(run: Recording, i: int) -> str:
+    """The request at which the journey's first failed pass ended; "" if no pass failed, or it was only slow."""
+    state = run.journeys[i]
+    failure = _first_failure(run, state.name)
+    if failure is None or (first := _pass(run, i, failure[0]))["status"] == Status.OK:
+        return ""
+    return str(state.journey.requests[first["node"] & recorded.REQUEST].line)
+
+
 def of_journey(run: Recording, i: int) -> Cause | None:
     """The request and the error of its first failed pass."""
     state = run.journeys[i]
     if (failure := _first_failure(run, state.name)) is None:
         return None
     due, ended = failure
-    first = run.passes[(run.passes["probe"] == i) & (run.passes["scheduled"] == due)][0]
+    first = _pass(run, i, due)
     what, error = state.name, f"took {text.seconds(first['latency'] / 1e9)}"
-    if first["status"] != Status.OK:
-        line = state.journey.requests[first["node"] & recorded.REQUEST].line
+    if line := failed_request(run, i):
         errors = samples.strings(run.directory / recorded.ERRORS)
         what, error = f"{state.name} ({line})", _text(errors, int(first["error"])).removeprefix(f"{line}: ")
     fault, active = _fault_at(run, ended)

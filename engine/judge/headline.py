@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from engine import text
+from engine._causes import Cause, cause_of, subject_of
 from engine.judge import _journey_words, _users
 from engine.judge._passed_headline import passed
 from engine.judge.anomalies import short_name
@@ -66,7 +67,6 @@ CHECKED = {  # what each checker tests
     "at-least-once": "Lost writes",
 }
 LEVELS = {"linearizable": "linearizable", "sequential": "sequentially consistent"}
-TRANSACTIONS = "the transactions are "  # before the level in what their checkers expect
 Reason = tuple[str, str]  # one of RANKS, and its text
 
 
@@ -217,8 +217,7 @@ def _anomaly(run: Recording, check: Judgement) -> Reason:
     if check.name == "staleness" and limit is not None:
         stale = text.seconds(max(finding["stale_for"] for finding in findings))
         return "staleness", f"Reads up to {stale} stale (limit {text.limit(limit, 'duration')})"
-    of_transactions = check.expected.startswith(TRANSACTIONS)
-    level = check.expected.removeprefix(TRANSACTIONS) if of_transactions else LEVELS.get(check.name)
+    level = subject_of(check.expected) or LEVELS.get(check.name)  # a checker of transactions names its level
     key = findings[0].get("key")
     name = short_name(findings[0]) + ("" if key is None else f" on key {key}")
     return "consistency", f"Not {level}: {name}" if level else text.capitalize(name)
@@ -244,7 +243,7 @@ def _untested(expected: Sequence[Judgement], counted: Sequence[Judgement]) -> li
     for check in counted:
         what = CHECKED.get(check.name, text.capitalize(check.name))
         if check.verdict is Verdict.UNKNOWN and not any(reason.startswith(what) for reason in reasons):
-            undecided = check.headline.startswith("undecided")
+            undecided = cause_of(check.headline) is Cause.UNDECIDED
             reasons.append(f"{what} {'' if undecided else 'not tested: '}{check.headline}")
     return reasons or ["Nothing was tested"]
 

@@ -16,7 +16,7 @@ from engine.judge import journey_effects
 from engine.judge._blame import Blame
 from engine.judge._changed_answers import Answers
 from engine.judge._failed_requests import first_failure
-from engine.judge.causes import of_journey
+from engine.judge.causes import failed_request
 from engine.judge.during_faults import during, limits_of_journey, period_of, steps
 from engine.judge.expectations import NOT_RECOVERED, expectations
 from engine.judge.journey_effects import Counted
@@ -65,8 +65,7 @@ def _limits(run: Recording, i: int, recoveries: Sequence[Recovery], ending: str)
     name, expect = state.name, expect_of_journey(run.experiment, state)
     raw, in_time = {name: run.readings[name]}, {name: run.judged[name]}
     for judgement in expectations(judged_by(run.experiment, expect), recoveries, raw, in_time, None, ending):
-        cause = of_journey(run, i) if judgement.measured == NOT_RECOVERED else None
-        at = cause.what.removeprefix(f"{name} (").removesuffix(")") if cause and cause.what != name else ""
+        at = failed_request(run, i) if judgement.measured == NOT_RECOVERED else ""
         yield replace(judgement, headline=f"{judgement.headline} on {at}") if at else judgement
     yield from limits_of_journey(run, state, expect)
 

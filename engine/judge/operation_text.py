@@ -116,17 +116,17 @@ def clause(op: ShownOperation) -> str:
         return f"asked to {asked(op)}, with an unknown outcome"
     if op["type"] == "fail":
         return f"asked to {asked(op)}, and was refused"
+    if news := what_was_told(op):
+        return f"was told that {news}"
+    return f"{'took out' if op['f'] in ('dequeue', 'drain') else 'read'} {value(op['result'])}"
+
+
+def what_was_told(op: ShownOperation) -> str:
+    """Of an operation that succeeded: `9 was written`; "" if the client got a value."""
     if is_read(op):
-        return _read(op)
+        return "the queue was empty" if op["f"] == "dequeue" and op["result"] is None else ""
     if op["f"] == "cas":
-        return f"was told that {value(op['value'][0])} was changed to {value(op['value'][1])}"
+        return f"{value(op['value'][0])} was changed to {value(op['value'][1])}"
     if op["f"] in DONE:
-        return f"was told that {DONE[op['f']].format(v=value(op['value']))}"
-    return f"was told that this was done: {asked(op)}"
-
-
-def _read(op: ShownOperation) -> str:
-    if op["f"] == "dequeue":
-        what = op["result"]
-        return "was told that the queue was empty" if what is None else f"took out {value(what)}"
-    return f"{'took out' if op['f'] == 'drain' else 'read'} {value(op['result'])}"
+        return DONE[op["f"]].format(v=value(op["value"]))
+    return f"this was done: {asked(op)}"

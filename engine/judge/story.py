@@ -6,10 +6,10 @@ from dataclasses import replace
 from typing import Any, cast
 
 from engine.history import History
-from engine.judge import operation_text
+from engine.judge import _stored_sentences, operation_text
 from engine.judge.anomalies import anomaly
 from engine.judge.counterexample import Counterexample, witness
-from engine.judge.operation_text import clause, client, ended_at, is_read, value
+from engine.judge.operation_text import clause, client, ended_at, is_read, value, what_was_told
 from engine.text import capitalize, count, join
 from engine.verdict import CycleEdge, Finding, ShownOperation, Story, StoryOperation
 
@@ -234,10 +234,9 @@ def _against(
     ]
     if earlier:
         newest = max(earlier, key=ended_at)
-        had = clause(newest).removeprefix("was ")
-        verb = "had already been" if clause(newest).startswith("was ") else "had already"
+        done = f"been told that {news}" if (news := what_was_told(newest)) else clause(newest)
         who = "it" if newest["process"] == last["process"] else client(newest)
-        return f"{answer}, although {who} {verb} {had} at {moment(newest['completed'])}."
+        return f"{answer}, although {who} had already {done} at {moment(newest['completed'])}."
     if len(every) == 1:
         return f"{answer}, and nothing that may have happened could have led to that."
     return f"{answer}."
@@ -318,7 +317,8 @@ def _queued(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[
         "out of order": "{v} came out before the one that had gone in first.",
         "not empty": "The queue had items during the whole call.",
     }[finding["kind"]].format(
-        v=value(finding.get("value")), why=finding.get("why", "").removeprefix("it came out, and ")
+        v=value(finding.get("value")),
+        why=finding.get("origin") or _stored_sentences.why_unexpected(finding.get("why", "")),
     )
 
 

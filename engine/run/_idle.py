@@ -44,7 +44,7 @@ class Idle:
         if window.state != "active":
             return window.state == "injecting"
         since = self._active_at.setdefault(window.id, now_ns())
-        return now_ns() < since + _idle(window) * NS and window.effect != open_connections.NOTHING_TO_HIT
+        return now_ns() < since + _idle(window) * NS and not window.hit_nothing
 
     def _is_drained(self) -> bool:
         ended = [samples.complete_before(file) for file in self._files if file.exists()]

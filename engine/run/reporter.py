@@ -58,6 +58,8 @@ class Reporter:
             untested=window.untested,
             untested_cause=cause_of(window.untested).value if window.untested else "",
             effect=window.effect,
+            connections_hit=window.connections_hit,
+            hit_nothing=window.hit_nothing,
             own_wait=round(window.own_wait, 6),
             records=[r.id for r in window.records],
             links=[list(pair) for pair in window.selection.links],

@@ -57,7 +57,7 @@ class UntilWatch:
             return False
         before, self._looked_at, lasted = self._looked_at, now, (now - self._began) / NS
         self._calls.add(self._call_file.read())
-        if self._window.effect == open_connections.NOTHING_TO_HIT and self._can_hit_no_more():
+        if self._window.hit_nothing and self._can_hit_no_more():
             return self._fewest(self._ended_passes()) > 0  # unlike a lookup, no connection can be hit later
         if until.calls or until.at_most:
             has_enough = self._has_hit(until.calls, before)

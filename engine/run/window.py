@@ -8,6 +8,7 @@ from engine._causes import Cause, Reason, cause_of
 from engine.clock import now_ns
 from engine.experiment import Step
 from engine.faults import Selection
+from engine.faults._links import open_connections
 from engine.run.sampler import Sampler, ended_early
 from engine.target.capabilities import Effect
 from engine.text import group_by_text, join
@@ -111,6 +112,18 @@ class FaultWindow:
     def hits(self) -> int | None:
         """Of a fault that counts requests, connections or packets; None for any other."""
         return self._total.hits
+
+    @property
+    def connections_hit(self) -> int:
+        """0 where any count is an estimate."""
+        figures = (sampler.figure for sampler in self.samplers if sampler.figure)
+        hits = sum(figure.hits or 0 for figure in figures if figure.unit == "connection")
+        return 0 if self._total.estimated else hits
+
+    @property
+    def hit_nothing(self) -> bool:
+        """Whether a fault with `may_miss` found nothing to hit on any node. Remote hosts send that as a fixed text."""
+        return self.effect == open_connections.NOTHING_TO_HIT
 
     @property
     def samplers(self) -> list[Sampler]:

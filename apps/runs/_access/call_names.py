@@ -1,19 +1,12 @@
 """Removes the names of single calls. They tell of a service's code and tables, so only readers of its logs see them."""
 
-import re
 from collections.abc import Collection, Iterable
 from typing import Any
 
 from engine.json_object import Json
+from engine.judge._call_table import without_call_names
 
 HEADLINES = ("headline", "details")  # keys of a result or a verdict whose sentences may name a call
-# The sentences of `engine.judge._call_table.circumstance`, and a headline that is cut off within one
-_NAMED = (
-    (re.compile(r"(?<= when ).+?(?= did not reach )"), "a call"),
-    (re.compile(r"( when the response of .+? to ).+?(?= was (?:lost|cut off))"), r"\1a call"),
-    (re.compile(r"( when .+? answered ).+?(?= with (?:status \d|an error))"), r"\1a call"),
-    (re.compile(r"(?<= when )(?:(?! when ).)*…(?=\.?$|; \+| \()"), "…"),
-)
 
 
 def is_table(kind: str, data: Json) -> bool:
@@ -30,10 +23,7 @@ def rows_without(rows: Iterable[Json], hidden: Collection[str]) -> list[Json]:
     ]
 
 
-def in_text(text: str) -> str:
-    for pattern, neutral in _NAMED:
-        text = pattern.sub(neutral, text)
-    return text
+in_text = without_call_names
 
 
 def in_headlines(value: Any, key: str = "") -> Any:

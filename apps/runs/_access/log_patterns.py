@@ -5,7 +5,6 @@ asks for what the recording has gained, at the host that has the file. A finishe
 """
 
 import json
-import re
 from collections.abc import Iterable
 from contextlib import suppress
 
@@ -79,7 +78,12 @@ def rows_of(measurements: Json, collector: str) -> list[Json]:
 
 def why_missing(row: Json) -> str:
     """The reason without its node, so that a page can name all nodes with that reason at once."""
-    return re.sub(rf"^No \w+ of {re.escape(row['node'])}: ", "", row["missing"])
+    return str(row.get("why") or _why_of_old_row(row))
+
+
+def _why_of_old_row(row: Json) -> str:
+    """Up to 0.3.0, a missing stack had only a sentence with its node."""
+    return str(row["missing"]).removeprefix(f"No stack of {row['node']}: ")
 
 
 def merged(rows: Iterable[Json]) -> list[Json]:

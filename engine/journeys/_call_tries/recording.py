@@ -24,6 +24,7 @@ class ArrowState(TypedDict):
     is_steady: bool  # each pass makes the same calls
     is_narrowed: bool  # only the entries of `only` are tried
     stopped: str  # why the tries ended early, as a sentence
+    is_out_of_time: NotRequired[bool]  # that was the reason
 
 
 class Call(TypedDict):

@@ -1,6 +1,17 @@
 """The table of single calls by faults, from the tries that a run recorded."""
 
+from engine.judge._call_table.circumstances import circumstance, without_call_names
 from engine.judge._call_table.rows import judged, periods, rows_of
-from engine.judge._call_table.words import COLUMNS, circumstance
+from engine.judge._call_table.words import COLUMNS
 
-__all__ = ["COLUMNS", "blind_spots", "circumstance", "judged", "periods", "rows", "rows_of", "traced_calls"]
+__all__ = [
+    "COLUMNS",
+    "blind_spots",
+    "circumstance",
+    "judged",
+    "periods",
+    "rows",
+    "rows_of",
+    "traced_calls",
+    "without_call_names",
+]

@@ -5,8 +5,10 @@ from collections.abc import Callable, Iterator, Sequence
 from engine import text
 from engine.journeys._call_tries import FILE_NAME, ArrowState, Call, CallLog, Try, checks
 from engine.json_object import Json
+from engine.judge import _stored_sentences
 from engine.judge._call_table import blind_spots, words
 from engine.judge._call_table import traced_calls as types
+from engine.judge._call_table.circumstances import circumstance
 from engine.judge._call_table.traced_calls import (
     DEFECT,
     DOUBT,
@@ -48,6 +50,7 @@ def judged(
             a["is_steady"],
             a["is_narrowed"],
             a["stopped"],
+            a.get("is_out_of_time", _stored_sentences.is_out_of_time(a["stopped"])),
         )
         for a in log.arrows.values()
     ]
@@ -77,7 +80,7 @@ def _judgement(rows: Sequence[TracedCall]) -> Judgement:
     tried, expected = sum(each.level != UNTESTED for _, each in results), "no defect when one call fails"
     if defects := [(row, each) for row, each in results if each.level == DEFECT]:
         row, first = defects[0]
-        headline = f"{first.label} {words.circumstance(row, first)}"
+        headline = f"{first.label} {circumstance(row, first)}"
         return Judgement(
             NAME, Verdict.VIOLATED, headline, expected, f"{len(defects):,} of {text.count(tried, 'fault')}"
         )

@@ -1,10 +1,12 @@
 """The part of a result that is about single calls. Times are in seconds."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Annotated
+from typing import Annotated, Any, Self
 
 from engine.journeys._call_tries import entry_of
 from engine.json_object import JsonObject
+from engine.judge import _stored_sentences
 from engine.judge.journey_result import FailedRequest
 
 SOUND, DOUBT, RISK, DEFECT, UNTESTED = "sound", "doubt", "risk", "defect", "untested"
@@ -91,3 +93,9 @@ class CallArrow(JsonObject):
     steady: Annotated[bool, "whether each pass made the same calls"] = False
     narrowed: Annotated[bool, "whether only the entries of `only` were tried"] = False
     stopped: Annotated[str, "why the tries ended early"] = ""
+    out_of_time: Annotated[bool, "whether they ended because the time ran out"] = False
+
+    @classmethod
+    def from_dict(cls, data: Mapping[str, Any]) -> Self:
+        is_out_of_time = _stored_sentences.is_out_of_time(data.get("stopped", ""))
+        return super().from_dict({"out_of_time": is_out_of_time, **data})

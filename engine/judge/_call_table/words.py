@@ -1,7 +1,7 @@
 """The result of a try in words."""
 
 from engine import text
-from engine.journeys._call_tries import OPEN_CONNECTIONS, Try, checks
+from engine.journeys._call_tries import Try, checks
 from engine.judge._call_table.blind_spots import SHORTENED
 from engine.judge._call_table.traced_calls import (
     COMPRESSED,
@@ -12,8 +12,6 @@ from engine.judge._call_table.traced_calls import (
     PART_USED,
     PENDING,
     UNSETTLED,
-    CallResult,
-    TracedCall,
 )
 from engine.judge.journey_effects import as_done, is_participle
 from engine.judge.journey_result import ChangedAnswers
@@ -93,17 +91,3 @@ def sentence(problem: checks.Problem, tried: Try, journey: str, caller: str) -> 
         return f"The background calls of {caller} stopped for more than {waited}"
     what = "had no effect" if tried["broken"] == "effects" else "failed"
     return f"Journey {journey} {what} for more than {waited}"
-
-
-def circumstance(row: TracedCall, result: CallResult) -> str:
-    """`when the response to POST /charges was lost`."""
-    if row.call == OPEN_CONNECTIONS:
-        return f"after the connections from {row.service} to {row.dependency} were reset once"
-    call = f"{row.call if row.protocol else text.uncapitalize(row.call)}{f' (no. {row.number})' if row.number > 1 else ''}"
-    error = f"status {result.status}" if result.status else "an error"
-    return (
-        f"when {call} did not reach {row.dependency}",
-        f"when the response of {row.dependency} to {call} was lost",
-        f"when the response of {row.dependency} to {call} was cut off",
-        f"when {row.dependency} answered {call} with {error}",
-    )[CALL_FAULTS.index(result.fault)] + f" {result.times} times in a row" * (result.times > 1)

@@ -12,7 +12,7 @@ from engine.run._call_sweep import tracing
 from engine.run._call_sweep.arrows import Arrow, ArrowSpec, Recorder
 from engine.run._call_sweep.tracing import Key, Traced
 from engine.run._call_sweep.trying import Trier
-from engine.run._call_sweep.visitor import Stop, Visitor
+from engine.run._call_sweep.visitor import OutOfTime, Stop, Visitor
 from engine.run._track import Track
 from engine.target.disturbances import REQUEST_LOST, RESPONSE_CUT, RESPONSE_LOST, SERVER_ERROR
 
@@ -77,7 +77,7 @@ class Sweep:
                         self._recorder.write("try", tried)
                         raise Stop(_broken(traced))
         except Stop as stop:
-            self._close(str(stop))
+            self._close(stop)
 
     async def run(self, redelivery: float) -> None:
         self._trier.redelivery = redelivery
@@ -85,11 +85,12 @@ class Sweep:
             await self._run()
         except Stop as stop:
             await self._trier.settle(is_broken=True)
-            self._close(str(stop))
+            self._close(stop)
 
-    def _close(self, why: str) -> None:
+    def _close(self, stop: Stop) -> None:
         for arrow in self._arrows:
-            arrow.state["stopped"] = why
+            arrow.state["stopped"] = str(stop)
+            arrow.state["is_out_of_time"] = isinstance(stop, OutOfTime)
             self._recorder.write("arrow", arrow.state)
 
     async def _run(self) -> None:
@@ -153,7 +154,7 @@ class Sweep:
         """
         for _ in range(SHARED_TRIES if cell.traced.is_shared else 2):
             if now_ns() > self._trier.end:
-                raise Stop("The fault's time ran out.")
+                raise OutOfTime("The fault's time ran out.")
             tried = self._trier.blank(cell.traced, cell.fault, cell.status, times)
             await self._trier.of_pass(cell.traced, tried, isolated=isolated)
             if tried["broken"]:

@@ -12,7 +12,7 @@ from engine.proxy import _cuts
 from engine.proxy._call_tracing import ENCRYPTED, Aim
 from engine.run._call_sweep.arrows import Arrow, Recorder, exchanges
 from engine.run._call_sweep.tracing import Key, Traced
-from engine.run._call_sweep.visitor import PATIENCE, POLL_INTERVAL, Stop, Visit, Visitor
+from engine.run._call_sweep.visitor import PATIENCE, POLL_INTERVAL, OutOfTime, Stop, Visit, Visitor
 from engine.target.disturbances import RESPONSE_CUT
 
 ISOLATION = 0.35  # seconds, which is longer than the logs are polled
@@ -212,7 +212,7 @@ class Trier:
                 break
             if awaited and now_ns() > self.end:
                 self._cut_short(tried)
-                raise Stop(
+                raise OutOfTime(
                     f"The time ran out while the background calls of {traced.arrow.spec['service']} paused."
                 )
         tried["ended"] = now_ns()

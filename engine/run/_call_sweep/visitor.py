@@ -31,6 +31,10 @@ class Stop(Exception):
     """No further call can be tried. The text says why."""
 
 
+class OutOfTime(Stop):
+    """A longer fault would have tried more calls."""
+
+
 @dataclass
 class Visit:
     """One pass. It can be sent again with the same mark."""
@@ -208,8 +212,9 @@ class Visitor:
                 self.failed = visit
                 return waited, "effects" if visit.outcome.ok else "requests"
             if now_ns() >= end or waited >= patience:
-                why = "A rate limit rejected" if visit.status == TOO_MANY_REQUESTS else "The time ran out for"
-                raise Stop(f"{why} journey {self.journey.name}.")
+                if visit.status == TOO_MANY_REQUESTS:
+                    raise Stop(f"A rate limit rejected journey {self.journey.name}.")
+                raise OutOfTime(f"The time ran out for journey {self.journey.name}.")
             await asyncio.sleep(pause := min(2 * pause, 1.0))
 
     async def _wait_for_effects(self, numbers: Sequence[int], since: int) -> bool:
