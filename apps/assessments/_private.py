@@ -5,7 +5,6 @@ from collections.abc import Collection
 from apps.runs._access import call_names
 from engine.assessment import rules
 from engine.assessment.plan_parts import CALLS
-from engine.journeys._call_tries import checks
 from engine.json_object import Json
 
 WITHHELD = "Only the team of the service sees its logs and code."
@@ -36,9 +35,8 @@ def _is_between(part: Json, seen: Collection[str]) -> bool:
 
 def of_finding(stored: Json, seen: Collection[str], *, sees_all: bool) -> Json:
     """Keeps only what comes from the services that are named in `seen`."""
-    may_be_foreign = stored["kind"] == checks.CRASH and stored.get(
-        "call"
-    )  # any service may have made that call
+    # Any service may have made the call after which this one exited.
+    may_be_foreign = stored.get("call") and rules.About.EXIT in rules.named(stored["kind"]).about
     if not _is_between(stored, seen) or (may_be_foreign and not sees_all):
         stored = stored | {"text": call_names.in_text(stored["text"]), "call": "", "shown_by": []}
     service, evidence = stored["service"], stored.get("evidence", ())

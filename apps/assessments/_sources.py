@@ -10,8 +10,8 @@ from apps.assessments.models import Assessment, Finding, FindingEvent, Source
 from apps.runs.involved import Involved, of_services
 from apps.runs.models import Run
 from apps.targets.models import Target
-from engine.assessment.kinds import NO_TIMEOUT
 from engine.assessment.result import Finding as Found
+from engine.assessment.rules import About
 
 State, Kind = Finding.State, FindingEvent.Kind
 
@@ -86,7 +86,8 @@ def _covers(passed: Source, other: Source) -> bool:
         one.question == two.question if one.question and two.question else passed.fault == other.fault
     )
     is_same_work = one.effect == two.effect and len({one.journey, two.journey} - {""}) < 2
-    return is_same_work and (is_same_fault or NO_TIMEOUT in (one.kind, two.kind))  # any hang proves a timeout
+    is_timeout = one.is_about(About.TIMEOUT) or two.is_about(About.TIMEOUT)  # any hang proves one
+    return is_same_work and (is_same_fault or is_timeout)
 
 
 def _close_or_show_next(row: Finding, kind: str, run: Run, assessment: Assessment | None = None) -> None:

@@ -7,11 +7,11 @@ from engine import text
 from engine.assessment import _key_suffixes, sign
 from engine.assessment._call_question import outcomes as of_table
 from engine.assessment._call_question.observed import Part
-from engine.assessment.kinds import CRASH, NO_TIMEOUT, severity
+from engine.assessment.kinds import severity
 from engine.assessment.observations import Observation
 from engine.assessment.questions import LIFECYCLE, MIN_CALLS, Trait, named
 from engine.assessment.result import DEFECT, RISK, Cleared
-from engine.assessment.rules import RECOVERY, REGISTRY, Clear, Found, History, NotMeasured, Outcome
+from engine.assessment.rules import RECOVERY, REGISTRY, About, Clear, Found, History, NotMeasured, Outcome
 from engine.assessment.sign import Sign
 
 HARM_IN_DOUBT = 15  # of one lost or repeated call that no application could avoid
@@ -63,7 +63,11 @@ def check(observation: Observation, history: History, *kinds: str) -> Checked:
         remedy = f"Add a journey that calls {name} every time, bypassing any cache."
         gaps.append(NotMeasured(f"The fault hit fewer than {MIN_CALLS} calls", remedy))
         # One call that was given up does show a timeout.
-        clear = {scope: [NO_TIMEOUT] for scope, own in clear.items() if NO_TIMEOUT in own and calls.gave_up}
+        timeouts = {
+            scope: [kind for kind in own if About.TIMEOUT in REGISTRY.get(kind).about]
+            for scope, own in clear.items()
+        }
+        clear = {scope: own for scope, own in timeouts.items() if own and calls.gave_up}
     if observation.hit_nothing and (why := named(observation.question).if_missed):
         gaps.append(
             NotMeasured(why.format(caller=observation.step.service, dependency=observation.dependency))
@@ -74,8 +78,9 @@ def check(observation: Observation, history: History, *kinds: str) -> Checked:
     ]
     if crashes := _crashes(signs):
         names = tuple(journey.name for journey in observation.journeys)
+        of_exits = tuple(dict.fromkeys(each.finding.kind for each in signs if each.finding.key in crashes))
         cleared.append(
-            Cleared(observation.again, (CRASH,), names, cut_after=observation.cut_after, other_than=crashes)
+            Cleared(observation.again, of_exits, names, cut_after=observation.cut_after, other_than=crashes)
         )
     return Checked(observation, [_with_causes(each, signs) for each in signs], cleared, gaps)
 
@@ -94,7 +99,7 @@ def _of_table(observation: Observation, part: Part) -> Checked:
 
 def _crashes(signs: list[Sign]) -> tuple[str, ...]:
     """Returns the keys of the crashes, if a traceback tells each from others."""
-    keys = tuple(each.finding.key for each in signs if each.finding.kind == CRASH)
+    keys = tuple(each.finding.key for each in signs if each.finding.is_about(About.EXIT))
     return keys if all(map(_key_suffixes.suffix, keys)) else ()
 
 
@@ -116,7 +121,7 @@ def _outcomes(kind: str, observation: Observation, history: History) -> list[Out
     outcomes = [returned] if isinstance(returned, Outcome) else list(returned or ())
     if not all(isinstance(outcome, Outcome) for outcome in outcomes):
         raise TypeError("check must return Found, Clear, NotMeasured or None")
-    if rule.category == RECOVERY and kind != CRASH and (doubt := observation.recovery_doubt):
+    if rule.category == RECOVERY and About.EXIT not in rule.about and (doubt := observation.recovery_doubt):
         unsure = NotMeasured(f"Recovery: {doubt}", "Assess again on a less busy host.", is_inconclusive=True)
         outcomes = [unsure if isinstance(each, Found) and not each.effect else each for each in outcomes]
     if observation.fault.ended_by_restart:  # the rest of the fault might have shown the weakness

@@ -4,15 +4,12 @@ from collections.abc import Sequence
 
 from engine import text
 from engine.assessment._checking import Checked
-from engine.assessment.kinds import NO_TIMEOUT
 from engine.assessment.observations import Observation
 from engine.assessment.plan_parts import Plan
 from engine.assessment.questions import Trait, named
 from engine.assessment.reading import Reading
 from engine.assessment.result import CLEAR, FOUND, NOT_TESTED, Cleared, KindState
-from engine.assessment.rules import DATA, REGISTRY, Rule
-from engine.journeys._call_tries import checks
-from engine.judge._call_table import blind_spots
+from engine.assessment.rules import DATA, REGISTRY, About, Rule
 
 QUICK, SELECTED = "Not covered by this quick assessment", "Not covered by the selected faults"
 
@@ -37,9 +34,8 @@ def _state(
         return KindState(kind, FOUND)
     if any(finding.kind == kind for finding in reading.unconfirmed):
         return KindState(kind, NOT_TESTED, "Seen once, not confirmed")
-    rows = (row for each in latest for row in each.observation.result.traced_calls)
-    if kind == checks.WRONG_ANSWER and (row := next(filter(blind_spots.may_use_a_part, rows), None)):
-        return KindState(kind, NOT_TESTED, f"Not verified for a cut response of {row.dependency}")
+    if reason := rule.why_not_clear([checked.observation for checked in latest]):
+        return KindState(kind, NOT_TESTED, reason)
     own = [
         (c.observation, each)
         for c in latest
@@ -49,7 +45,7 @@ def _state(
     # What a hang hides, a fault without a wait may have answered.
     answered = {o.dependency for o, _ in own if rule.is_tested_by(o) and not o.has(Trait.WAITS)}
     for finding in (*reading.findings, *reading.unconfirmed):
-        is_answered = finding.kind == NO_TIMEOUT and finding.dependency in answered
+        is_answered = finding.is_about(About.TIMEOUT) and finding.dependency in answered
         if not is_answered and any(key.partition(":")[0] == kind for key in finding.covers):
             return KindState(kind, NOT_TESTED, f"Hidden by {finding.kind}")
     if covered := [(o, each) for o, each in own if (each.calls if o.part else rule.is_tested_by(o))]:
@@ -64,9 +60,10 @@ def _scope(rule: Rule, clear: Sequence[tuple[Observation, Cleared]]) -> str:
     if rule.category == DATA and (
         effects := list(dict.fromkeys(name for _, each in clear for name in each.effects))
     ):
-        parts.append(f"for the effect{'s' * (len(effects) > 1)} {text.join(effects)}")
+        noun = "effects" if len(effects) > 1 else "effect"
+        parts.append(f"for the {noun} {text.join(effects)}")
     if all(observation.part for observation, _ in clear):
         calls = sum(each.calls for _, each in clear)
         is_each = calls > 1 and not any(each.entries for _, each in clear)
-        parts.append(f"on {'each of ' * is_each}{text.count(calls, 'call')}")
+        parts.append(f"on {'each of ' if is_each else ''}{text.count(calls, 'call')}")
     return ", ".join(parts)

@@ -5,23 +5,20 @@ from dataclasses import replace
 
 from engine import text
 from engine.assessment import (
-    _lasting_errors,
     _libraries,
     _liveness,
     _logged,
     _telling,
-    kinds,
     paths,
     rules,
 )
 from engine.assessment._logged import Source
 from engine.assessment.observations import Observation
-from engine.assessment.outage_signs import back_at
 from engine.assessment.questions import Trait
 from engine.assessment.result import Excerpt, Finding
+from engine.assessment.rules import About
 from engine.assessment.rules._shared import pools
 from engine.assessment.rules.crash import is_abnormal
-from engine.journeys._call_tries import checks
 from engine.json_object import Json
 from engine.target import WORKER
 
@@ -35,9 +32,10 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     observation = next(o for o in history if (o.run, o.fault.id) == (finding.run, finding.fault))
     if not finding.dependency:  # it happened without the fault, so the fault's evidence would mislead
         return finding
-    if _is_of_dead_connection(finding, observation) and not finding.journey:
-        return finding  # a listener on a dead connection gets no error
-    if finding.kind == kinds.SINGLE_POINT:
+    rule = rules.named(finding.kind)
+    if rule.leaves_no_error(observation) and not finding.journey:
+        return finding
+    if About.SPARE_NODES in rule.about:
         finding = _at_balancer(finding, observation)
     exits = _exits(observation, finding.service)
     responses = list(_responses(finding, observation))
@@ -50,7 +48,7 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     sources = sorted([*stacks, *logs], key=lambda each: each is not source)
     events = _events(observation, finding.service)
     evidence = _limited([*events, *map(_exit, exits), *map(_excerpt, sources), *responses])
-    if finding.kind == "liveness-restart":  # its cause is in the health check
+    if About.HEALTH_CHECK in rule.about:
         return replace(finding, evidence=evidence)
     finding = replace(
         finding,
@@ -61,11 +59,12 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     )
     if not finding.location:
         finding = replace(finding, missing=_missing(finding, observation, source))
-    if finding.kind == kinds.NO_RECONNECT and source and _logged.lasting(observation, [source]):
+    if source:
         error = (source.trace and source.trace.error) or source.row["text"]
-        if fix := _lasting_errors.fix(error, finding.service, finding.dependency):
+        fix = rule.fix_for_error(error, finding.service, finding.dependency)
+        if fix and _logged.lasting(observation, [source]):
             return replace(finding, fix=fix)
-    return _advised(finding, finding.kind, observation, history)
+    return _advised(finding, observation, history)
 
 
 def _at_balancer(finding: Finding, observation: Observation) -> Finding:
@@ -73,7 +72,7 @@ def _at_balancer(finding: Finding, observation: Observation) -> Finding:
     if paths.service(observation.plan, finding.dependency).nodes > 1:
         for journey in (each for each in observation.journeys if each.name == finding.journey):
             moved = replace(finding, service=observation.caller(journey))
-            if _advised(moved, finding.kind, observation, [observation]).library:
+            if _advised(moved, observation, [observation]).library:
                 return moved
     return finding
 
@@ -88,10 +87,6 @@ def _exits(observation: Observation, service: str) -> list[Json]:
             row | {"back_at": None} if (row["back_at"] or 0) > observation.end - 1 else row for row in exits
         ]
     return exits
-
-
-def _is_of_dead_connection(finding: Finding, observation: Observation) -> bool:
-    return finding.kind == "stale-connection" and observation.has(Trait.SILENCES_OPEN)
 
 
 def _is_recycled(exit: Json) -> bool:
@@ -140,24 +135,12 @@ def _events(observation: Observation, service: str) -> list[Excerpt]:
 
 
 def _responses(finding: Finding, observation: Observation) -> Iterator[Excerpt]:
-    is_recovery = rules.named(finding.kind).category == rules.RECOVERY
+    rule = rules.named(finding.kind)
     for journey in observation.journeys:
-        failure = (is_recovery and journey.under.first_failure_after) or journey.under.first_failure
-        if finding.kind == kinds.WRONG_ANSWER:
-            failure = journey.under.changed_answer
-        if finding.kind == checks.WRONG_STATUS:
-            failure = journey.under.first_blamed
-        if failure and finding.kind == kinds.NO_RECONNECT and _met_start(observation, failure.at):
-            continue
-        if failure and journey.name == finding.journey:
+        if journey.name == finding.journey and (failure := rule.failed_request(observation, journey)):
             yield Excerpt(
                 "response", failure.node, failure.at, failure.text, journey.service, 1, failure.trace_id
             )
-
-
-def _met_start(observation: Observation, at: float) -> bool:
-    """Whether a request failed while the dependency was still starting. Its error is not the one that lasts."""
-    return observation.end <= at < back_at(observation) - _logged.STILL_FAILING
 
 
 def _limited(excerpts: Sequence[Excerpt]) -> tuple[Excerpt, ...]:
@@ -206,11 +189,11 @@ def _missing(finding: Finding, observation: Observation, source: Source | None) 
     return next(filter(None, reasons), silent)
 
 
-def _advised(
-    finding: Finding, kind: str, observation: Observation, history: Sequence[Observation]
-) -> Finding:
+def _advised(finding: Finding, observation: Observation, history: Sequence[Observation]) -> Finding:
     """A call that hangs may leave no trace, so the errors of the same calls under other faults name the library too."""
-    service = finding.service
+    service, rule = finding.service, rules.named(finding.kind)
+    if rule.leaves_no_error(observation):
+        return finding
     texts = [excerpt.text for excerpt in finding.evidence if excerpt.service == service]
     texts += [stack.row["text"] for stack in _stacks(observation, service) if stack.location]
     same_calls = [o for o in history if o.dependency == finding.dependency and service in o.step.callers]
@@ -224,14 +207,8 @@ def _advised(
         texts = [
             row["text"] for row in _logged.rows(observation, "logs", service) if is_worker and row.get("text")
         ]
-    if _is_of_dead_connection(finding, observation):
-        return (
-            finding  # the libraries' fixes check a connection before its use, and that check would hang too
-        )
-    if kind == kinds.HARD_DEPENDENCY and observation.has(Trait.WAITS):
-        kind = kinds.NO_TIMEOUT
     dependency = paths.service(observation.plan, finding.dependency)
-    if kind == "leak":  # errors of one dependency can empty the pool of another
+    if About.POOL in rule.about:
         of_pool = list(filter(pools.says_exhausted, texts))
         others = (
             paths.service(observation.plan, n) for n in paths.service(observation.plan, service).depends_on
@@ -241,7 +218,7 @@ def _advised(
         ):
             dependency, texts = owner, of_pool + texts
     advice = _libraries.advice(
-        kind,
+        rule.borrows_fixes_of(observation) or finding.kind,
         WORKER if is_interrupted else dependency.kind,
         texts,
         connecting=observation.has(Trait.BLOCKS_CONNECTS),

@@ -12,10 +12,15 @@ from engine.assessment.result import Excerpt, Finding
 MAX_LINES = 10  # of an excerpt that a terminal shows whole
 
 
+def _counted(excerpt: Excerpt) -> str:
+    if excerpt.is_awaited:
+        return "calls"
+    return "threads" if excerpt.type == "stack" else "times"
+
+
 def heading(excerpt: Excerpt) -> str:
     """`Log of web1 at 4.20 s, 12 times`."""
-    noun = "calls" if excerpt.is_awaited else "threads" if excerpt.type == "stack" else "times"
-    count = f", {excerpt.count:,} {noun}" * (excerpt.count > 1)
+    count = f", {excerpt.count:,} {_counted(excerpt)}" if excerpt.count > 1 else ""
     node = " ".join(dict.fromkeys(filter(None, [excerpt.service, excerpt.node])))
     return f"{words.capitalize(excerpt.type)} of {node} at {words.seconds(excerpt.at)}{count}"
 

@@ -8,14 +8,10 @@ import re
 import zlib
 
 from engine import _frames
-from engine.assessment.kinds import CRASH
+from engine.assessment import rules
 
 LIBRARY = ":in-library"  # its traceback has no own frame, so it may be the crash of any function
-RESET, SILENCE = ":after-reset", ":after-silence"  # the fix for one leaves the other
-_SUFFIXES = {
-    CRASH: re.compile(rf"(?:{LIBRARY}|:(?:code|event)-[0-9a-f]{{8}})?$"),
-    "stale-connection": re.compile(rf"(?:{RESET}|{SILENCE})?$"),
-}
+OF_TRACEBACK = rf"{LIBRARY}|:(?:code|event)-[0-9a-f]{{8}}"  # matches what `suffix_for` returns
 
 
 def suffix_for(trace: _frames.Trace | None) -> str:
@@ -31,8 +27,9 @@ def suffix_for(trace: _frames.Trace | None) -> str:
 
 
 def suffix(key: str) -> str:
-    pattern = _SUFFIXES.get(key.partition(":")[0])
-    return str(pattern.findall(key)[0]) if pattern else ""
+    pattern = rules.named(key.partition(":")[0]).key_suffix
+    found = pattern and re.search(f"(?:{pattern})$", key)
+    return found[0] if found else ""
 
 
 def may_be_same(one: str, other: str) -> bool:

@@ -11,16 +11,13 @@ from typing import NamedTuple
 import yaml
 
 from engine import _frames
+from engine.assessment import rules
+from engine.assessment.rules import About
 
 DATA = Path(__file__).with_suffix(".yaml")
 CONNECTING = "connecting"  # the key of the fix for `no-timeout`, if the caller waited to connect
 ANY_PROTOCOL = "tcp"  # the kind of a service that names none
 _NOTHING = "(?!)"
-# These say what to do with the error, and not "catch it": the code that a finding shows may already do that.
-_CATCHING = {
-    "hard-dependency": "When the call raises `{}`, answer without the result instead of failing.",
-    "crash": "When the call raises `{}`, fail only that request or job.",
-}
 # Frames that pass a call on with the application's own arguments.
 _PASSING = re.compile(
     r"(^|/)(contextlib\.py|threading\.py|(concurrent|sentry_sdk|opentelemetry|ddtrace|newrelic|wrapt|tenacity)/)"
@@ -77,13 +74,14 @@ class Library:
 
     def fix(self, kind: str, dependency_kind: str) -> str:
         """Returns "" where the library adds nothing to the rule's own fix."""
-        fix = self.fixes.get(kind) or (self.catch and _CATCHING.get(kind, "").format(self.catch))
+        fix = self.fixes.get(kind) or (self.catch and rules.named(kind).catching.format(self.catch))
         return fix if isinstance(fix, str) else fix.get(dependency_kind, "")
 
     @property
     def findings(self) -> list[str]:
         """The kinds of finding for which it has a fix."""
-        return sorted({*self.fixes, *(_CATCHING if self.catch else ())} - {CONNECTING})
+        caught = [kind for kind, rule in rules.REGISTRY if self.catch and rule.catching]
+        return sorted({*self.fixes, *caught} - {CONNECTING})
 
 
 @cache
@@ -107,9 +105,9 @@ def advice(
     A library that has called the application adds its own fix, or gives the only one.
     `programs` are the names of the caller's processes, if they are known.
     """
-    found = None
+    found, is_timeout = None, About.TIMEOUT in rules.named(kind).about
     if library := recognize(dependency_kind, texts, programs):
-        fix = library.fix(CONNECTING, dependency_kind) if connecting and kind == "no-timeout" else ""
+        fix = library.fix(CONNECTING, dependency_kind) if connecting and is_timeout else ""
         fix = fix or library.fix(kind, dependency_kind)
         found = Advice(library.name, fix, library.docs) if fix else None
     for outer in libraries():
@@ -118,7 +116,7 @@ def advice(
             if found:
                 return found._replace(fix=f"{found.fix} {fix}")
             # A remark on a timeout does not say how to set one.
-            return None if kind == "no-timeout" else Advice(outer.name, fix, outer.docs)
+            return None if is_timeout else Advice(outer.name, fix, outer.docs)
     return found
 
 

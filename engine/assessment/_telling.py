@@ -3,11 +3,12 @@
 import re
 
 from engine import _frames
-from engine.assessment import _key_suffixes, _logged, _quotes, kinds, paths, rules
+from engine.assessment import _key_suffixes, _logged, _quotes, paths, rules
 from engine.assessment._logged import Source
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
 from engine.assessment.result import Finding
+from engine.assessment.rules import About
 from engine.json_object import Json
 
 _SERVER = re.compile(  # the frames that call a request handler
@@ -19,9 +20,10 @@ _SERVER = re.compile(  # the frames that call a request handler
 def _subject(finding: Finding, observation: Observation) -> _quotes.Subject:
     """The errors of one dependency can empty the pool of another, and a service's shutdown can fail any call."""
     plan, service, dependencies = observation.plan, finding.service, [finding.dependency]
-    if finding.kind == "leak" or observation.has(Trait.DEPLOYS):
+    rule = rules.named(finding.kind)
+    if About.POOL in rule.about or observation.has(Trait.DEPLOYS):
         dependencies += paths.service(plan, service).depends_on
-    is_wait = observation.has(Trait.WAITS) and rules.named(finding.kind).category != rules.RECOVERY
+    is_wait = observation.has(Trait.WAITS) and rule.category != rules.RECOVERY
     return _quotes.Subject.of(plan, service, *dependencies, is_wait=is_wait)
 
 
@@ -29,9 +31,10 @@ def sources(
     finding: Finding, observation: Observation, exits: list[Json], stacks: list[Source]
 ) -> list[Source]:
     """Returns the stacks and log patterns that may give the cause and the location, the best first."""
-    is_recovery = rules.named(finding.kind).category == rules.RECOVERY
+    rule = rules.named(finding.kind)
+    is_recovery = rule.category == rules.RECOVERY
     subject, logged = _subject(finding, observation), _logged.logs(observation, finding.service)
-    if finding.kind == kinds.BACKGROUND_STOPPED:  # the errors of request handlers did not end the thread
+    if About.THREAD in rule.about:  # the errors of request handlers did not end the thread
         return _quotes.fatal(_logged.ended_threads(observation, finding.service)[:1], subject)
     if is_recovery and exits:
         return _last_words(finding, exits, _quotes.fatal(logged, subject))
@@ -45,9 +48,8 @@ def sources(
     if is_recovery and (
         observation.has(Trait.MOVES) or (observation.has(Trait.DEMOTES) and observation.has_recovered)
     ):
-        return sorted(
-            logs, key=lambda log: (not log.trace, -log.row["count"])
-        )  # these errors end with the fault
+        # These errors end with the fault.
+        return sorted(logs, key=lambda log: (not log.trace, -log.row["count"]))
     if is_recovery:
         # A breaker says once that it has opened, and may then fail requests without a word.
         lasting = _logged.lasting(observation, logs) or list(filter(_quotes.says_breaker_opened, logs))

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from engine import plugins, text
-from engine.assessment import _key_suffixes, kinds, rules
+from engine.assessment import _key_suffixes, _old_formats, kinds, rules
 from engine.assessment.plan_parts import NotTested
 from engine.assessment.questions import Trait
 from engine.assessment.reporting import concluded
@@ -141,9 +141,9 @@ def compared(report: Report, baseline: Report) -> Report:
     A journey that has begun to fail without a dependency is a finding, too, even where that is a required one.
     """
     known = {name for finding in baseline.findings for name in (finding.key, *finding.covers)}
-    # Earlier releases reported a thread that ended as no-reconnect.
-    stopped = (finding for finding in baseline.findings if finding.kind == kinds.NO_RECONNECT)
-    known |= {key(kinds.BACKGROUND_STOPPED, finding.service, finding.dependency) for finding in stopped}
+    for finding in baseline.findings:
+        if kind := _old_formats.later_kind(finding.kind):
+            known.add(key(kind, finding.service, finding.dependency))
     findings = {
         finding.key: replace(finding, new=not _is_among(finding, known)) for finding in report.findings
     }

@@ -190,9 +190,10 @@ def progress(plan: Plan, tries: Sequence[Try]) -> dict[str, str]:
 
     def state(step: Step) -> str:
         is_answered = any(record.of(step, question).is_answered for question in step.asked)
-        if is_search(step):
-            return DONE if is_answered else OPEN if is_loading else SKIPPED
-        return OPEN if record.open_part(step) else DONE if is_answered else SKIPPED
+        is_open = (is_loading and not is_answered) if is_search(step) else bool(record.open_part(step))
+        if is_open:
+            return OPEN
+        return DONE if is_answered else SKIPPED
 
     return {step.key: state(step) for step in plan.steps}
 

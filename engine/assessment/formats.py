@@ -125,11 +125,10 @@ def _undecided_and_fixed(report: Report) -> list[tuple[str, list[str]]]:
 
 def _reasons(report: Report) -> list[str]:
     """One line for each reason. An incomplete assessment gets all, since any of them may hide a defect."""
-    lines = [
-        f"  {_with_places(reason, ', '.join(places))} {group.remedy * (i == 0)}".rstrip()
-        for group in _wording.by_remedy(report.not_tested)
-        for i, (reason, places) in enumerate(group.reasons.items())
-    ]
+    lines = []
+    for group in _wording.by_remedy(report.not_tested):
+        first, *others = (_with_places(reason, ", ".join(places)) for reason, places in group.reasons.items())
+        lines += [f"  {line}".rstrip() for line in (f"{first} {group.remedy}", *others)]
     more = len(lines) - MAX_REASONS if report.complete else 0
     return [*lines[:MAX_REASONS], f"  {more:,} more reasons"] if more > 1 else lines
 
@@ -144,7 +143,8 @@ def _in_short(findings: Sequence[Finding], explained: Sequence[Finding]) -> Iter
         at = f"At {finding.location}." if finding.location else ""
         if finding in explained:
             yield _title(number, finding) + check
-            cause = f"{finding.cause} {at * ((finding.location or '') not in finding.cause)}".strip()
+            names_location = finding.location and finding.location in finding.cause
+            cause = finding.cause if names_location else f"{finding.cause} {at}".strip()
             details = filter(None, [finding.text, cause, f"{finding.fix_label}: {finding.fix}"])
             yield from (f"     {line}" for line in details)
         else:
@@ -163,7 +163,7 @@ def _kinds(report: Report, *, reasons: bool) -> list[tuple[str, str]]:
     for each in report.kinds:
         shown = "tested and not found" if each.state == CLEAR else each.state.replace("-", " ")
         state = f"{words.capitalize(shown)} {each.scope}".strip()
-        names.setdefault((state, each.reason * reasons), []).append(each.kind)
+        names.setdefault((state, each.reason if reasons else ""), []).append(each.kind)
     return [(state, ", ".join(own) + (why and f". {why}.")) for (state, why), own in names.items()]
 
 
@@ -171,7 +171,7 @@ def _risks(report: Report) -> str:
     """`single-point (db, web), blind-health-check (web)`."""
     services: dict[str, list[str]] = {}
     for risk in report.risks:
-        services.setdefault(risk.kind, []).append(risk.service + ": new" * bool(risk.new))
+        services.setdefault(risk.kind, []).append(f"{risk.service}: new" if risk.new else risk.service)
     return ", ".join(f"{kind} ({', '.join(names)})" for kind, names in services.items())
 
 

@@ -12,4 +12,8 @@ CRITICAL, HIGH, MEDIUM, LOW = "critical", "high", "medium", "low"
 
 
 def severity(harm: int) -> str:
-    return CRITICAL if harm >= 70 else HIGH if harm >= 40 else MEDIUM if harm >= 20 else LOW
+    if harm >= 70:
+        return CRITICAL
+    if harm >= 40:
+        return HIGH
+    return MEDIUM if harm >= 20 else LOW

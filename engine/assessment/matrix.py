@@ -5,12 +5,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from engine.assessment import _checking, call_signs, kinds, paths, questions, rules
+from engine.assessment import _checking, call_signs, paths, questions, rules
 from engine.assessment._checking import Checked
 from engine.assessment.observations import CHECKS, Observation, Seen
 from engine.assessment.plan_parts import Plan
 from engine.assessment.questions import Trait
 from engine.assessment.result import HARD, OPTIONAL, Answer, Arrow, Cell, Finding
+from engine.assessment.rules import About
 from engine.assessment.rules._shared import effect_rules
 from engine.assessment.rules.slow_recovery import SLOW
 from engine.judge.journey_result import DUPLICATED, FAILED, LOST, SLOWER, UNAFFECTED, UNTESTED
@@ -115,7 +116,7 @@ def _answer(trial: _Trial) -> Answer:
 
 
 def _wrong_answers(trial: _Trial) -> int:
-    found = (sign.finding for sign in trial.checked.signs if sign.finding.kind == kinds.WRONG_ANSWER)
+    found = (sign.finding for sign in trial.checked.signs if sign.finding.is_about(About.CHANGED_ANSWERS))
     changed = trial.journey.under.changed_answers
     return changed.count if changed and any(trial.journey.name in each.journeys for each in found) else 0
 
@@ -249,7 +250,7 @@ def _with_waits(cell: Cell, hangs: list[Checked]) -> Cell:
     }
     if reading:
         observation = reading[-1].observation
-        if any(sign.finding.kind == kinds.NO_TIMEOUT for sign in reading[-1].signs):
+        if any(sign.finding.is_about(About.TIMEOUT) for sign in reading[-1].signs):
             timeouts["timeout"] = []  # some calls may have a timeout, but not all
         if not any(timeouts["timeout"]):
             waited = call_signs.endless_wait(observation) or call_signs.unfinished_wait(observation)
@@ -277,5 +278,6 @@ def arrows(plan: Plan, matrix: Sequence[Cell]) -> Iterator[Arrow]:
         answers = [(cell.journey, a) for cell in own for a in cell.answers if a.has(Trait.UNAVAILABLE)]
         failing = tuple(dict.fromkeys(journey for journey, answer in answers if answer.lasting))
         is_known = answers and plan.journeys and not paths.in_background(plan, call[0])
-        measured = HARD if failing else OPTIONAL if is_known else ""
+        unless_failing = OPTIONAL if is_known else ""
+        measured = HARD if failing else unless_failing
         yield Arrow(*call, OPTIONAL if paths.is_optional(plan, call) else HARD, measured, failing)

@@ -30,7 +30,9 @@ def chosen(
         return not services.isdisjoint((one.service, one.dependency)) or not (services or parts)
 
     def asked(step: Step) -> set[str]:
-        wholes = [step] * is_named(step) + [part for part in parts if part.whole == step.key]
+        wholes = [part for part in parts if part.whole == step.key]
+        if is_named(step):
+            wholes.append(step)
         return {q for whole in wholes for q in whole.questions.values() if q in (questions or REGISTRY)}
 
     def part_of(step: Step) -> Step | None:

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Annotated, Any, Self
 
-from engine.assessment import _key_suffixes, kinds, questions, rules
+from engine.assessment import _key_suffixes, _old_formats, kinds, questions, rules
 from engine.assessment.plan_parts import DEFECTS, FINDINGS, NotTested
 from engine.json_object import JsonObject
 from engine.judge._call_table import traced_calls
@@ -14,7 +14,6 @@ from engine.verdict import Verdict
 HARD, OPTIONAL = "hard", "optional"
 DEFECT, RISK = "defect", "risk"
 FOUND, CLEAR, NOT_TESTED = "found", "clear", "not-tested"
-_OF_CALLS = (kinds.NO_TIMEOUT, kinds.RETRY_STORM, kinds.NO_RECONNECT, kinds.MISSED_LIMIT)
 _FIRST_SENTENCE = re.compile(r"(?:`[^`]*`|(?![.:](?: |$)).)*")  # or up to a colon; code may contain both
 
 
@@ -91,11 +90,12 @@ class Finding(JsonObject):
 
     @classmethod
     def from_dict(cls, data: Mapping[str, Any]) -> Self:
-        """Format 3 has no `class`. Only its sentence tells that a single point had one node."""
         found = super().from_dict(data)
-        is_alone = found.kind == kinds.SINGLE_POINT and " the only node of " in found.text
-        was_risk = "class" not in data and (is_alone or found.kind == kinds.BLIND_HEALTH_CHECK)
+        was_risk = "class" not in data and _old_formats.is_risk(found.kind, found.text)
         return replace(found, class_=RISK) if was_risk else found
+
+    def is_about(self, subject: rules.About) -> bool:
+        return subject in rules.named(self.kind).about
 
     @property
     def is_risk(self) -> bool:
@@ -117,7 +117,7 @@ class Finding(JsonObject):
     @property
     def place(self) -> str:
         """What follows the title: `from shop to cache`, or `in cache`."""
-        is_of_calls = self.kind in _OF_CALLS and self.dependency not in ("", self.service)
+        is_of_calls = self.is_about(rules.About.CALLS) and self.dependency not in ("", self.service)
         return f"from {self.service} to {self.dependency}" if is_of_calls else f"in {self.service}"
 
     @property

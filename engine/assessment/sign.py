@@ -27,7 +27,7 @@ def key(kind: str, service: str, dependency: str, *, is_in_doubt: bool = False) 
     """
     parts = {"service": service, "dependency": dependency}
     identity = ":".join(parts[name] for name in rules.named(kind).identity)
-    return f"{kind}:{identity or service}{':risk' * is_in_doubt}"
+    return f"{kind}:{identity or service}{':risk' if is_in_doubt else ''}"
 
 
 def finding(

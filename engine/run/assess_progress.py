@@ -7,11 +7,11 @@ from engine import text
 from engine.assessment import Plan, Step, Try, _wording, course, reading
 from engine.assessment._commands import estimates
 from engine.assessment.course_record import Record
-from engine.assessment.kinds import CRASH
 from engine.assessment.observations import observations
 from engine.assessment.plan_parts import CALLS, CHECK
 from engine.assessment.question_answers import answers, stays_broken
 from engine.assessment.questions import named
+from engine.assessment.rules import About
 from engine.events import Event
 from engine.faults._links import open_connections
 from engine.judge.journey_result import UNAFFECTED
@@ -120,26 +120,22 @@ def print_outcome(step: Step, one: Try, *, verbose: bool = True) -> None:
         f"{question}: {why or _impacts(step, one, question)}"
         for question, why in answers(step, result).items()
     ]
-    print(
-        *(f"{'':>12}{line}" for line in said + [result.headline] * stays_broken(result)), sep="\n", flush=True
-    )
+    if stays_broken(result):
+        said.append(result.headline)
+    print(*(f"{'':>12}{line}" for line in said), sep="\n", flush=True)
 
 
 def print_crashes(plan: Plan, one: Try) -> None:
     """A crash needs no further run to be certain if its service stayed down, so it does not wait for the report."""
     for finding in reading.read(observations(plan, [one])).findings:
-        if finding.kind == CRASH:
+        if finding.is_about(About.EXIT):
             print(f"{'':>12}{finding.kind} ({finding.severity}): {finding.text}", flush=True)
 
 
 def _impacts(step: Step, one: Try, question: str) -> str:
     if one.result.traced_arrows:
         return next((row.headline for row in one.result.expectations if row.name == CALLS), "done")
-    if all(
-        f.effect == open_connections.NOTHING_TO_HIT
-        for f in one.result.faults
-        if step.question(f.id) == question
-    ):
+    if all(f.hit_nothing for f in one.result.faults if step.question(f.id) == question):
         return "not tested, nothing to hit" if named(question).if_missed else open_connections.NOTHING_TO_HIT
     found = {
         f"{journey.name} {what}": None

@@ -8,7 +8,7 @@ from apps.assessments.models import Finding
 from apps.runs._results import result_of
 from apps.runs.models import Run
 from engine import text
-from engine.assessment import formats, kinds, rules
+from engine.assessment import formats, rules
 from engine.assessment.result import Finding as Found
 from engine.assessment.result import Report
 from engine.judge._call_table import circumstance
@@ -16,7 +16,6 @@ from engine.judge._journey_words import Words
 from engine.judge._users import tiles
 
 PASSED = "The same fault no longer shows this"
-OF_LOSSES = (kinds.LOST_WRITES, kinds.LOST_EFFECT, kinds.NO_RECONNECT, kinds.BACKGROUND_STOPPED)
 
 
 class Side(NamedTuple):
@@ -63,18 +62,14 @@ def _what_changed(finding: Found, run: Run) -> str:
     journeys = (journey for journey in result.journeys if journey.name == finding.journey)
     for effect in (e for journey in journeys for e in journey.effects if e.name == finding.effect):
         words = Words(finding.journey, effect.name, names_journey=False)
-        if finding.kind == kinds.DUPLICATE_EFFECT and effect.duplicated is not None:
+        if finding.is_about(rules.About.DUPLICATES) and effect.duplicated is not None:
             return words.duplicated(effect.duplicated, effect.acknowledged, 2)
-        if finding.kind in OF_LOSSES and effect.lost is not None:
+        if finding.is_about(rules.About.LOSSES) and effect.lost is not None:
             return words.lost(effect.lost, effect.acknowledged)
-    operations = result.operations
-    if finding.kind == kinds.LOST_WRITES and operations and operations.lost is not None:
-        return f"{operations.lost:,} of {text.count(operations.acknowledged or 0, 'acknowledged write')} lost"
-    if finding.kind == kinds.CRASH:
-        return f"{finding.service} did not crash in this way again"
-    is_about_users = (
-        rules.named(finding.kind).category != rules.DATA and finding.kind != kinds.INCONSISTENT_DATA
-    )
+    rule = rules.named(finding.kind)
+    if sentence := rule.when_fixed(finding.service, result):
+        return sentence
+    is_about_users = rule.category != rules.DATA
     return str(run.headline) if is_about_users and run.verdict == "held" and not run.assessment_id else PASSED
 
 

@@ -11,7 +11,7 @@ from apps.accounts.visibility import everything
 from apps.assessments.models import Finding
 from apps.reports.resilience import Trial
 from apps.reports.trials import Trials
-from engine.assessment import kinds, rules
+from engine.assessment import rules
 
 COLUMNS = ("pk", "key", "state", "is_risk", "fault", "run", "sources__run", "seen_at", "service", "noticed")
 
@@ -50,7 +50,7 @@ def _passed(trial: Trial) -> Trial:
 def _failed(row: Any, trials: list[Trial]) -> Trial:
     """The newest trial of the finding's fault, as a failed one."""
     kind, age = row.key.partition(":")[0], (timezone.now() - row.seen_at).total_seconds() / 86400
-    category = rules.DATA if kind == kinds.INCONSISTENT_DATA else rules.named(kind).category
+    category = rules.named(kind).category
     same = [trial for trial in trials if row.fault in trial.faults] or [Trial(0, (), False, age)]
     newest = min(reversed(same), key=lambda trial: trial.age)
     return replace(

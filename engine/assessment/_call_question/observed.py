@@ -44,9 +44,8 @@ class Part(NamedTuple):
             or (not cells and row["service"] == self.arrow.service and rows.is_crash(row))
         ]
         fault, measurements = self.fault(whole), whole.measurements | {"exits": exits}
-        if (
-            late == rows.SHUTDOWN and not cells[0].period and "logs" in measurements
-        ):  # the first try was the last
+        if late == rows.SHUTDOWN and not cells[0].period and "logs" in measurements:
+            # The first try was the last.
             measurements["logs"] = [
                 row | {"fault": fault.id} if row.get("at", -1) >= cells[0].began else row
                 for row in measurements["logs"]
@@ -90,8 +89,7 @@ def parts(result: Result) -> Iterator[Part]:
                         Shown(row, cell, problem)
                     )
         for (kind, level, service), own in groups.items():
-            if (
-                level == traced_calls.DEFECT or (kind, traced_calls.DEFECT, service) not in groups
-            ):  # the defect's fix comes first
+            # The defect's fix comes first.
+            if level == traced_calls.DEFECT or (kind, traced_calls.DEFECT, service) not in groups:
                 own.sort(key=lambda each: (not each.result.period, each.result.began))
                 yield Part(arrow, tuple(own))

@@ -70,8 +70,8 @@ def found(observation: Observation, part: Part) -> Iterator[tuple[str, Found]]:
             kind = checks.BACKGROUND_STOPPED
         tries = f" ({problem.agreeing} of {cell.tries} tries)" if cell.tries > 1 else ""
         sentence = f"{problem.text} {circumstance(row, cell)}{tries}"
-        for report in _logged.ended_threads(observation, service)[: kind == checks.BACKGROUND_STOPPED]:
-            sentence = f"{text.capitalize(_logged.thread_name(report))} of {service} ended. {sentence}"
+        if kind == checks.BACKGROUND_STOPPED and (ended := _logged.ended_threads(observation, service)):
+            sentence = f"{text.capitalize(_logged.thread_name(ended[0]))} of {service} ended. {sentence}"
         names = list(dict.fromkeys(each.row.journey for each in part.shown))
         journeys = [j for name in names for j in observation.journeys if j.name == name]
         if kind == checks.NO_RECONNECT and journeys and _breakers.holds_back(observation, journeys[0]):
@@ -93,7 +93,7 @@ def found(observation: Observation, part: Part) -> Iterator[tuple[str, Found]]:
                 marks=cell.marks,
                 is_risk=problem.level == traced_calls.RISK,
                 is_certain=True,
-                directness=DIRECTNESS + bool(cell.period),
+                directness=DIRECTNESS + 1 if cell.period else DIRECTNESS,
                 harm=crash.harm(observation, exits, is_down=problem.is_lasting, has_failed=has_failed),
                 suffix=next(iter(crash.by_traceback(observation, exits)), ""),
                 call=row.call,
@@ -114,11 +114,7 @@ def _fix(row: traced_calls.TracedCall, kind: str, *, is_risk: bool) -> str:
 def gaps(observation: Observation, part: Part) -> Iterator[NotMeasured]:
     arrow, rows = part.arrow, steps.rows_of(part.arrow, observation.result)
     if arrow.stopped and (not arrow.traced or _with_result(rows, traced_calls.LEFT_OUT)):
-        remedy = (
-            GAPS[traced_calls.LEFT_OUT][1]
-            if "time ran out" in arrow.stopped
-            else "Fix that, and assess again."
-        )
+        remedy = GAPS[traced_calls.LEFT_OUT][1] if arrow.out_of_time else "Fix that, and assess again."
         yield NotMeasured(f"Not all calls were tried: {text.uncapitalize(arrow.stopped)}", remedy)
     elif not any(row.journey for row in rows) and not arrow.narrowed:
         why = "No journey makes a call" if arrow.steady else "No call is the same in each request"
@@ -182,9 +178,13 @@ def cleared(observation: Observation, part: Part) -> Iterator[Cleared]:
         return
     journeys = [j for j in observation.journeys if any(row.journey == j.name for row in tried)]
     effects = [effect for journey in journeys for effect in journey.whole.effects]
-    shown = [*ALWAYS * bool(journeys), *OF_EFFECTS * bool(effects)]
-    shown += [checks.PARTIAL] * any(effect.requires for effect in effects)
-    shown += [checks.BACKGROUND_STOPPED] * any(not row.journey for row in tried)
+    shown = list(ALWAYS) if journeys else []
+    if effects:
+        shown += OF_EFFECTS
+    if any(effect.requires for effect in effects):
+        shown.append(checks.PARTIAL)
+    if any(not row.journey for row in tried):
+        shown.append(checks.BACKGROUND_STOPPED)
     unclear = {
         p.kind
         for _, each in cells
@@ -213,14 +213,15 @@ def cleared(observation: Observation, part: Part) -> Iterator[Cleared]:
         calls=len({row.id for row in tried}),
     )
     yield own
-    if (
-        checks.NO_RECONNECT in own.kinds
-    ):  # one failed call opens few breakers, so it covers no calls for that kind
+    if checks.NO_RECONNECT in own.kinds:
+        # One failed call opens few breakers, so it covers no calls for that kind.
         yield replace(own, kinds=(kinds.SLOW_RECOVERY,), calls=0)
     if steps.replaces_lost_response(arrow, rows):
         key = f"{arrow.service} -> {arrow.dependency}"
-        is_prompt = not arrow.stopped and all(each.result != "slow-recovery" for _, each in cells)
-        also = replace(own, kinds=(*own.kinds, *["slow-recovery"] * is_prompt), entries=(), calls=0)
+        is_prompt = not arrow.stopped and all(each.result != kinds.SLOW_RECOVERY for _, each in cells)
+        also = replace(
+            own, kinds=(*own.kinds, kinds.SLOW_RECOVERY) if is_prompt else own.kinds, entries=(), calls=0
+        )
         yield from (
             replace(also, step=f"{step}{PART}{LOST_RESPONSE}") for step in (key, f"{key} (responses)")
         )

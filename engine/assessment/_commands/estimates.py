@@ -61,7 +61,7 @@ def left(ahead: float, runs: Sequence[tuple[Step, float]] = (), time_limit: floa
     if time_limit:  # a run that begins just before the limit may end long after it
         rest = max(0.0, time_limit - spent)
         least, most = min(least, rest), min(most, max(likely, rest) + OUTAGE)
-    return Estimate(least, likely, most + OUTAGE * (ahead > 0))
+    return Estimate(least, likely, most + OUTAGE if ahead > 0 else most)
 
 
 def rounded(seconds: float) -> str:

@@ -112,6 +112,12 @@ def _message(text: str) -> Json:
     return _text(re.sub(r"[\\\[\]]", r"\\\g<0>", one_line(text)))
 
 
+def _level(finding: Finding, report: Report) -> str:
+    if report.fails_on(finding):
+        return "error"
+    return "note" if finding.is_risk else "warning"
+
+
 def _rule(finding: Finding) -> Json:
     is_known = finding.kind in rules.REGISTRY
     description = (is_known and inspect.getdoc(rules.named(finding.kind))) or finding.title
@@ -136,7 +142,7 @@ def _result(finding: Finding, report: Report, checkout: Checkout) -> Json:
     uri = f"file://{quote(file)}" if file.startswith("/") else quote(file)
     return {
         "ruleId": finding.kind,
-        "level": "error" if report.fails_on(finding) else "note" if finding.is_risk else "warning",
+        "level": _level(finding, report),
         "message": _message(" ".join(filter(None, sentences))),
         "locations": [
             {"physicalLocation": {"artifactLocation": {"uri": uri}, "region": {"startLine": line}}}

@@ -48,10 +48,11 @@ BY_RANK = {  # the title and the harm of a missed limit
 }
 BY_IMPACT = {"down": ("Recovery too slow", 45), "errors": ("Failed requests", 35), "slower": SLOW}
 WAITED = "Long waits", 35  # no request got an error, but chaosboard gave some up
+# No write is known to be lost.
 BY_FATE = {
     Fate.OVERDUE: ("Late writes", 35),
     Fate.STALLED: ("Stalled writes", 65),
-}  # none is known to be lost
+}
 OTHER = "Missed limit", 20
 LOOK_CLOSER = "Find the cause in the run's errors and logs, or accept the finding."
 STILL_THERE = "The run still shows this finding."

@@ -9,9 +9,8 @@ from engine.assessment._runs.record import RunRecord
 from engine.assessment.plan_parts import PART, SLOW
 from engine.assessment.plan_scope import RECOVERY_TIMEOUT
 from engine.assessment.result import Finding
+from engine.assessment.rules import About
 from engine.verdict import Verdict
-
-SIDE_EFFECTS = (kinds.RETRY_STORM, kinds.WRONG_ANSWER)
 
 
 def findings_of(record: RunRecord) -> list[Finding]:
@@ -83,10 +82,9 @@ def not_measured(record: RunRecord) -> list[rules.NotMeasured]:
 
 
 def _explains_outage(finding: Finding) -> bool:
-    return rules.named(finding.kind).category != rules.DATA and finding.kind not in SIDE_EFFECTS
+    return rules.named(finding.kind).category != rules.DATA and not finding.is_about(About.SIDE_EFFECT)
 
 
 def _is_premature(finding: Finding, record: RunRecord) -> bool:
     """A service that still fails after a short wait may only be slow to recover."""
-    is_lasting = finding.kind in (kinds.NO_RECONNECT, kinds.BACKGROUND_STOPPED)
-    return is_lasting and record.experiment.recovery.timeout < RECOVERY_TIMEOUT
+    return finding.is_about(About.NO_RECOVERY) and record.experiment.recovery.timeout < RECOVERY_TIMEOUT

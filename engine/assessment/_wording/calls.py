@@ -18,10 +18,9 @@ def columns_of(rows: Sequence[traced_calls.TracedCall]) -> dict[str, str]:
 
 def call_title(row: traced_calls.TracedCall) -> str:
     """`SELECT … FROM carts (no. 2)`, `GET item:? (loop of 40)`."""
-    notes = [f"no. {row.number}"] * (row.number > 1 and row.repeats < 3) + [f"loop of {row.repeats:,}"] * (
-        row.repeats > 2
-    )
-    return f"{row.call} ({notes[0]})" if notes else row.call
+    if row.repeats > 2:
+        return f"{row.call} (loop of {row.repeats:,})"
+    return f"{row.call} (no. {row.number})" if row.number > 1 else row.call
 
 
 def call_lines(calls: Sequence[traced_calls.TracedCall]) -> Iterator[str]:

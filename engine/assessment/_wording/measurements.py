@@ -25,7 +25,7 @@ def of_data(cell: Cell) -> Iterator[str]:
 
 def of_calls(cell: Cell) -> Iterator[str]:
     if cell.timeout is not None:
-        yield f"{'read ' * cell.is_read_timeout}timeout {ranged(cell, 'timeout')}"
+        yield f"{'read ' if cell.is_read_timeout else ''}timeout {ranged(cell, 'timeout')}"
     elif cell.waited is not None and cell.restarted:
         yield f"waited {text.seconds(cell.waited)}, until {cell.service} was restarted"
     elif cell.waited is not None:

@@ -51,9 +51,7 @@ class Trait(Flag):
     DEPLOYS = auto()  # the service restarts gracefully, with work open
     STARTS_CALLER = auto()  # the caller starts while the dependency is away
     INTERRUPTS_JOBS = auto()  # the caller is killed with a job of its broker open
-    ONE_CALL = (
-        auto()
-    )  # single calls fail in turn. One step does that for all callers, and its table is judged
+    ONE_CALL = auto()  # single calls fail in turn, in one step for all callers. Its table is judged
     DEMOTES = auto()  # connections lead to a node that refuses writes, while new ones reach the leader
     LAGS = auto()  # replicas serve old data
     LOCKS = auto()  # only writes wait

@@ -5,11 +5,15 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from engine.assessment.kinds import INCONSISTENT_DATA, MISSED_LIMIT
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
+from engine.assessment.rules._about import About
+from engine.judge.journey_result import FailedRequest
+from engine.judge.result import Result
 from engine.registry import Registry
 
-__all__ = ["REGISTRY", "Clear", "Found", "History", "NotMeasured", "Observation", "Outcome", "Rule"]
+__all__ = ["REGISTRY", "About", "Clear", "Found", "History", "NotMeasured", "Observation", "Outcome", "Rule"]
 
 DATA, RECOVERY, OUTAGE = "data", "recovery", "outage"  # what a weakness harms
 History = Sequence[Observation]  # all observations of the assessment so far, in order
@@ -78,6 +82,9 @@ class Rule(ABC):
     explains: ClassVar[tuple[str, ...]] = ()  # kinds that are its symptoms, in one service under one fault
     provoked_by: ClassVar[Trait] = Trait.NONE  # a fault tests for it if it has one of these; by default any
     needs: ClassVar[str] = "a fault that takes effect"  # to be tested
+    about: ClassVar[About] = About.NONE
+    key_suffix: ClassVar[str] = ""  # a pattern for each `suffix` that its findings may have
+    catching: ClassVar[str] = ""  # the fix for a known library; {} is the error that the library raises
 
     def is_tested_by(self, observation: Observation) -> bool:
         """Whether a Clear under this fault lets the report call the kind clear. A milder fault closes only its own findings."""
@@ -87,10 +94,55 @@ class Rule(ABC):
     def check(self, observation: Observation, history: History) -> Outcome | Iterable[Outcome] | None:
         """Judges one fault from its arguments alone. Returns None where the rule is not about such a fault."""
 
+    # The evidence and the words of its findings
+
+    @classmethod
+    def failed_request(cls, observation: Observation, journey: Seen) -> FailedRequest | None:
+        """The request that a finding quotes."""
+        under = journey.under
+        return (cls.category == RECOVERY and under.first_failure_after) or under.first_failure
+
+    @classmethod
+    def leaves_no_error(cls, observation: Observation) -> bool:
+        """Whether the weakness is silent under this fault, so that no log explains it and no library's fix helps."""
+        return False
+
+    @classmethod
+    def borrows_fixes_of(cls, observation: Observation) -> str:
+        """Another kind whose fixes for libraries apply under this fault; "" for its own."""
+        return ""
+
+    @classmethod
+    def fix_for_error(cls, error: str, service: str, dependency: str) -> str:
+        """The fix for a logged error that outlasts the fault; "" for the usual one."""
+        return ""
+
+    @classmethod
+    def why_not_clear(cls, history: History) -> str:
+        """Why the report must list the kind as not tested, although no fault showed it; "" if it may be clear."""
+        return ""
+
+    @classmethod
+    def when_fixed(cls, service: str, result: Result) -> str:
+        """What the run that closed a finding has shown, without a period; "" for the usual words."""
+        return ""
+
+
+class _MissedLimit(Rule):
+    about = About.CALLS
+
+
+class _InconsistentData(Rule):
+    category = DATA
+
+
+# These kinds follow from the verdict of an ordinary run, so nothing checks them.
+_OF_VERDICTS: dict[str, type[Rule]] = {MISSED_LIMIT: _MissedLimit, INCONSISTENT_DATA: _InconsistentData}
+
 
 REGISTRY: Registry[Rule] = Registry(__name__, Rule, "rule", family="rules")  # type: ignore[type-abstract]  # the base is only compared
 
 
 def named(kind: str) -> type[Rule]:
     """A stored kind that this version lacks gets the defaults of the base class."""
-    return REGISTRY.get(kind) if kind in REGISTRY else REGISTRY.base
+    return REGISTRY.get(kind) if kind in REGISTRY else _OF_VERDICTS.get(kind, REGISTRY.base)

@@ -6,7 +6,17 @@ from engine.assessment import _libraries, _logged, kinds, paths
 from engine.assessment._logged import Source
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule, no_reconnect
+from engine.assessment.rules import (
+    RECOVERY,
+    About,
+    Clear,
+    Found,
+    History,
+    NotMeasured,
+    Outcome,
+    Rule,
+    no_reconnect,
+)
 from engine.assessment.rules.crash import is_abnormal
 
 MAX_NAME = 80  # characters
@@ -33,6 +43,7 @@ class BackgroundStopped(Rule):
     explains = (kinds.NO_RECONNECT,)
     provoked_by = Trait.REFUSES | Trait.ENDS_NODE
     needs = "a dependency that is down or restarts"
+    about = About.THREAD | About.NO_RECOVERY | About.LOSSES
 
     def is_tested_by(self, observation: Observation) -> bool:
         return bool(observation.step.callers) and super().is_tested_by(observation)

@@ -7,10 +7,11 @@ from engine.assessment._stopped import stopped_by
 from engine.assessment.observations import Observation, probes_of
 from engine.assessment.outage_signs import is_back
 from engine.assessment.questions import Trait
-from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules import RECOVERY, About, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.sign import key, worst_first
 from engine.json_object import Json
 from engine.judge.journey_result import FAILED
+from engine.judge.result import Result
 from engine.target import WORKER as WORKER_KIND
 
 ORDERLY_SIGNALS = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP")  # with which a manager stops a process
@@ -55,6 +56,9 @@ class Crash(Rule):
     )
     provoked_by = Trait.UNAVAILABLE | Trait.ENDS_NODE
     needs = "a caller with a driver, and a dependency that fails"
+    about = About.EXIT
+    key_suffix = _key_suffixes.OF_TRACEBACK
+    catching = "When the call raises `{}`, fail only that request or job."
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         if not observation.step.callers:
@@ -74,6 +78,10 @@ class Crash(Rule):
             yield NotMeasured(f"Crash: the exits of {name} can't be seen", remedy, place=(name, name, ""))
         if len(unseen) < len(observation.step.callers):
             yield Clear()
+
+    @classmethod
+    def when_fixed(cls, service: str, result: Result) -> str:
+        return f"{service} did not crash in this way again"
 
 
 def _crashes(observation: Observation, service: str, history: History) -> list[Json]:
@@ -193,7 +201,8 @@ def _left_service_down(observation: Observation, exits: list[Json]) -> bool:
 def _found(observation: Observation, service: str, exits: list[Json]) -> Found:
     first, is_down = exits[0], any(_stayed_down(row, observation) for row in exits)
     is_hollow = _left_service_down(observation, exits)
-    who = f"A {'process' if is_hollow else 'worker'} of {service}" if first.get("worker") else service
+    child = "process" if is_hollow else "worker"
+    who = f"A {child} of {service}" if first.get("worker") else service
     sentence = f"{who} {first.get('how') or 'exited'} {observation.circumstance}"
     sentence += f" ({text.count(len(exits), 'exit')} in all)" if len(exits) > 1 else ""
     sentence += ", and nothing started it again" if is_down and exits[-1]["back_at"] is None else ""
@@ -202,7 +211,9 @@ def _found(observation: Observation, service: str, exits: list[Json]) -> Found:
     was_stuck = (
         any(map(observation.has, Trait.SILENT | Trait.SILENCES_OPEN)) and first["at"] < observation.end
     )
-    causes = [kinds.NO_TIMEOUT] * was_stuck + [kinds.SINGLE_POINT] * observation.has(Trait.FREEZES_NODE)
+    causes = [kinds.NO_TIMEOUT] if was_stuck else []
+    if observation.has(Trait.FREEZES_NODE):
+        causes.append(kinds.SINGLE_POINT)
     failed = worst_first([journey for journey in observation.journeys if journey.under.impact == FAILED])
     lowered = harm(observation, exits, is_down=is_down, has_failed=bool(failed))
     return Found(
@@ -213,5 +224,13 @@ def _found(observation: Observation, service: str, exits: list[Json]) -> Found:
         # Recycling may use any status, and a baseline is too short to show it. So a second run must agree.
         is_certain=is_down or is_hollow,
         symptom_of=tuple(key(kind, service, observation.dependency) for kind in causes),
-        directness=4 if is_down or is_hollow else 2 * (lowered is None) + (not observation.has(Trait.WAITS)),
+        directness=_directness(observation, is_lasting=is_down or is_hollow, is_harmful=lowered is None),
     )
+
+
+def _directness(observation: Observation, *, is_lasting: bool, is_harmful: bool) -> int:
+    """A finding quotes the worst exit. Among equals, it prefers a fault that makes no call wait."""
+    if is_lasting:
+        return 4
+    rank = 2 if is_harmful else 0
+    return rank if observation.has(Trait.WAITS) else rank + 1

@@ -5,7 +5,8 @@ from engine.assessment import kinds, paths
 from engine.assessment.effect_signs import too_few_passes
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.rules import DATA, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules import DATA, About, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules._directness import directness_by
 from engine.assessment.rules._shared import effect_rules
 from engine.judge.journey_result import DUPLICATED
 
@@ -29,6 +30,7 @@ class DuplicateEffect(Rule):
     chart = kinds.MARKS
     provoked_by = Trait.LOSES_RESPONSES | Trait.SILENT | Trait.KILLS | Trait.INTERRUPTS_JOBS
     needs = "a journey with an effect, and lost responses"
+    about = About.DUPLICATES
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         if wrong := effect_rules.without_fault(observation, DUPLICATED):
@@ -52,4 +54,6 @@ def _found(observation: Observation, wrong: list[effect_rules.Wrong]) -> Found:
     in_background = paths.in_background(observation.plan, observation.dependency) and observation.on_nodes
     service = observation.dependency if in_background else observation.caller(wrong[0].journey)
     found = effect_rules.found(service, f"{_text(wrong[0])} {observation.circumstance}", wrong)
-    return replace(found, directness=(not observation.on_nodes) + observation.has(Trait.LOSES_RESPONSES))
+    return replace(
+        found, directness=directness_by(not observation.on_nodes, observation.has(Trait.LOSES_RESPONSES))
+    )

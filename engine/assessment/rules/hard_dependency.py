@@ -27,6 +27,7 @@ class HardDependency(Rule):
     fix = "Make {service} answer without {dependency} when a call to it fails. If it is required, don't mark it optional."
     category = OUTAGE
     needs = "a dependency that is marked optional"
+    catching = "When the call raises `{}`, answer without the result instead of failing."
 
     def is_tested_by(self, observation: Observation) -> bool:
         is_optional = any(optional_call(observation, journey) for journey in observation.journeys)
@@ -42,6 +43,10 @@ class HardDependency(Rule):
         if not by_call and observation.has_recovered:
             yield Clear()
 
+    @classmethod
+    def borrows_fixes_of(cls, observation: Observation) -> str:
+        return kinds.NO_TIMEOUT if observation.has(Trait.WAITS) else ""
+
 
 def _found(observation: Observation, call: paths.Call, journeys: list[Seen]) -> Found:
     caller, optional = call
@@ -50,6 +55,9 @@ def _found(observation: Observation, call: paths.Call, journeys: list[Seen]) -> 
         [kinds.NO_RECONNECT] if observation.on_nodes and not all(j.under.recovered for j in journeys) else []
     )
     causes += [kinds.NO_TIMEOUT, kinds.RETRY_STORM] if waited else []
+    # Each reason to quote this fault outweighs all that follow it.
+    reasons = {4: not waited, 2: optional == observation.dependency, 1: observation.has(Trait.REFUSES)}
+    directness = sum(weight for weight, holds in reasons.items() if holds)
     calls = sorted({call, (observation.caller(journeys[0]), observation.dependency)})
     return Found(
         caller,
@@ -58,7 +66,5 @@ def _found(observation: Observation, call: paths.Call, journeys: list[Seen]) -> 
         dependency=optional,
         fix=SHORTER_TIMEOUT.format(caller, optional) if waited else "",
         symptom_of=tuple(key(kind, *each) for kind in causes for each in calls),
-        directness=4 * (not waited)
-        + 2 * (optional == observation.dependency)
-        + observation.has(Trait.REFUSES),
+        directness=directness,
     )

@@ -2,12 +2,13 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from engine import text
-from engine.assessment import _key_suffixes, kinds, paths
+from engine.assessment import kinds, paths
 from engine.assessment.observations import Observation
 from engine.assessment.questions import SPEAKS_HTTP, Trait
-from engine.assessment.rules import RECOVERY, Clear, Found, History, Outcome, Rule
+from engine.assessment.rules import RECOVERY, About, Clear, Found, History, Outcome, Rule
 from engine.assessment.rules._outages import still_failed, unrecovered
 from engine.assessment.rules._shared import pools
+from engine.assessment.rules.stale_connection import AFTER_SILENCE
 from engine.assessment.sign import key, worst_first
 from engine.collectors._records import connection_rows
 from engine.json_object import Json
@@ -40,6 +41,7 @@ class Leak(Rule):
     category = RECOVERY
     explains = (kinds.NO_RECONNECT,)
     needs = "repeated errors, and a caller whose process chaosboard can read"
+    about = About.POOL
 
     def is_tested_by(self, observation: Observation) -> bool:
         return _repeats_errors(observation) and any(_rows(observation, c) for c in observation.step.callers)
@@ -116,7 +118,7 @@ def _exhausted(observation: Observation, service: str) -> Found | None:
     taken = growth.sentence(service) if growth else f"{service} took all connections of a pool"
     quote = f", with “{error}”" if error else ""
     call = service, observation.dependency
-    causes = key(kinds.NO_TIMEOUT, *call), key("stale-connection", *call) + _key_suffixes.SILENCE
+    causes = key(kinds.NO_TIMEOUT, *call), key("stale-connection", *call) + AFTER_SILENCE
     return Found(
         service,
         f"{taken} {observation.circumstance}, and never gave them back. {still_failed(observation)}{quote}",

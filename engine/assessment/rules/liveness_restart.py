@@ -4,7 +4,8 @@ from engine import text
 from engine.assessment import _liveness, paths
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules import RECOVERY, About, Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules._directness import directness_by
 from engine.assessment.rules.crash import Crash, is_abnormal
 from engine.assessment.sign import worst_first
 from engine.judge.journey_result import FAILED
@@ -32,6 +33,7 @@ class LivenessRestart(Rule):
     explains = ("crash", *Crash.explains)
     provoked_by = Trait.UNAVAILABLE
     needs = "a caller with a supervisor, and a dependency that fails for as long as its liveness probe waits"
+    about = About.HEALTH_CHECK
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         others = (s.name for s in observation.plan.services if s.name != observation.dependency)
@@ -84,5 +86,5 @@ def _found(observation: Observation, service: str, nodes: list[str]) -> Found:
         failed,
         # A busy machine can fail the probe of one pod.
         is_certain=len(nodes) == total > 1 and bool(_liveness.kills(observation, service)),
-        directness=len(nodes) + (not observation.has(Trait.BLOCKS_CONNECTS)),
+        directness=len(nodes) + directness_by(not observation.has(Trait.BLOCKS_CONNECTS)),
     )

@@ -6,7 +6,7 @@ from engine.assessment import kinds, paths
 from engine.assessment.effect_signs import CHECK_THE_EFFECT
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.rules import DATA, Found, History, NotMeasured, Outcome, Rule, _losses
+from engine.assessment.rules import DATA, About, Found, History, NotMeasured, Outcome, Rule, _losses
 from engine.assessment.rules._losses import Cause
 from engine.assessment.rules._shared import effect_rules
 from engine.judge.journey_result import LOST
@@ -41,6 +41,7 @@ class LostEffect(Rule):
         Trait.UNAVAILABLE | Trait.ENDS_NODE | Trait.LOSES_RESPONSES | Trait.DEPLOYS | Trait.INTERRUPTS_JOBS
     )
     needs = "a journey with an effect"
+    about = About.LOSSES
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         losses = _losses.of(observation, history)

@@ -5,11 +5,13 @@ from engine import _causes
 from engine.assessment import _settings, kinds, paths
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.rules import DATA, Found, History, NotMeasured, Outcome, Rule, _losses
+from engine.assessment.rules import DATA, About, Found, History, NotMeasured, Outcome, Rule, _losses
 from engine.assessment.rules._losses import Cause
 from engine.assessment.rules._shared import effect_rules
+from engine.judge.result import Result
 from engine.kinds import Finding
 from engine.target import WORKER
+from engine.text import count
 
 UNCHECKED = "Make {} check the result of each write, flush and close, and return an error if one fails."
 IN_PLACE = "Make {} write a new file, check that it is whole, and then rename it over the old one."
@@ -31,6 +33,7 @@ class LostWrites(Rule):
     category = DATA
     chart = kinds.MARKS
     needs = "a journey with an effect, and a store that can be killed"
+    about = About.LOSSES
 
     def is_tested_by(self, observation: Observation) -> bool:
         kind = paths.service(observation.plan, observation.dependency).kind
@@ -50,6 +53,13 @@ class LostWrites(Rule):
             return _of_full_disk(found, loss)
         directness = sum(map(observation.has, Trait.KILLS | Trait.HITS_LEADER | Trait.STOPS_REPLICATION))
         return replace(found, fix=_setting(observation, loss), directness=directness)
+
+    @classmethod
+    def when_fixed(cls, service: str, result: Result) -> str:
+        operations = result.operations
+        if not operations or operations.lost is None:
+            return ""
+        return f"{operations.lost:,} of {count(operations.acknowledged or 0, 'acknowledged write')} lost"
 
 
 def _of_full_disk(found: Found, loss: _losses.Loss) -> Found:

@@ -2,11 +2,21 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from engine import text
-from engine.assessment import _breakers, kinds, paths
+from engine.assessment import _breakers, _lasting_errors, _logged, kinds, paths
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.outage_signs import back_at, is_back
 from engine.assessment.questions import Trait
-from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule, _losses
+from engine.assessment.rules import (
+    RECOVERY,
+    About,
+    Clear,
+    Found,
+    History,
+    NotMeasured,
+    Outcome,
+    Rule,
+    _losses,
+)
 from engine.assessment.rules._losses import Cause
 from engine.assessment.rules._outages import (
     held_back,
@@ -18,6 +28,7 @@ from engine.assessment.rules._outages import (
 from engine.assessment.rules._shared import effect_rules
 from engine.assessment.rules.slow_recovery import SLOW
 from engine.assessment.sign import key
+from engine.judge.journey_result import FailedRequest
 
 RESUME = (
     "Make {} reconnect to {} after an error, and renew its subscriptions and consumers. "
@@ -48,6 +59,7 @@ class NoReconnect(Rule):
     category = RECOVERY
     provoked_by = Trait.REFUSES | Trait.ENDS_NODE
     needs = "a dependency that is down or restarts"
+    about = About.CALLS | About.NO_RECOVERY | About.LOSSES
 
     def is_tested_by(self, observation: Observation) -> bool:
         return bool(observation.step.callers) and super().is_tested_by(observation)
@@ -78,6 +90,17 @@ class NoReconnect(Rule):
         elif Cause.CRASHED not in losses:
             yield Clear()
             yield from _losses.cleared(observation, losses)
+
+    @classmethod
+    def failed_request(cls, observation: Observation, journey: Seen) -> FailedRequest | None:
+        """The error of a request that met the start of the dependency is not the one that lasts."""
+        failure = super().failed_request(observation, journey)
+        met_start = failure and observation.end <= failure.at < back_at(observation) - _logged.STILL_FAILING
+        return None if met_start else failure
+
+    @classmethod
+    def fix_for_error(cls, error: str, service: str, dependency: str) -> str:
+        return _lasting_errors.fix(error, service, dependency)
 
 
 def _is_back_too_late(observation: Observation) -> bool:

@@ -12,7 +12,7 @@ from engine.assessment.call_signs import (
 )
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
-from engine.assessment.rules import OUTAGE, Clear, Found, History, NotMeasured, Outcome, Rule, crash
+from engine.assessment.rules import OUTAGE, About, Clear, Found, History, NotMeasured, Outcome, Rule, crash
 from engine.assessment.sign import worst_first
 from engine.judge.journey_result import FAILED
 
@@ -43,6 +43,7 @@ class NoTimeout(Rule):
     category = OUTAGE
     chart = kinds.WAIT
     needs = "a hang of calls that chaosboard can see"
+    about = About.CALLS | About.TIMEOUT
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
         if not observation.has(Trait.SILENT):

@@ -5,7 +5,8 @@ from engine.assessment.call_signs import calls_of, polling, rounded, spread
 from engine.assessment.observations import Observation, Seen, latest_of
 from engine.assessment.plan_parts import DOWN
 from engine.assessment.questions import RETRY_AFTER, Trait
-from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules import About, Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules._directness import directness_by
 from engine.judge.call_result import CallsUnderFault
 
 MAX_ATTEMPTS, MAX_HASTY_ATTEMPTS = 5.5, 4.5  # times the usual calls of a pass, with backoff and without
@@ -31,6 +32,7 @@ class RetryStorm(Rule):
     fix = "Limit {service} to 2 or 3 attempts, with exponential backoff and jitter."
     chart = kinds.CALLS
     needs = "a journey, and failing calls that chaosboard can count"
+    about = About.CALLS | About.SIDE_EFFECT
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
         if not observation.has(Trait.UNAVAILABLE) or observation.on_nodes:
@@ -64,7 +66,7 @@ class RetryStorm(Rule):
             [storm.journey for storm in storms],
             share=calls.calls_per_pass / 50,
             # Refused connections show retries best, since no login counts as a call.
-            directness=observation.has(Trait.REFUSES) + (not observation.has(Trait.WAITS)),
+            directness=directness_by(observation.has(Trait.REFUSES), not observation.has(Trait.WAITS)),
         )
 
 

@@ -4,6 +4,7 @@ from engine.assessment.observations import Observation, Seen, probes_of
 from engine.assessment.outage_signs import back_at, is_back
 from engine.assessment.questions import Trait
 from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules._directness import directness_by
 from engine.assessment.rules._outages import held_back, still_failed
 from engine.assessment.sign import key, named
 
@@ -56,7 +57,7 @@ class SlowRecovery(Rule):
             late,
             # Calls without a timeout, or their retries, leave a backlog.
             symptom_of=tuple(key(kind, caller, name) for kind in (kinds.NO_TIMEOUT, kinds.RETRY_STORM)),
-            directness=(not observation.has(Trait.WAITS)) + (not observation.on_nodes),
+            directness=directness_by(not observation.has(Trait.WAITS), not observation.on_nodes),
         )
 
 
@@ -73,7 +74,7 @@ def _of_open_breaker(observation: Observation, history: History) -> Found | None
         share=1.0,
         is_certain=True,
         symptom_of=(key("leak", caller, name), key(kinds.BACKGROUND_STOPPED, caller, name)),
-        directness=3 + bool(why),
+        directness=4 if why else 3,
     )
 
 

@@ -2,7 +2,7 @@ import re
 from dataclasses import replace
 
 from engine import text
-from engine.assessment import _key_suffixes, _libraries, _logged, kinds, paths
+from engine.assessment import _libraries, _logged, kinds, paths
 from engine.assessment.call_signs import NO_TIMEOUT
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
@@ -13,14 +13,13 @@ from engine.kinds import of as kind_of
 
 FAILURES_EACH = 2  # of one stale connection: some clients notice only at their second error
 CONFIRMING = "idle-reset"  # the question
+AFTER_RESET, AFTER_SILENCE = ":after-reset", ":after-silence"  # in keys: the fix for one leaves the other
 AT_ONCE = 0.5  # seconds
 DISCARD = "Make {} close a connection to {} when a call on it times out, or set `TCP_USER_TIMEOUT` on it."
 LISTEN = "Enable TCP keepalive on the connections from {} to {}, or send pings and reconnect if one gets no answer."
-_HITS = re.compile(r"hit ([\d,]+) connection")
 _WARNING = re.compile(r"[^\n]{0,80}\bWARN")  # a call that is tried again is logged as one
-_CHECK = re.compile(
-    r"(?i)\bvalidat(e|ing)\b|validateObject|do_ping"
-)  # by which a pool finds a dead connection
+# How a pool finds a dead connection
+_CHECK = re.compile(r"(?i)\bvalidat(e|ing)\b|validateObject|do_ping")
 _BROKEN = re.compile(r"(?i)connection reset|ECONNRESET|broken pipe|closed the connection|has gone away")
 
 
@@ -47,6 +46,7 @@ class StaleConnection(Rule):
     category = OUTAGE
     provoked_by = Trait.BREAKS_CONNECTIONS
     needs = "a fault that breaks the open connections of a caller"
+    key_suffix = f"{AFTER_RESET}|{AFTER_SILENCE}"
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
         if not observation.has(Trait.BREAKS_CONNECTIONS):
@@ -56,10 +56,15 @@ class StaleConnection(Rule):
         if observation.hit_nothing:
             return Clear()
         if not observation.has(Trait.SILENCES_OPEN):
-            return _ending_in(_key_suffixes.RESET, _after_reset(observation))
+            return _ending_in(AFTER_RESET, _after_reset(observation))
         if not (dead := observation.calls and observation.calls.dead):
             return NotMeasured("Stale connections: the caller's sockets were not seen")
-        return _ending_in(_key_suffixes.SILENCE, _after_silence(observation, dead))
+        return _ending_in(AFTER_SILENCE, _after_silence(observation, dead))
+
+    @classmethod
+    def leaves_no_error(cls, observation: Observation) -> bool:
+        """A listener on a dead connection gets no error, and a library's check of that connection would hang too."""
+        return observation.has(Trait.SILENCES_OPEN)
 
 
 def _ending_in(suffix: str, outcome: Outcome) -> Outcome:
@@ -86,7 +91,7 @@ def _after_reset(observation: Observation) -> Outcome:
     passes = sum(journey.failed for journey in journeys) if observation.plan.journeys else 0
     if not (failed := passes + _failed_checks(observation)):
         return _in_background(observation) or Clear()
-    if (hits := _hits(observation)) and failed > FAILURES_EACH * hits:
+    if (hits := observation.fault.connections_hit) and failed > FAILURES_EACH * hits:
         return NotMeasured(
             "Stale connections: more requests failed than these explain, as with a delayed reconnect"
         )
@@ -101,11 +106,6 @@ def _after_reset(observation: Observation) -> Outcome:
         is_certain=is_explained and bool(passes) and not any(journey.under.timed_out for journey in journeys),
         directness=2,
     )
-
-
-def _hits(observation: Observation) -> int:
-    hits = _HITS.search(observation.fault.effect)
-    return int(hits[1].replace(",", "")) if hits else 0
 
 
 def _in_background(observation: Observation) -> Found | None:
@@ -155,7 +155,9 @@ def _used_up_connections(observation: Observation, errors: list[_logged.Source])
     if not calls or kind_of(paths.service(observation.plan, observation.dependency).kind).is_broker:
         return False
     are_shared = any(own.usual for own in calls.journeys) and 2 * calls.connections < calls.passes
-    return are_shared and 0 < _hits(observation) <= sum(log.row["count"] for log in errors if log.location)
+    return are_shared and 0 < observation.fault.connections_hit <= sum(
+        log.row["count"] for log in errors if log.location
+    )
 
 
 def _failed_checks(observation: Observation) -> int:

@@ -78,7 +78,8 @@ def _after_failover(observation: Observation, history: History) -> Iterator[Outc
     if not is_back(observation) or not (is_meant or store.nodes > 1):
         return
     if not (journeys := unrecovered(observation)):
-        yield from [Clear()] * is_meant
+        if is_meant:
+            yield Clear()
         return
     caller = observation.caller(journeys[0])
     has_reconnected = is_meant and any(

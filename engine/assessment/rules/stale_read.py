@@ -49,4 +49,5 @@ def _stale_passes(journey: Seen) -> int:
     """A read that waits for the replica is slow, but not stale."""
     failure, changed = journey.under.first_failure, journey.under.changed_answers
     is_read = not failure or failure.text.partition(" ")[0] in SAFE_METHODS
-    return max((journey.failed - journey.under.timed_out) * is_read, changed.count if changed else 0)
+    failed_reads = journey.failed - journey.under.timed_out if is_read else 0
+    return max(failed_reads, changed.count if changed else 0)

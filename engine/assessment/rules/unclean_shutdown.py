@@ -89,7 +89,7 @@ def _failed_in_rollout(observation: Observation, rows: list[Json]) -> Found | No
     sentence = f"{text.count(cut + refused, 'request')} failed during a rollout of {name} ({text.join(how)})"
     failed = worst_first([journey for journey in observation.journeys if journey.under.impact == FAILED])
     has_lingered = min(rows[-1]["lingered"], default=0.0) >= MIN_LINGERED
-    fix = OF_PODS.format(name) + OF_REFUSED * bool(refused and has_lingered)
+    fix = OF_PODS.format(name) + (OF_REFUSED if refused and has_lingered else "")
     return Found(name, sentence, failed, fix=fix, is_certain=cut + refused > 1)
 
 

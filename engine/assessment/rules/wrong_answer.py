@@ -4,8 +4,9 @@ from engine.assessment import paths
 from engine.assessment.call_signs import calls_of
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
-from engine.assessment.rules import OUTAGE, Clear, Found, History, Outcome, Rule
-from engine.judge.journey_result import ChangedAnswers
+from engine.assessment.rules import OUTAGE, About, Clear, Found, History, Outcome, Rule
+from engine.judge._call_table import blind_spots
+from engine.judge.journey_result import ChangedAnswers, FailedRequest
 
 
 class WrongAnswer(Rule):
@@ -30,6 +31,7 @@ class WrongAnswer(Rule):
     )
     category = OUTAGE
     needs = "a journey, and a required dependency that fails"
+    about = About.CHANGED_ANSWERS | About.SIDE_EFFECT
 
     def is_tested_by(self, observation: Observation) -> bool:
         is_required = any(_requires(observation, journey) for journey in observation.journeys)
@@ -49,6 +51,16 @@ class WrongAnswer(Rule):
                 clear.append(journey)
         if clear:
             yield Clear(clear)
+
+    @classmethod
+    def failed_request(cls, observation: Observation, journey: Seen) -> FailedRequest | None:
+        return journey.under.changed_answer
+
+    @classmethod
+    def why_not_clear(cls, history: History) -> str:
+        rows = (row for observation in history for row in observation.result.traced_calls)
+        row = next(filter(blind_spots.may_use_a_part, rows), None)
+        return f"Not verified for a cut response of {row.dependency}" if row else ""
 
 
 def _requires(observation: Observation, journey: Seen) -> bool:

@@ -1,9 +1,10 @@
 from collections.abc import Iterator
 
 from engine import text
-from engine.assessment.observations import Observation
+from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
 from engine.assessment.rules import OUTAGE, Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.judge.journey_result import FailedRequest
 
 MIN_BLAMED = 2  # passes; a single login may have expired by chance
 
@@ -29,9 +30,8 @@ class WrongStatus(Rule):
     needs = "a journey, and a dependency that fails"
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
-        if not observation.has(Trait.UNAVAILABLE) or observation.has(
-            Trait.ENDS_NODE
-        ):  # a store may come back empty
+        # A store whose node has ended may come back empty.
+        if not observation.has(Trait.UNAVAILABLE) or observation.has(Trait.ENDS_NODE):
             return
         for journey in observation.journeys:
             blamed, under = journey.under.blamed, journey.under
@@ -49,3 +49,7 @@ class WrongStatus(Rule):
                 yield Found(observation.caller(journey), sentence, [journey], share=share)
             elif not blamed:
                 yield Clear([journey])
+
+    @classmethod
+    def failed_request(cls, observation: Observation, journey: Seen) -> FailedRequest | None:
+        return journey.under.first_blamed

@@ -105,7 +105,7 @@ def found(service: str, sentence: str, wrong: list[Wrong]) -> Found:
     in_run = max((worst.effect.get(mark.kind) or 0 for mark in worst.marks), default=0)
     if in_run > worst.number:
         # Of marks beyond those that the effect lists, the time is unknown.
-        when = " at other times" * (in_run <= journey_result.MAX_MARKS)
+        when = " at other times" if in_run <= journey_result.MAX_MARKS else ""
         sentence += f". The same run had {text.count(in_run - worst.number, 'more such case')}{when}"
     return Found(
         service,
