@@ -120,7 +120,18 @@ def _slow_periods(readings: Readings, periods: Sequence[Period], limit: float) -
     for period in periods:
         scheduled, latency = during(readings, [period]).good_answers()
         if (slow := latency > limit).any():
-            yield int(scheduled[slow].min()), int((scheduled + latency)[slow].max())
+            end = int((scheduled + latency)[slow].max())
+            yield int(scheduled[slow].min()), _end_of_backlog(readings, end, limit)
+
+
+def _end_of_backlog(readings: Readings, end: int, limit: float) -> int:
+    """Extends `end` for as long as the next slow request begins before the last one is answered."""
+    scheduled, latency = readings.good_answers()
+    slow = latency > limit
+    for sent, took in sorted(zip(scheduled[slow].tolist(), latency[slow].tolist(), strict=True)):
+        if sent <= end:
+            end = max(end, sent + took)
+    return end
 
 
 def _p99(latencies: Integers) -> float | None:

@@ -102,6 +102,13 @@ def test_slower_users_get_the_time_from_the_first_slow_request_to_the_last_slow_
     assert judged(tmp_path, between(6, 10, SLOW)).slower_for == "slower for 4.30 s"
 
 
+def test_the_slow_time_includes_a_backlog_that_outlasts_the_fault(tmp_path: Path) -> None:
+    def passes(at: float) -> Pass:
+        return SLOW if 6 <= at < 13 or 16 <= at < 17 else GOOD
+
+    assert judged(tmp_path, passes).slower_for == "slower for 7.30 s"
+
+
 def test_users_who_never_recover_come_first(tmp_path: Path) -> None:
     result = judged(tmp_path, between(20, 99), expect=LIMITS)
     assert result.headline.startswith("Users were still affected 15 s after the rollback")
@@ -151,12 +158,14 @@ def test_lost_writes_come_before_users_with_a_plain_proof_and_the_setting(tmp_pa
 
 def test_errors_from_the_injection_on_last_as_long_as_the_recovery_time(tmp_path: Path) -> None:
     result = recorded("down", tmp_path)
-    assert result.headline == "Users waited more than 1 s over a span of 13.4 s while cache was cut off"
-    assert result.user_recovery.in_words == "13.4 s"
+    assert result.headline == "Users waited more than 1 s over a span of 13.2 s while cache was cut off"
+    assert result.user_recovery.in_words == "13.2 s"
 
 
 def test_the_wait_for_the_first_answer_after_the_rollback_counts(tmp_path: Path) -> None:
-    late = between(10, 11, (Status.OK, 2.0, GOOD[2]))
+    def late(at: float) -> Pass:
+        return (Status.OK, 12 - at, GOOD[2]) if 10 <= at < 12 else GOOD
+
     recovery = judged(tmp_path, lambda at: ERROR if 5 <= at < 10 else late(at)).user_recovery
     assert (recovery.recovered_at, recovery.time_to_recover_from_healed) == (12, 2)
 
