@@ -2,7 +2,7 @@
 
 import random
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import replace
 from itertools import pairwise
@@ -19,6 +19,7 @@ from engine.faults import Selection
 from engine.judge.result import lateness
 from engine.run._comeback import Comeback
 from engine.run._failed_starts import FailedStarts
+from engine.run._socket_watch import SocketWatch
 from engine.run.heartbeat import Heartbeat
 from engine.run.sampler import Sampler
 from engine.run.window import FaultWindow as FaultWindow
@@ -73,6 +74,8 @@ class Injector:
         self._pool = ThreadPoolExecutor(max_workers=8, thread_name_prefix="fault")
         self._heartbeat = Heartbeat(state)
         self.failed_starts = FailedStarts()
+        self.services: Sequence[Target] = ()  # all of the run, which may call the one that gets a fault
+        self._socket_watches: dict[str, SocketWatch] = {}  # by the id of each window that became active
         self._comeback: Comeback | None = None  # of the last rollback, until the next fault begins
         self._start_timeout = experiment.recovery.timeout
         self._looked_at = 0.0  # monotonic seconds
@@ -487,6 +490,8 @@ class Injector:
                 parts.append(f"{seconds(late)} late{', waited for an earlier fault' if window.delay else ''}")
             if window.missed:
                 parts.append(f"too short for {join(window.missed)}")
+            others = [*self.services, *filter(None, [window.step.destination])]
+            self._socket_watches[window.id] = SocketWatch(window.step.fault, self._service(window), others)
             self._change(window, "active", "; ".join(parts))
             return
         self._heal(window)
@@ -521,10 +526,12 @@ class Injector:
                 self._change_to_outcome(window)
 
     def _change_to_outcome(self, window: FaultWindow) -> None:
+        watch = self._socket_watches.pop(window.id, None)
+        bypassed = watch.stop() if watch else ""
         if now_ns() >= window.ends > 0 or window.lasted:  # else the run was aborted
             self._note_ends(window)
             window.lasted |= {sampler.node: 0.0 for sampler in window.samplers if sampler.never_held}
-            window.untested = window.why_not_held() or self._shortfall(window)
+            window.untested = window.why_not_held() or bypassed or self._shortfall(window)
         self._postpone([w for w in self._planned() if w.follows(window)], window.delay + window.own_wait)
         state, text = outcome(self.state, window.records)
         self._change(window, state, "; ".join(filter(None, [window.early_end, text])))
@@ -541,6 +548,8 @@ class Injector:
         self._end_comeback()
         for sampler in (sampler for window in self.windows for sampler in window.samplers):
             sampler.stop()
+        for watch in self._socket_watches.values():
+            watch.stop()
         self._heartbeat.stop()
         self._pool.shutdown(wait=False, cancel_futures=True)
 

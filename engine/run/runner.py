@@ -212,6 +212,7 @@ class _Run:
         self.min_steady = self.pace.with_a_check(MIN_STEADY)
         self.load = LoadProcess(experiment, target, directory)
         self.injector = Injector(experiment, target, state, run_id, self.report.fault, permit_fault)
+        self.injector.services = self.services
         self.injector.failed_starts.report = self.report.failed_start
         self.conductor = Conductor(experiment, (target, *named), directory, self.report)
         documents = [experiment.to_document(), *(service.to_dict() for service in named)]

@@ -7,7 +7,7 @@ from engine.drivers import driver_for
 from engine.errors import BadInput, EngineError, Fix, Refused
 from engine.experiment import Step
 from engine.faults import REGISTRY as FAULTS
-from engine.faults._links import link_faults
+from engine.faults._links import link_faults, socket_calls
 from engine.host._processes import host_snapshot
 from engine.json_object import Json
 from engine.parameters import build
@@ -38,7 +38,18 @@ def find(
         obstacle = _check(step, service, look=look)
         if obstacle and look and step.fault.why_not_supported(service):
             return _through_caller(obstacle, step, service, others)
+        if look and not obstacle:
+            return _bypassed(step, service, others)
     return obstacle
+
+
+def _bypassed(step: Step, service: Target, others: Sequence[Target]) -> Obstacle | None:
+    """Refuses a network fault if all the calls that it is for go over Unix sockets."""
+    links = socket_calls.links(step.fault, service, others)
+    if not links or not all(link.uses_socket() for link in links):
+        return None
+    refusal = links[0].refusal()
+    return Obstacle(refusal.message, refusal.remedy)
 
 
 def _check(step: Step, service: Target, *, look: bool) -> Obstacle | None:

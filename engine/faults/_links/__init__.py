@@ -1,3 +1,10 @@
 """The bases of faults on links, and the proxies that stand in a link for a whole run."""
 
-__all__ = ["link_faults", "open_connections", "request_faults", "standing_calls", "standing_redirect"]
+__all__ = [
+    "link_faults",
+    "open_connections",
+    "request_faults",
+    "socket_calls",
+    "standing_calls",
+    "standing_redirect",
+]
