@@ -41,7 +41,9 @@ def column(row: Any, stored: Any) -> Any:
 
 def report(row: Any, stored: Json) -> Any:
     """For `per_reader`."""
-    shown = column(row, _private.of_report(stored, _seen(row), sees_all=not veil_of(row)) | {"calls": []})
+    shown = column(
+        row, _private.of_report(stored, _visible_services(row), sees_all=not veil_of(row)) | {"calls": []}
+    )
     return shown | {"calls": veil_of(row).calls(stored.get("calls", ()))}
 
 
@@ -52,7 +54,7 @@ def options(row: Any, stored: Json) -> Any:
 
 def finding(row: Any, stored: Json) -> Any:
     """For `per_reader`."""
-    return column(row, _private.of_finding(stored, _seen(row), sees_all=not veil_of(row)))
+    return column(row, _private.of_finding(stored, _visible_services(row), sees_all=not veil_of(row)))
 
 
 def public(found: Finding) -> Finding:
@@ -60,7 +62,7 @@ def public(found: Finding) -> Finding:
     return Finding.from_dict(_private.of_finding(found.to_dict(), (), sees_all=False) | {"missing": ""})
 
 
-def _seen(row: Any) -> set[str]:
+def _visible_services(row: Any) -> set[str]:
     return {service["name"] for service in row.involved} - veil_of(row).names.keys()
 
 
@@ -93,7 +95,7 @@ def _shown(value: Any, veil: Veil, key: str = "") -> Any:
     if isinstance(value, str):
         return veil.error(call_names.in_text(value)) if key in ("reason", "pace") else veil.text(value)
     if key == "entries":  # without any, it would claim that all calls were tried
-        return [HIDDEN_CALL] * bool(value)
+        return [HIDDEN_CALL] if value else []
     if isinstance(value, dict) and (private := faults.named(key).private_parameters):
         value = {name: item for name, item in value.items() if name not in private}
     if isinstance(value, list):

@@ -62,8 +62,10 @@ def _called(part: Any) -> Iterator[str]:
     """The services that faults and journeys name."""
     if isinstance(part, dict):
         yield from (name for key in NAMING if isinstance(name := part.get(key), str))
-    for inner in part.values() if isinstance(part, dict) else part if isinstance(part, list) else ():
-        yield from _called(inner)
+        yield from _called(list(part.values()))
+    elif isinstance(part, list):
+        for inner in part:
+            yield from _called(inner)
 
 
 def _renamed(part: Any, names: dict[str, str]) -> Any:

@@ -18,7 +18,7 @@ def _writes(met: Result, operations: Operations | None) -> str:
     if operations and operations.acknowledged and operations.lost is not None:
         lost = operations.lost
     if lost is None:
-        return ", no duplicate writes" * any(effect.duplicated == 0 for effect in effects)
+        return ", no duplicate writes" if any(effect.duplicated == 0 for effect in effects) else ""
     return f", {text.count(lost, 'lost write') if lost else 'no lost writes'}"
 
 

@@ -158,4 +158,5 @@ def hangs_at(fault: Fault) -> str:
 
 def met(calls: Calls, start: int, end: int, fault: Fault) -> Calls:
     """The calls that met a fault. A hang also holds those that are under way when it begins."""
-    return begun(calls[calls["ended"] >= start], start - IN_FLIGHT * bool(hangs_at(fault)), end)
+    since = start - IN_FLIGHT if hangs_at(fault) else start
+    return begun(calls[calls["ended"] >= start], since, end)

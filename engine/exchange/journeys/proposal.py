@@ -216,10 +216,10 @@ class _Places:
             unknown = Counter(origin for origin in origins if self._service_at(origin) is None) or Counter(
                 origins
             )
+            # A login counts as one more call, and a provider of tokens loses a tie.
+            unknown.update(unknown.keys() & logins)
             self.assumed = max(
-                unknown,
-                key=lambda origin: unknown[origin] + (origin in logins) - (origin in providers) / 2,
-                default="",
+                unknown, key=lambda origin: (unknown[origin], origin not in providers), default=""
             )
 
     def _service_at(self, written: str) -> str | None:

@@ -162,7 +162,8 @@ class _Cell:
             tried for tried in every if tried["is_hit"] and tried["times"] == most
         ]
         if not tries:
-            result = types.NOT_HIT if every else types.LEFT_OUT if self._is_over else types.PENDING
+            untried = types.LEFT_OUT if self._is_over else types.PENDING
+            result = types.NOT_HIT if every else untried
             return CallResult(fault, result, UNTESTED, words.LABELS[result])
         tries = [tried for tried in tries if not self._may_have_missed(tried)] or tries
         shown = next(filter(_has_period, tries), tries[-1])
@@ -217,7 +218,9 @@ class _Cell:
                 sentence = f"{who} {crash.get('how') or 'exited'}"
             else:
                 sentence = words.sentence(problem, tried, self._call["journey"], self._arrow["service"])
-            level = RISK if problem.is_risk and is_sure else DEFECT if is_sure else DOUBT
+            level = DOUBT
+            if is_sure:
+                level = RISK if problem.is_risk else DEFECT
             service = crash["service"] if crash else ""
             yield (
                 CallProblem(kind, level, sentence, problem.effect, service, len(agreeing), is_lasting),

@@ -127,7 +127,9 @@ def _of_users(result: Result, name: str) -> str:
 
 
 def _tone(limit: Judgement | None, *, affected: bool) -> str:
-    return "bad" if limit and limit.verdict is Verdict.VIOLATED else "warn" if affected else "ok"
+    if limit and limit.verdict is Verdict.VIOLATED:
+        return "bad"
+    return "warn" if affected else "ok"
 
 
 def _in_words(limit: Judgement | None) -> str:
