@@ -30,14 +30,33 @@ MIN_SLOW = 4.9  # seconds: in a fault of less than 5 s, a circuit breaker may ha
 
 def recoveries(run: Recording, state: Instrument) -> list[Recovery]:
     """How the probe of `state` saw the service take each fault."""
-    return _recoveries(run, run.readings[state.name], state.tolerance)
+    unsettled = _unsettled_until(run, state) if isinstance(state, JourneyState) else ()
+    return _recoveries(run, run.readings[state.name], state.tolerance, unsettled)
 
 
-def _recoveries(run: Recording, readings: Readings, tolerance: Tolerance) -> list[Recovery]:
+def _unsettled_until(run: Recording, journey: JourneyState) -> list[int]:
+    """Returns for each fault until when the journey's service had not got over it, by the checks of that service.
+
+    Checks that were steady for a moment don't count if the run then waited in vain for all to be steady together.
+    """
+    probes = [recoveries(run, p) for p in run.experiment.steady_state if p.service == journey.service]
+    times = []
+    for i, (injected, healed) in enumerate(run.windows):
+        following = min((start for start, _ in run.windows if start >= (healed or run.end)), default=run.end)
+        ends = [own[i].over or run.end for own in probes if own[i].broken]
+        if ends and not run.recovered and following == run.end:
+            ends = [run.end]
+        times.append(min(max(ends, default=injected), following))
+    return times
+
+
+def _recoveries(
+    run: Recording, readings: Readings, tolerance: Tolerance, unsettled: Sequence[int] = ()
+) -> list[Recovery]:
     stable = int(run.experiment.recovery.stable * NS)
     measured = []
-    for window in run.windows:
-        taken = recovery.measure_recovery(readings, tolerance, *window, stable)
+    for window, unsettled_until in zip(run.windows, unsettled or [0] * len(run.windows), strict=True):
+        taken = recovery.measure_recovery(readings, tolerance, *window, stable, unsettled_until)
         taken = recovery.after_last_rollback(taken, window, run.windows)
         measured.append(_without_own_wait(run, taken, window[0]))
     return measured

@@ -16,6 +16,8 @@ from engine.judge.readings import Readings
 Times = npt.NDArray[np.int64]
 Flags = npt.NDArray[np.bool_]
 
+MIN_RELAPSE = 3  # bad readings in a row
+
 
 @dataclass(frozen=True)
 class Outage:
@@ -172,12 +174,22 @@ def _interval(scheduled: Times) -> int:
 
 
 def measure_recovery(
-    readings: Readings, tolerance: Tolerance, injected: int, healed: int | None, stable: int
+    readings: Readings,
+    tolerance: Tolerance,
+    injected: int,
+    healed: int | None,
+    stable: int,
+    unsettled_until: int = 0,
 ) -> Recovery:
-    """How the service took a fault injected at `injected` and rolled back at `healed` (None: never)."""
+    """How the service took a fault injected at `injected` and rolled back at `healed` (None: never).
+
+    Before `unsettled_until`, other checks show that the service has not got over the fault. So a relapse counts.
+    """
     judged = in_time(readings, tolerance)
     scheduled, completed = judged.scheduled, judged.completed
     steady = steady_from(readings, tolerance, stable)
+    if healed is not None and (relapse := _last_relapse(judged, healed, unsettled_until)):
+        steady &= (completed < healed) | (scheduled > relapse)
     settled = steady & (scheduled >= healed) if healed is not None else np.zeros(len(steady), bool)
     over = int(scheduled[settled.argmax()]) if settled.any() else None
     uncertainty = _interval(scheduled)
@@ -206,6 +218,14 @@ def measure_recovery(
         over=over,
         back=spans[times.index(longest)][1],
     )
+
+
+def _last_relapse(readings: Readings, since: int, until: int) -> int | None:
+    """Returns when the last bad reading of the last outage in this time was scheduled. Single failures are none."""
+    edges = np.diff(np.concatenate(([0], ~readings.good, [0])))
+    first, after = np.flatnonzero(edges == 1), np.flatnonzero(edges == -1)
+    relapses = _between(readings.scheduled[first], since, until) & (after - first >= MIN_RELAPSE)
+    return int(readings.scheduled[after[relapses][-1] - 1]) if relapses.any() else None
 
 
 def _slow(readings: Readings, tolerance: Tolerance) -> Flags:

@@ -43,7 +43,7 @@ def measured(
         errors, own = error_periods(raw, stable), run.without_own_waits(raw)
         before = own.where(own.completed < run.first_injection)
         periods = {
-            fault.id: _period(run, fault, [*errors, *_absences(run, fault, nodes)], stable)
+            fault.id: _period(run, fault, [*errors, *_absences(run, fault, nodes)], stable, recovery)
             for fault in run.faults
         }
         for step in steps(run.faults):
@@ -134,13 +134,17 @@ def _absences(run: Recording, fault: Fault, nodes: Sequence[Recovery]) -> list[P
     return [(run.ns(o.start), run.ns(o.end)) for node in hit for o in node.outages if o.end is not None]
 
 
-def _period(run: Recording, fault: Fault, errors: Sequence[Period], stable: int) -> Period:
+def _period(
+    run: Recording, fault: Fault, errors: Sequence[Period], stable: int, recovery: Recovery
+) -> Period:
     """Extends the fault's period over the errors of users and nodes that follow its rollback, up to the next fault."""
     start, end = period_of(run, fault)
     if fault.healed_at is None or restarts_node(fault):  # then chaosboard's own restart causes them
         return start, end
     following = min((injected for injected, _ in run.windows if injected >= end), default=run.end)
     settled = min(run.ns(fault.healed_at) + stable, following)
+    if recovery.recovered_at is not None and settled < run.ns(recovery.recovered_at) <= following:
+        settled = run.ns(recovery.recovered_at)  # a relapse
     return start, max([end, *(min(until, following) for since, until in errors if since < settled)])
 
 

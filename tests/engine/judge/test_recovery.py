@@ -85,6 +85,15 @@ def test_what_fails_after_the_service_was_steady_again_is_not_the_work_of_the_fa
     assert (found.broken, found.over) == (False, 400 * MS)
 
 
+@pytest.mark.parametrize(
+    ("relapse", "until", "took"), [("xxx", 3000, 1851), ("xxx", 1000, 351), ("x.x", 3000, 351)]
+)
+def test_a_relapse_counts_while_other_checks_still_fail(relapse: str, until: int, took: int) -> None:
+    readings = made("..xxx" + "." * 12 + relapse + "." * 20)
+    found = measure_recovery(readings, STEADY, 150 * MS, 450 * MS, 1000 * MS, until * MS)
+    assert found.longest == took * MS
+
+
 def test_a_service_that_fails_again_under_one_fault_is_measured_each_time() -> None:
     found = measure_recovery(made("..x......xxxxx........"), STEADY, 150 * MS, 1450 * MS, 300 * MS)
     assert (found.from_injected, found.longest) == ((300 + 1 - 150) * MS, (1400 + 1 - 900) * MS)

@@ -1,6 +1,6 @@
 """Real runs of `bench.witness`, analyzed again. Their claims must agree with what its client saw at the time.
 
-The scenes `kill-*` and `cut-nginx` ran on an overloaded host. `python -m bench.witness.pack` writes the archive.
+The scenes `kill-*` and `voting-cut-nginx` ran on an overloaded host. `python -m bench.witness.pack` writes the archive.
 """
 
 import json
@@ -18,8 +18,10 @@ from engine.judge._users import impact_label, tiles
 
 HEADLINES = {
     "gitea-kill-postgres": "Users got errors for 17.3 s when postgres was killed",
+    "pretix-cut-nginx-to-pretix": "pretix still fails its checks after the rollback",
     "pretix-kill-celery-worker": "1 of 62 invitations was never mailed when celery-worker was killed",
     "pretix-kill-postgres": "Users got errors for 16.0 s when postgres was killed",
+    "pretix-slow-nginx-to-pretix": "Requests took 250 times as long while calls to pretix were delayed",
     "voting-cut-nginx": "Users waited more than 5 s over a span of 10.1 s while nginx was cut off, no lost writes",
     "voting-cut-vote-to-redis": "2 votes were stored twice while calls to redis were cut off",
     "voting-cut-worker-to-redis": "1 of 129 votes was lost while calls to redis were cut off",
