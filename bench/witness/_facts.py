@@ -20,6 +20,7 @@ class Facts:
         self.errors = [answer for answer in self.answers if answer.is_error]
         self.longest = max(map(_wait, self.answers))
         first = [answer for answer in self.answers if answer.sent < self.answers[0].sent + USUAL]
+        self._in_run = self.answers[len(first) :]
         self.usual = statistics.median(map(_wait, first))
         self._own = {answer.record for answer in self.answers}
         self._acknowledged = {record: at for record, at in scene["acknowledged"] if record not in self._own}
@@ -35,7 +36,7 @@ class Facts:
 
     def recovery_time(self, patience: float) -> float:
         """As `outage`, but from the injection: the first request that failed or was slow shows when that was."""
-        bad = [answer for answer in self.answers if answer.is_error or _wait(answer) > patience]
+        bad = [answer for answer in self._in_run if answer.is_error or _wait(answer) > patience]
         return self.outage(patience) + bad[0].sent - self._onset(bad[0]) if bad else 0.0
 
     def _onset(self, first_bad: Answer) -> float:
@@ -80,7 +81,7 @@ class Facts:
         )
 
     def _span(self, is_bad: Callable[[Answer], bool]) -> float:
-        if not (bad := list(filter(is_bad, self.answers))):
+        if not (bad := list(filter(is_bad, self._in_run))):
             return 0.0
         alike = [answer for answer in self.answers if bool(answer.record) == bool(bad[-1].record)]
         later = [answer.ended for answer in alike if answer.sent > bad[-1].sent]
