@@ -12,13 +12,17 @@ BOARD := $(VENV)/.board
 WHOLE := $(VENV)/.whole
 TOOLS := $(VENV)/.tools
 
-.PHONY: demo up redis browser test test-systems lint audit bench torture upgrade docs pictures vendor install clean
+.PHONY: demo up dev redis browser test test-systems lint _types _rules coverage audit bench torture upgrade docs pictures vendor install clean
 
 demo: $(BOARD)
 	@exec $(BIN)/python -m chaosboard.supervisor --demo
 
 up: $(BOARD)
 	@exec $(BIN)/python -m chaosboard.supervisor
+
+# For contributors: reloads, and has data on every page. See tests/dev/README.md.
+dev: $(BOARD)
+	@exec $(BIN)/python -m tests.dev
 
 # For tests and benches. The board fetches its own.
 redis:
@@ -45,9 +49,18 @@ test-systems: $(TOOLS) browser
 lint: $(TOOLS)
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
+	@$(MAKE) -s -j2 _types _rules
+
+_types:
 	@BIN=$(BIN) .ci/types
-	@$(BIN)/bandit -q -r apps chaosboard -ll -c pyproject.toml
-	@$(BIN)/python -m pytest -q -p no:cacheprovider tests/test_architecture.py
+
+_rules:
+	@BIN=$(BIN) .ci/test rules
+
+# The lines that the tests run, also in the processes that they start. OF="test test-systems" measures all tests.
+coverage: OF := test
+coverage: $(TOOLS)
+	@BIN=$(BIN) .ci/coverage $(MAKE) -s --keep-going $(OF)
 
 # Known weaknesses of the pinned packages; asks PyPI, so it is no part of lint.
 audit: $(TOOLS)
@@ -103,6 +116,6 @@ $(BIN)/python:
 	@PYTHON="$(PYTHON)" .ci/venv $(VENV)
 
 clean:
-	@rm -rf $(VENV) .pytest_cache .mypy_cache .ruff_cache
+	@rm -rf $(VENV) .pytest_cache .mypy_cache .ruff_cache .dev
 	@find . -name __pycache__ -type d -prune -exec rm -rf {} +
 	@echo "Removed $(VENV) and the caches. The data in var/ stays; remove it by hand."
