@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from _pytest import runner
 
-from engine.garbage import on_large_stack
+from engine.garbage import collect_seldom, on_large_stack
 from tests.promises.releases import RELEASES
 from tests.support.dashboard.board import tables
 from tests.support.harness.root import needs_root
@@ -102,6 +102,10 @@ LONGEST = (
     "tests/chaosboard/",
     "tests/promises/",
 )
+
+
+def pytest_configure() -> None:
+    collect_seldom()
 
 
 @pytest.fixture(scope="session")
