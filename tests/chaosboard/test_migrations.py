@@ -1,4 +1,4 @@
-"""During an upgrade two versions work on the same tables: see “Migrations” in CONTRIBUTING.md."""
+"""During an upgrade two versions work on the same tables: see “Migrations” in tests/promises/README.md."""
 
 from collections.abc import Iterator
 
