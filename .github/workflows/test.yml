@@ -1,16 +1,20 @@
 # What `.ci/run` runs in turn, as parallel jobs: the lint with `make test`, and each phase of `make test-systems`.
+# The long sweeps run too each night, and when a person starts the workflow.
 name: Test
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "23 2 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}  # a push must not cancel the sweeps
   cancel-in-progress: true
 
 jobs:
@@ -48,11 +52,13 @@ jobs:
   systems:
     name: Systems, ${{ matrix.phase }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ matrix.phase == 'sweeps' && 240 || 90 }}
     strategy:
       fail-fast: false
       matrix:
-        phase: [others, timing, whole]  # see .ci/test
+        phase: [others, timing, whole, sweeps]  # see .ci/test
+        exclude:
+          - phase: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 'sweeps' || 'none' }}
     steps:
       - uses: actions/checkout@v4
         with:
