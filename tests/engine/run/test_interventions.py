@@ -5,7 +5,6 @@ import signal
 import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -22,11 +21,17 @@ from tests.support.harness.patience import bear_stalls
 
 pytestmark = pytest.mark.systems
 NODES = [{"name": "n1", "address": "127.0.0.1:1", "driver": {"memory": {}}}]
-LONG = {
-    "at": "0s",
-    "for": "6s",
-    "pause": {"nodes": ["n1"]},
-}  # still active when a request comes after a stall
+DOCUMENT = {
+    "name": "asked",
+    "target": "sim",
+    "targets": [{"name": "sim", "kind": "memory", "nodes": NODES}],
+    "steady_state": [{"probe": "memory", "every": "50ms", "tolerance": {"availability": ">= 1%"}}],
+    "baseline": "1s",
+    "recovery": {"timeout": "60s", "stable": "500ms"},
+    "faults": [  # the first is still active when a request comes after a stall
+        {"at": at, "for": lasts, "pause": {"nodes": ["n1"]}} for at, lasts in (("0s", "6s"), ("9s", "100ms"))
+    ],
+}
 
 
 @pytest.fixture
@@ -36,27 +41,14 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "state"
 
 
-def document(**more: Any) -> dict[str, Any]:
-    return {
-        "name": "asked",
-        "target": "sim",
-        "targets": [{"name": "sim", "kind": "memory", "nodes": NODES}],
-        "steady_state": [{"probe": "memory", "every": "50ms", "tolerance": {"availability": ">= 1%"}}],
-        "baseline": "1s",
-        "recovery": {"timeout": "60s", "stable": "500ms"},
-        "faults": [{"at": "0s", "for": "2s", "pause": {"nodes": ["n1"]}}],
-        **more,
-    }
-
-
 class Asked:
     """Performs a run; `when(event)` says what is asked after each event."""
 
-    def __init__(self, state: Path, when: Callable[[Event], list[Intervention]], **more: Any) -> None:
+    def __init__(self, state: Path, when: Callable[[Event], list[Intervention]]) -> None:
         self.events: list[Event] = []
         self.waiting: list[Intervention] = []
         self.when = when
-        experiment = Experiment.from_dict(document(**more))
+        experiment = Experiment.from_dict(DOCUMENT)
         run(
             experiment,
             experiment.targets[0],
@@ -84,46 +76,46 @@ class Asked:
         return next(e.at for e in self.of("fault") if e.data["state"] == state)
 
 
-def hurts(event: Event) -> bool:
-    return event.kind == "fault" and event.data["state"] == "active" and event.data["text"] != ""
+@pytest.fixture(scope="module")
+def done(tmp_path_factory: pytest.TempPathFactory) -> Asked:
+    """One run, in which ada asks for four things during the first fault, and for one during the recovery."""
+    waiting = {
+        "active": [
+            Extension("ada", "f0", 601.0),
+            Extension("ada", "f0", 3.5),  # into the second fault
+            Extension("ada", "f0", 2.0),
+            Note("ada", "it hums", 0.25),
+        ],
+        "recovery": [Extension("ada", "recovery", 1.0)],
+    }
+    state = tmp_path_factory.mktemp("asked") / "state"
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("CHAOSBOARD_STATE", str(state))
+        bear_stalls(patch.setattr)
+        return Asked(state, lambda event: waiting.pop(event.data.get("state") or event.data.get("phase"), []))
 
 
-def once(order: Intervention, when: Callable[[Event], bool]) -> Callable[[Event], list[Intervention]]:
-    left = [order]
-    return lambda event: [left.pop()] if left and when(event) else []
-
-
-def test_a_fault_that_is_made_longer_ends_later_and_is_read_back(state: Path) -> None:
-    done = Asked(state, once(Extension("ada", "f0", 2.0), hurts), faults=[LONG])
-    (extension,) = done.of("extension")
-    assert (extension.data["what"], extension.data["seconds"], extension.data["by"]) == ("f0", 2.0, "ada")
+def test_a_fault_that_is_made_longer_ends_later_and_is_read_back(done: Asked) -> None:
+    (extension,) = (event for event in done.of("extension") if event.data["what"] == "f0")
+    assert (extension.data["seconds"], extension.data["by"]) == (2.0, "ada")
     assert "2.00 s longer, as ada asked" in extension.data["text"]
     assert done.at("healing") >= 9.0  # the baseline, the six seconds that were planned, and two more
     assert done.at("clean") >= done.at("healing")
 
 
-def test_more_than_a_run_may_grow_is_refused_in_words(state: Path) -> None:
-    done = Asked(state, once(Extension("ada", "f0", 601.0), hurts))
-    assert done.of("extension") == []
-    (note,) = [e for e in done.of("note") if "refused" in e.data["text"]]
-    assert note.data["text"].startswith("ada asked for")
+def test_a_fault_is_made_longer_neither_beyond_the_limit_nor_into_another_one(done: Asked) -> None:
+    beyond, into = (note.data["text"] for note in done.of("note") if "refused" in note.data["text"])
+    assert beyond.startswith("ada asked for")
+    assert "A run may be made longer by" in beyond
+    assert "Another fault begins before" in into
 
 
-def test_a_fault_is_not_made_longer_into_another_one(state: Path) -> None:
-    faults = [LONG, {**LONG, "at": "7s", "for": "100ms"}]
-    done = Asked(state, once(Extension("ada", "f0", 1.5), hurts), faults=faults)
-    assert any("Another fault begins before" in e.data["text"] for e in done.of("note"))
-
-
-def test_a_recovery_that_is_made_longer_is_waited_for(state: Path) -> None:
-    begins = lambda e: e.kind == "phase" and e.data["phase"] == "recovery"  # noqa: E731
-    done = Asked(state, once(Extension("ada", "recovery", 1.0), begins))
-    (extension,) = done.of("extension")
+def test_a_recovery_that_is_made_longer_is_waited_for(done: Asked) -> None:
+    (extension,) = (event for event in done.of("extension") if event.data["what"] == "recovery")
     assert extension.data["text"] == "the recovery may take 1.00 s longer, as ada asked"
 
 
-def test_a_note_is_an_event_at_its_moment_with_who_wrote_it(state: Path) -> None:
-    done = Asked(state, once(Note("ada", "it hums", 0.25), hurts))
+def test_a_note_is_an_event_at_its_moment_with_who_wrote_it(done: Asked) -> None:
     (note,) = [e for e in done.of("note") if e.data.get("by")]
     assert (note.at, note.data) == (0.25, {"level": "person", "text": "it hums", "by": "ada"})
     assert [e.n for e in done.events] == list(range(1, len(done.events) + 1))

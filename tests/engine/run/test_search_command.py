@@ -1,6 +1,7 @@
 """`python -m engine search` on simulated nodes, of which one is enough to serve."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -38,21 +39,14 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def test_the_faults_that_only_fail_together_are_found_and_saved(
-    folder: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    folder: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
+    """With this seed, the first try has both faults. tests/engine/experiment/test_search.py has whole searches."""
     (folder / "all.json").write_text(json.dumps(DOCUMENT))
-    words = [
-        "engine",
-        "search",
-        str(folder / "all.json"),
-        "--state",
-        str(folder),
-        "--save",
-        str(folder / "few.yaml"),
-    ]
-    monkeypatch.setattr("sys.argv", words)
-    assert main() == 1
+    words = ["search", str(folder / "all.json"), "--seed", "2", "--tries", "3"]
+    assert main([*words, "--state", str(folder), "--save", str(folder / "few.yaml")]) == 1
     said = capsys.readouterr().out
+    assert re.findall(r"(?m)^ +(FAILED|PASSED|INCONCLUSIVE)", said).count("FAILED") == 1
     assert "Weakest point: kill n" in said
     found = Experiment.from_dict(*load((folder / "few.yaml").read_text()))
     assert sorted(step.fault.nodes[0] for step in found.faults) == ["n1", "n2"]
