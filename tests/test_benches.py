@@ -3,19 +3,47 @@
 import pkgutil
 import subprocess
 import sys
+from importlib.util import find_spec
+from pathlib import Path
 
 import pytest
 import yaml
 
 import bench
+from bench.__main__ import benchmarks
 from bench.releases._cases import Case, load
 from bench.releases._install import INSTALLERS
 from bench.releases._table import Outcome, Row
 from engine import ROOT
 from engine.assessment import questions, rules
 
+RELEASED = """
+    applications assess calls changes chart_hour checkers compose cut_off demo drawn duration failover
+    fixes halt helm hosts idle journeys kafka kubernetes lab latency leader live locations logs managers
+    marked monitors oracle outages outgoing overview pages patroni planning pm2 pods proxy real recall
+    refusals releases reports review schedules sentinels shop snippets spring storage sweeps timeouts
+    tipping topologies trust truth weakness weaknesses
+"""
 
-def test_every_bench_can_be_imported() -> None:
+
+def test_each_released_command_starts_its_benchmark() -> None:
+    """Both `make bench ONLY=NAME` and `python -m bench.NAME`."""
+    assert set(RELEASED.split()) <= set(benchmarks())
+    for name in benchmarks():
+        file = Path(find_spec(f"bench.{name}").origin)
+        if file.name == "__init__.py":
+            assert file.with_name("__main__.py").exists(), name
+        else:
+            assert 'if __name__ == "__main__":' in file.read_text(), name
+
+
+def test_no_two_benchmarks_have_one_name() -> None:
+    """The command would start only the first."""
+    names = [module.name for folder in bench.__path__ for module in pkgutil.iter_modules([folder])]
+    assert [name for name in benchmarks() if names.count(name) > 1] == []
+
+
+def test_every_bench_can_be_imported_and_loads_no_module_under_its_short_name() -> None:
     """In a process of its own, since some change the environment or Django's settings."""
     names = [
         f"bench.{folder}.{module.name}"
@@ -25,9 +53,12 @@ def test_every_bench_can_be_imported() -> None:
     names += [f"bench.{module.name}" for module in pkgutil.iter_modules([ROOT / "bench"])]
     names.append("bench.releases.__main__")
     assert {"bench.overhead.idle", "bench.failover.patroni"} <= set(names)
-    command = [sys.executable, "-c", f"import django; django.setup(); import {', '.join(names)}"]
+    script = f"import django, sys; django.setup(); import {', '.join(names)}; print(*sys.modules)"
+    command = [sys.executable, "-c", script]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=120)
     assert done.returncode == 0, done.stderr
+    loaded = {name for name in done.stdout.split() if name.rpartition(".")[0] == "bench"}
+    assert loaded <= set(names), "import a benchmark with its subject, as in bench.network.proxy"
 
 
 @pytest.mark.parametrize("case", load().values(), ids=lambda case: case.name)
