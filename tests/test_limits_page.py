@@ -6,6 +6,7 @@ from typing import Any
 
 from django.conf import settings
 
+from chaosboard.supervisor import parts
 from engine import ROOT
 from engine.parameters import parameters
 
@@ -19,12 +20,17 @@ def most(cls: str, name: str) -> Any:
     return next(parameter.most for parameter in parameters(value(cls)) if parameter.name == name)
 
 
+def most_runs_at_once() -> int:
+    """Celery's `--autoscale MAX,MIN`, in the command with which the supervisor starts the worker."""
+    argv = next(part.argv for part in parts.board(ROOT, "127.0.0.1", 8000) if part.name == "worker-runs")
+    return int(argv[argv.index("--autoscale") + 1].partition(",")[0])
+
+
 def limits() -> dict[str, list[float]]:
     """By the start of each row: its numbers, in the units of the page."""
     workload = "engine.workloads.register.Register"
     journeys = "engine.experiment.journey_reader"
     formats = "engine.inspection.formats"
-    workers = (ROOT / "chaosboard/supervisor/parts.py").read_text("utf-8")
     return {
         "text of an experiment": [
             value(f"engine.document.{name}") for name in ("MAX_CHARACTERS", "MAX_PARTS")
@@ -47,7 +53,7 @@ def limits() -> dict[str, list[float]]:
         "nodes of a service": [value("engine.target.MAX_NODES")],
         "hosts in one URL": [value("engine.target.connection.MAX_HOSTS")],
         "time added": [value("engine.run.interventions.MAX_EXTENSION") / 60],
-        "runs at once": [1, int(re.findall(r'"runs", "--autoscale", "(\d+)', workers)[0])],
+        "runs at once": [1, most_runs_at_once()],
         "workload": [most(workload, name) for name in ("clients", "rate", "keys")],
         "journeys": [
             value("engine.experiment.from_document.MAX_JOURNEYS"),
