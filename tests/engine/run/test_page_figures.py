@@ -9,7 +9,7 @@ import pytest
 
 from apps.reports._page import statuses
 from engine import ROOT
-from tests.engine.run.test_runner import Heard, folder, perform
+from tests.engine.run.test_runner import Heard, folder, perform, wait_for_checks
 
 __all__ = ["folder"]  # the fixture
 pytestmark = pytest.mark.systems
@@ -24,7 +24,7 @@ console.log(JSON.stringify({ faults, users: ledger.statuses.users, strip: ledger
 
 
 def test_the_page_and_the_report_of_a_run_show_the_same_figures(folder: Path) -> None:
-    heard = Heard()
+    heard = Heard(lambda event: wait_for_checks(folder, event))
     result = perform(folder, heard, workload={"set": {"clients": 2, "rate": "100/s"}})
     for module in ("run-state.js", "series.js", "statuses.js"):
         shutil.copy(ROOT / "static" / "js" / module, folder)

@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -10,7 +11,7 @@ import threading
 import time
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import psutil
 import pytest
@@ -120,19 +121,61 @@ def test_a_stall_of_the_prober_in_the_baseline_is_not_blamed_on_the_service(fold
     assert result.faults, result.headline
 
 
-def test_a_run_is_measured_told_and_judged(folder: Path) -> None:
+def wait_for_checks(folder: Path, event: Event) -> None:
+    """For a listener: checks see the node before and under the fault, however long a process stalls."""
+    if event.data.get("state") in ("injecting", "active"):
+        since = now_ns()
+        until(lambda: (load(folder / "run" / "samples.bin")["scheduled"] > since).sum() >= 30)
+
+
+class Ordinary(NamedTuple):
+    directory: Path
+    result: Result
+    heard: Heard
+    at_injecting: list[tuple[int, bool]]  # the number of undo records, and whether the node was down
+
+
+@pytest.fixture(scope="module")
+def ordinary(tmp_path_factory: pytest.TempPathFactory) -> Ordinary:
+    """One run in which nothing goes wrong."""
+    folder, at_injecting = tmp_path_factory.mktemp("ordinary"), []
+
     def checked(event: Event) -> None:
-        """Checks see each state of the node, however long the run itself stalls."""
-        if event.data.get("state") in ("injecting", "active"):
-            since = now_ns()
-            until(lambda: (load(folder / "run" / "samples.bin")["scheduled"] > since).sum() >= 30)
+        if event.data.get("state") == "injecting":
+            at_injecting.append((len(undo.records(folder)), Memory().look("n2").get("down", False)))
+        wait_for_checks(folder, event)
 
-    heard = Heard(checked)
-    result = perform(folder, heard, expect={"recover_within": "60s", "availability": ">= 1%"})
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("CHAOSBOARD_STATE", str(folder))
+        bear_stalls(patch.setattr)
+        result = perform(
+            folder, heard := Heard(checked), expect={"recover_within": "60s", "availability": ">= 1%"}
+        )
+    return Ordinary(folder / "run", result, heard, at_injecting)
 
+
+def test_the_record_is_there_before_the_fault_is_told_and_the_fault_comes_after(ordinary: Ordinary) -> None:
+    assert ordinary.at_injecting == [(1, False)]
+
+
+def test_a_stored_run_is_judged_again_the_same(ordinary: Ordinary) -> None:
+    stored = Result.from_dict(state.read(ordinary.directory / "result.json"))
+    assert judge.judge(ordinary.directory) == ordinary.result == stored
+
+
+def test_an_expectation_that_fails_is_violated(ordinary: Ordinary, folder: Path) -> None:
+    file = shutil.copytree(ordinary.directory, folder / "run") / "experiment.json"
+    state.write(file, state.read(file) | {"expect": {"recover_within": "100ms"}})
+    result = judge.judge(file.parent)
+    assert (result.verdict, result.expectations[0].verdict) == ("violated", "violated")
+    assert re.fullmatch(r"Recovery took .+ \(limit 100 ms\)( at best)?", result.headline)
+
+
+def test_a_run_is_measured_told_and_judged(ordinary: Ordinary) -> None:
+    result, heard = ordinary.result, ordinary.heard
     assert result.verdict == "held", result
     assert [e.n for e in heard] == list(range(1, len(heard) + 1))
-    assert heard == read(folder / "run" / "events.jsonl")
+    assert heard == read(ordinary.directory / "events.jsonl")
     assert heard.faults() == ["injecting", "active", "healing", "clean"]
     assert heard[-1].data["phase"] == "done"
     assert not [key for event in heard for key in undescribed({event.kind: event.data}, schema(Kinds))]
@@ -177,34 +220,6 @@ def test_two_nodes_are_hit_and_recorded_with_the_seed_that_chose_them(folder: Pa
     assert run.data["plan"]["steps"][0]["line"] == "kill 2 of 3 nodes (SIGKILL)"
     assert len(down) == 2
     assert injecting.data["nodes"] == down
-
-
-def test_a_stored_run_is_judged_again_the_same(folder: Path) -> None:
-    result = perform(folder, Heard())
-    assert (
-        judge.judge(folder / "run")
-        == result
-        == Result.from_dict(json.loads((folder / "run" / "result.json").read_text()))
-    )
-
-
-def test_an_expectation_that_fails_is_violated(folder: Path) -> None:
-    result = perform(folder, Heard(), expect={"recover_within": "100ms"})
-    assert result.verdict == "violated"
-    assert result.expectations[0].verdict == "violated"
-    assert result.headline.startswith("Recovery took ")
-    assert result.headline.endswith(" (limit 100 ms)")
-
-
-def test_the_record_is_there_before_the_fault_is_told_and_the_fault_comes_after(folder: Path) -> None:
-    seen = []
-
-    def look(event: Event) -> None:
-        if event.kind == "fault" and event.data["state"] == "injecting":
-            seen.append((len(undo.records(folder)), Memory().look("n2").get("down", False)))
-
-    perform(folder, Heard(look))
-    assert seen == [(1, False)]
 
 
 def test_an_abort_heals_at_once_and_is_unknown(folder: Path) -> None:
