@@ -1,6 +1,7 @@
 """Applies all rules to a fault, and turns their outcomes into the parts of a report."""
 
 from dataclasses import replace
+from functools import cached_property
 from typing import NamedTuple
 
 from engine import text
@@ -26,7 +27,17 @@ class Checked(NamedTuple):
     gaps: list[NotMeasured]
 
 
+class FixedHistory(tuple[Observation, ...]):
+    """A history that the rules check only once, however many parts of a report read the checks."""
+
+    @cached_property
+    def checks(self) -> list[Checked]:
+        return check_all(list(self))
+
+
 def check_all(history: History) -> list[Checked]:
+    if isinstance(history, FixedHistory):
+        return history.checks
     kinds = REGISTRY.names()
     return [check(observation, history, *kinds) for observation in history]
 

@@ -2,16 +2,16 @@
 
 from collections.abc import Iterator, Sequence
 
-from engine.assessment._checking import check
+from engine.assessment._checking import check_all
 from engine.assessment.observations import Observation, latest_of
 from engine.assessment.plan_parts import SETTINGS, NotTested, Plan
 from engine.assessment.questions import is_search
-from engine.assessment.rules import REGISTRY, NotMeasured
+from engine.assessment.rules import NotMeasured
 
 
 def of_measurements(plan: Plan, every: Sequence[Observation]) -> Iterator[NotTested]:
-    for seen in latest_of(every):
-        for gap in _gaps(seen, every):
+    for seen, gaps in _latest_gaps(every):
+        for gap in gaps:
             service, dependency, question = gap.place or (seen.step.service, seen.dependency, seen.question)
             action = SETTINGS if service == dependency and not question else ""  # no fault is to blame
             yield NotTested(service, dependency, question, gap.reason, gap.remedy, action)
@@ -31,8 +31,9 @@ def unproven(plan: Plan, every: Sequence[Observation], known: Sequence[NotTested
 
 def fully_measured(every: Sequence[Observation]) -> list[str]:
     """The keys of the steps, each with one question, whose last run left no gap."""
-    return [seen.again for seen in latest_of(every) if all(gap.place for gap in _gaps(seen, every))]
+    return [seen.again for seen, gaps in _latest_gaps(every) if all(gap.place for gap in gaps)]
 
 
-def _gaps(observation: Observation, history: Sequence[Observation]) -> list[NotMeasured]:
-    return list(dict.fromkeys(check(observation, history, *REGISTRY.names()).gaps))
+def _latest_gaps(history: Sequence[Observation]) -> list[tuple[Observation, list[NotMeasured]]]:
+    gaps = {id(checked.observation): checked.gaps for checked in check_all(history)}
+    return [(latest, list(dict.fromkeys(gaps[id(latest)]))) for latest in latest_of(history)]

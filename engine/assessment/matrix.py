@@ -23,10 +23,12 @@ WHOLE = call_signs.WHOLE
 
 def cells(plan: Plan, every: Sequence[Observation]) -> Iterator[Cell]:
     """For each journey and each call that a step tests, or that could not be tested."""
-    every = [seen for seen in every if not seen.part]
     checks = [
-        checked for checked in _checking.check_all(every) if not questions.is_search(checked.observation.step)
+        checked
+        for checked in _checking.check_all(every)
+        if not (checked.observation.part or questions.is_search(checked.observation.step))
     ]
+    every = [seen for seen in every if not seen.part]
     columns = _columns(plan)
     # No service calls a worker or the entry service. Where its own end harms data, it gets a column for that.
     harming = (checked.observation.dependency for checked in checks if _of_data(checked))

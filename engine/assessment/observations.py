@@ -60,11 +60,11 @@ class Observation:
     healed_idle: bool = False  # the next run found the application well, although nothing was restarted
     part: observed.Part | None = None  # of a run that failed each call; its table stands in for the rules
 
-    @property
+    @cached_property
     def question(self) -> str:
         return self.step.question(self.fault.id)
 
-    @property
+    @cached_property
     def traits(self) -> Trait:
         traits = questions.named(self.question).traits
         return traits & ~Trait.UNAVAILABLE if self.hit_nothing else traits

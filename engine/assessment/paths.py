@@ -9,7 +9,7 @@ Call = tuple[str, str]  # the caller and its dependency
 
 def service(plan: Plan, name: str) -> Service:
     """A host that is no service has no nodes."""
-    return next((known for known in plan.services if known.name == name), Service(name, "", 0))
+    return next((known for known in plan.services if known.name == name), None) or Service(name, "", 0)
 
 
 def calls(plan: Plan) -> list[Call]:
@@ -28,7 +28,8 @@ def is_optional(plan: Plan, call: Call) -> bool:
 def path(plan: Plan, start: str, end: str) -> list[Call] | None:
     """The shortest chain of calls, without an optional one if there is such a chain. None where there is no way."""
     every = calls(plan)
-    for usable in ([call for call in every if not is_optional(plan, call)], every):
+    optional = {(caller.name, name) for caller in plan.services for name in caller.optional}
+    for usable in ([call for call in every if call not in optional], every):
         found: dict[str, list[Call]] = {start: []}
         waiting = deque([start])
         while waiting:

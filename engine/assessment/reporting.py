@@ -24,7 +24,7 @@ from engine.verdict import Verdict
 
 
 def report(plan: Plan, tries: Sequence[Try]) -> Report:
-    every = observations.observations(plan, tries)
+    every = _checking.FixedHistory(observations.observations(plan, tries))
     findings, unconfirmed = read = reading.read(every)
     cells = tuple(matrix.cells(plan, every))
     answered = {seen.step.whole for seen in every if not seen.is_hardly_hit}
