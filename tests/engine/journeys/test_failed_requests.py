@@ -15,7 +15,7 @@ from engine.journeys import recorded
 from engine.journeys._passes.first_failures import FirstFailures
 from engine.journeys._passes.trails import MAX_BODY, Trail, trace_id_of
 from engine.journeys.player import Pass
-from engine.samples import Status
+from engine.samples import LineTail, Status
 from tests.engine.journeys.application import LOGIN, LOOK, ORDER, PASSWORD, Answer, Application, Asked
 from tests.engine.journeys.test_player import play, player_of
 
@@ -33,6 +33,27 @@ async def stored(app: Application, folder: Path, *steps: Any, logs: bool = True)
     await player.close()
     (failure,) = recorded.failures(folder, 0)
     return failure
+
+
+@pytest.mark.parametrize(
+    ("answer", "shown"),
+    [
+        (Answer(401, b"who?"), "401 Unauthorized\nwho?"),
+        (Answer(302, b"", (("Location", "/login"),)), "302 Found\nredirected to the login page"),
+        (Answer(404, b"no such"), "404 Not Found\nno such"),
+    ],
+)
+async def test_the_request_that_blamed_the_user_is_stored_and_not_the_login_after_it(
+    app: Application, tmp_path: Path, answer: Answer, shown: str
+) -> None:
+    player, trail = player_of([app.service()], ORDER, setup=[LOGIN]), Trail(TRACE)
+    await player.play("first")
+    app.routes |= {"POST /orders": lambda _: answer, "POST /login": lambda _: Answer(503)}
+    FirstFailures(0, player, tmp_path).note_blame(2, 3, await player.play("m4rk", trail=trail), trail)
+    await player.close()
+
+    (blamed,) = LineTail(tmp_path / recorded.BLAMED).read()
+    assert blamed["request"]["text"] == f"POST /orders\n{shown}"
 
 
 async def test_each_pass_is_one_sampled_trace_with_a_span_for_each_request(app: Application) -> None:

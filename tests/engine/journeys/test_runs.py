@@ -8,7 +8,8 @@ from typing import Any
 
 import pytest
 
-from engine import events, judge
+from engine import events, judge, samples
+from engine.clock import now_ns
 from engine.experiment import Experiment
 from engine.journeys import recorded
 from engine.json_object import Json
@@ -16,6 +17,7 @@ from engine.judge.result import Result
 from engine.run import runner
 from engine.run.run_command import _print_findings
 from tests.engine.journeys.application import JOURNEY, STORED, Answer, Application, Asked, serving
+from tests.support.harness.deadline import until
 from tests.support.harness.patience import bear_stalls
 from tests.support.runs.wardens import end_warden
 
@@ -61,6 +63,17 @@ def perform(
     )
 
 
+def wait_for_failures(folder: Path) -> None:
+    """Returns when three more passes have failed. In a listener, it holds the run in its state until then."""
+    since = now_ns()
+
+    def failed() -> int:
+        passes = recorded.measured(samples.load(folder / "run" / recorded.PASSES))
+        return int(((passes["scheduled"] > since) & (passes["status"] != samples.Status.OK)).sum())
+
+    until(lambda: failed() >= 3)
+
+
 def told(folder: Path, kind: str) -> list[Json]:
     return [event.data for event in events.read(folder / "run" / "events.jsonl") if event.kind == kind]
 
@@ -103,10 +116,12 @@ def test_lost_and_duplicated_marks_are_those_of_the_applications_ledger(
                 ledger["lost"].append(app.orders.pop())
             return answer
 
+    def miscount() -> None:
+        app.routes["POST /orders"] = order
+        until(lambda: ledger["lost"])
+
     journey = {**ORDER, "effects": [{**STORED, "name": "charged", "within": "100ms"}]}
-    result = perform(
-        folder, app, {"active": lambda: app.routes.update({"POST /orders": order})}, journeys=[journey]
-    )
+    result = perform(folder, app, {"active": miscount}, journeys=[journey])
 
     (effect,) = result.journeys[0].effects
     total = app.lines.count("POST /orders")
@@ -129,10 +144,10 @@ def test_a_result_has_the_first_failed_request_under_a_fault_and_after_it(
 ) -> None:
     def fail() -> None:
         app.routes["POST /orders"] = lambda asked: Answer(500, asked.headers["traceparent"].encode())
+        wait_for_failures(folder)
 
-    faults = [{"for": "1s", "pause": {"nodes": "all"}}]
-    recovery = {"timeout": "2s", "stable": "500ms"}
-    result = perform(folder, app, {"active": fail}, journeys=[ORDER], faults=faults, recovery=recovery)
+    on = {"active": fail, "recovery": lambda: wait_for_failures(folder)}
+    result = perform(folder, app, on, journeys=[ORDER], recovery={"timeout": "1s", "stable": "500ms"})
 
     (fault,), (under,) = result.faults, result.journeys[0].faults
     first, after = under.first_failure, under.first_failure_after
@@ -144,26 +159,20 @@ def test_a_result_has_the_first_failed_request_under_a_fault_and_after_it(
         assert f"Trace: {failure.trace_id}" in printed
 
 
-@pytest.mark.parametrize(
-    ("answer", "shown"),
-    [
-        (Answer(401, b"who?"), "401 Unauthorized\nwho?"),
-        (Answer(302, b"", (("Location", "/login"),)), "302 Found\nredirected to the login page"),
-        (Answer(404, b"no such"), "404 Not Found\nno such"),
-    ],
-)
-def test_a_result_has_the_request_that_blamed_the_user_though_another_failed_first(
-    folder, app, answer, shown
-):
-    answers = iter([Answer(500)])
-    broken = {"POST /orders": lambda _: next(answers, answer), "POST /login": lambda _: Answer(503)}
-    faults = [{"for": "1s", "pause": {"nodes": "all"}}]
-    on = {"active": lambda: app.routes.update(broken), "healing": app.routes.clear}
-    result = perform(folder, app, on, journeys=[ORDER], faults=faults)
+def test_a_result_has_the_request_that_blamed_the_user_though_another_failed_first(folder, app):
+    def fail_and_then_blame() -> None:
+        app.routes |= {"POST /orders": lambda _: Answer(500), "POST /login": lambda _: Answer(503)}
+        wait_for_failures(folder)
+        app.routes["POST /orders"] = lambda _: Answer(401, b"who?")
+        until((folder / "run" / recorded.BLAMED).exists)
+
+    result = perform(
+        folder, app, {"active": fail_and_then_blame, "healing": app.routes.clear}, journeys=[ORDER]
+    )
 
     (under,) = result.journeys[0].faults
     assert under.first_failure.text.startswith("POST /orders\n500")
-    assert under.first_blamed.text == f"POST /orders\n{shown}"
+    assert under.first_blamed.text == "POST /orders\n401 Unauthorized\nwho?"
 
 
 def test_a_journey_that_keeps_failing_aborts_the_run_and_names_its_step(
@@ -185,25 +194,14 @@ def test_a_journey_that_keeps_failing_aborts_the_run_and_names_its_step(
     assert under.probes_stayed_up is not False
 
 
-@pytest.mark.parametrize(
-    ("route", "answer", "headline"),
-    [
-        (
-            "POST /login",
-            Answer(403, {"error": "locked"}),
-            "the login of journey order is refused at POST /login: status 403: locked",
-        ),
-        ("GET /orders", Answer(200, []), "effect stored of order lacks every mark after 100 ms"),
-    ],
-)
-def test_no_fault_is_injected_unless_journey_and_effects_work(
-    folder: Path, app: Application, route: str, answer: Answer, headline: str
-) -> None:
-    app.routes[route] = lambda asked: answer
+def test_no_fault_is_injected_unless_the_effects_work(folder: Path, app: Application) -> None:
+    """test_first_passes.py has journeys that don't work."""
+    app.routes["GET /orders"] = lambda asked: Answer(200, [])
 
     result = perform(folder, app, journeys=[{**ORDER, "effects": [{**STORED, "within": "100ms"}]}])
 
-    assert (result.headline, result.started, result.faults) == (f"Not started: {headline}", False, ())
+    assert result.headline == "Not started: effect stored of order lacks every mark after 100 ms"
+    assert (result.started, result.faults) == (False, ())
 
 
 def test_an_abort_ends_the_wait_for_effects_and_calls_no_mark_lost(folder: Path, app: Application) -> None:
