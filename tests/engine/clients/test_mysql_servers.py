@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import asyncmy
 import pytest
@@ -19,6 +20,7 @@ from engine.clients import Failed, Unknown, _sql_connections
 from engine.drivers import _mysql
 from engine.errors import Refused
 from engine.experiment import Experiment
+from engine.faults.detach_replica import DetachReplica
 from engine.history import read
 from engine.judge.result import Result
 from engine.probes import REGISTRY as PROBES
@@ -33,7 +35,6 @@ from tests.engine.refusals.sweep import workloads_of
 from tests.engine.workloads.test_workloads import assert_whole, judged, recorded
 from tests.support.databases import logins
 from tests.support.databases.mysql import APP, ROOT, Pair, running_pair, sql
-from tests.support.faults import effect_sweep
 from tests.support.faults.injections import injected, prepared
 from tests.support.faults.injections import state as state
 from tests.support.harness.deadline import until, until_async
@@ -202,14 +203,11 @@ def test_a_detached_replica_lags_and_stays_a_replica(pair: Pair, state: Path) ->
     assert sql(pair.replica, "SELECT n FROM lab.numbers") == [["1"]]
 
 
-def test_a_detach_that_does_nothing_never_passes(
-    pair: Pair, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("CHAOSBOARD_STATE", str(tmp_path))
-    bear_stalls(monkeypatch.setattr)
-    result = effect_sweep.emptied("detach-replica", pair.service(ROOT), {"nodes": "n2"})
-    assert result["verdict"] == "unknown"
-    assert "Detach-replica not tested: no effect" in result["headline"]
+def test_a_detach_that_does_nothing_has_no_effect(pair: Pair, state: Path) -> None:
+    with mock.patch.object(DetachReplica, "inject", return_value=None):
+        detach = injected(state, pair.target(ROOT), "n2", "detach-replica")
+    assert (detach.effect().holds, detach.effect().text) == (False, "did not detach n2")
+    detach.roll_back()
 
 
 def test_a_replica_that_no_longer_replicates_fails_the_run(

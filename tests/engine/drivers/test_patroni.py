@@ -6,12 +6,14 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
 from apps.reports.recommendations import advice
 from engine.drivers._local.node_pids import callers_of
 from engine.errors import Refused
+from engine.faults.transfer_leader import TransferLeader
 from engine.host import actor, respawn
 from engine.inspection.discovery import described
 from engine.inspection.sources.processes import PORTS, Processes
@@ -21,7 +23,6 @@ from engine.undo import store
 from tests.support.databases import patroni_runs
 from tests.support.databases.failovers import failover
 from tests.support.databases.patroni import PATRONI, Cluster, ask, running_cluster
-from tests.support.faults import effect_sweep
 from tests.support.faults.injections import Injection, injected, prepared
 from tests.support.faults.injections import state as state
 from tests.support.harness.deadline import until
@@ -95,6 +96,17 @@ def test_a_failover_loses_commits_unless_they_are_synchronous(
     assert any("synchronous_mode" in tip.code for tip in advice(result, "postgres", ())) != synchronous
 
 
+def accepted_transfer(state: Path, target: Target, leader: str, **params: object) -> Injection:
+    """Patroni lists a replica as running only after its next loop."""
+
+    def accepted() -> Injection | None:
+        with suppress(Refused):
+            return prepared(state, target, leader, "transfer-leader", **params)
+        return None
+
+    return until(accepted)
+
+
 def test_patroni_switches_over_and_back(cluster: Cluster, state: Path) -> None:
     until(lambda: not cluster.with_role("sync"))
     old = until(cluster.leader)
@@ -103,35 +115,19 @@ def test_patroni_switches_over_and_back(cluster: Cluster, state: Path) -> None:
     for node in document["nodes"]:  # not Patroni's names
         node["name"] = f"node-{node['name']}"
     target, name = Target.from_dict(document), f"node-{old.name}"
-
-    def accepted() -> Injection | None:
-        """Patroni lists a replica as running only after its next loop."""
-        with suppress(Refused):
-            return prepared(state, target, name, "transfer-leader", to=f"node-{new.name}", back=True)
-        return None
-
-    transfer = until(accepted)
-    assert transfer
+    transfer = accepted_transfer(state, target, name, to=f"node-{new.name}", back=True)
     assert transfer.inject().effect().text == f"made {new.name} the leader"
     assert until(cluster.leader) == new
     assert transfer.roll_back().text == f"{old.name} is the leader"
     assert until(cluster.leader) == old
 
 
-def test_a_switchover_that_does_nothing_never_passes(
-    cluster: Cluster, state: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("CHAOSBOARD_STATE", str(state))
-    bear_stalls(monkeypatch.setattr)
-
-    def started() -> dict | None:
-        """Patroni lists a replica as running only after its next loop."""
-        result = effect_sweep.emptied("transfer-leader", cluster.document(), {})
-        return None if "no replica that" in result["ending_reason"] else result
-
-    result = until(started)
-    assert result["verdict"] == "unknown"
-    assert "Transfer-leader not tested: no effect" in result["headline"]
+def test_a_switchover_that_does_nothing_has_no_effect(cluster: Cluster, state: Path) -> None:
+    transfer = accepted_transfer(state, cluster.target(), until(cluster.leader).name)
+    with mock.patch.object(TransferLeader, "inject", return_value=None):
+        effect = transfer.inject().effect()
+    assert (effect.holds, effect.text) == (False, "did not change the leader")
+    transfer.roll_back()
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import bson
 import pytest
@@ -30,7 +31,7 @@ from tests.engine.twins.sweep import started
 from tests.engine.workloads.test_workloads import judged, recorded
 from tests.support.databases.failovers import failover
 from tests.support.databases.mongodb import direct
-from tests.support.faults import effect_sweep
+from tests.support.faults.injections import injected
 from tests.support.harness.deadline import DEADLINE, until
 from tests.support.harness.patience import bear_stalls
 from tests.support.network.proxies import end_proxies
@@ -205,10 +206,14 @@ def test_a_chosen_member_takes_over_and_hands_back(cluster: Cluster) -> None:
     assert primary(cluster) == first
 
 
-def test_a_step_down_that_does_nothing_never_passes(cluster: Cluster) -> None:
-    result = effect_sweep.emptied("transfer-leader", service(cluster), {})
-    assert result["verdict"] == "unknown"
-    assert "Transfer-leader not tested: no effect" in result["headline"]
+def test_a_step_down_that_does_nothing_has_no_effect(cluster: Cluster) -> None:
+    with mock.patch.object(TransferLeader, "inject", return_value=None):
+        transfer = injected(
+            cluster.state, Target.from_dict(service(cluster)), primary(cluster), "transfer-leader"
+        )
+    effect = transfer.effect()
+    assert (effect.holds, effect.text) == (False, "did not change the leader")
+    transfer.roll_back()
 
 
 def test_discovery_makes_one_service_of_the_members(

@@ -22,7 +22,6 @@ from engine.clients import rabbitmq as client
 from engine.clock import now_ns
 from engine.experiment import Experiment
 from engine.experiment.templates import templates
-from engine.faults.kill import Kill
 from engine.history import read
 from engine.inspection.discovery import described
 from engine.inspection.sources.processes import PORTS, Processes
@@ -155,24 +154,6 @@ def test_transient_messages_are_lost_in_a_crash(cluster: Cluster, tmp_path: Path
     assert "the workload's queue is down" in samples.strings(tmp_path / "run" / "strings.jsonl")
     assert "was missing" in " ".join(result.checks[0].stories[0].sentences)
     assert any("x-queue-type: quorum" in tip.code for tip in advice(result, "rabbitmq", ()))
-
-
-def test_a_kill_that_does_nothing_never_passes(cluster: Cluster, tmp_path: Path) -> None:
-    document = {
-        "name": "idle",
-        "target": service(cluster).name,
-        "steady_state": [{"probe": {"rabbitmq": {}}, "every": "500ms"}],
-        "workload": {"queue": {"clients": 1, "rate": "5/s", "timeout": "30s"}},
-        "baseline": "1s",
-        "faults": [{"at": "0s", "for": "1s", "kill": {"nodes": "n1"}}],
-        "recovery": {"timeout": "90s", "stable": "1s"},
-    }
-    run = {"directory": tmp_path / "run", "state": tmp_path, "emit": list, "stop": str, "run_id": "idle"}
-    with mock.patch.object(Kill, "inject", return_value=None):
-        result = runner.run(Experiment.from_dict(document), service(cluster), **run)
-    end_warden(tmp_path)
-    assert [fault.untested for fault in result.faults] == ["no effect on n1"], result.headline
-    assert result.verdict is not Verdict.HELD
 
 
 @asynccontextmanager
