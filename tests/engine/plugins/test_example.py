@@ -1,4 +1,4 @@
-"""The package in examples/plugin, installed by pip, on a real memcached; and faults that the warden cannot load."""
+"""The package in examples/plugin, installed, on a real memcached; and faults that the warden cannot load."""
 
 import json
 import os
@@ -70,8 +70,8 @@ print([tip.code for tip in advice(Result.from_dict(json.load(open(sys.argv[1])))
 def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("plugin")
     source = shutil.copytree(ROOT / "examples" / "plugin", folder / "source")
-    install = [sys.executable, "-m", "pip", "install", "-q", "--target", folder / "site", source]
-    subprocess.run(install, check=True)
+    install = [sys.executable, "-m", "uv", "pip", "install", "-q", "--python", sys.executable]
+    subprocess.run([*install, "--target", folder / "site", source], check=True)
     return folder / "site"
 
 
