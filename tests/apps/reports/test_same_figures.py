@@ -47,7 +47,7 @@ RUNS = {
     ),
     "slower": Expected("held", "slower", "No outage", "0%", "0 of 41", "1.63 s", label="Slower for users"),
     "errors": Expected("held", "errors", "3.24 s", "39.0%", "16 of 41", "> 1 s", label="Users waited"),
-    "down": Expected("held", "down", "13.2 s", "93.9%", "124 of 132", "Not measured", label="Users waited"),
+    "down": Expected("held", "down", "13.4 s", "93.9%", "124 of 132", "Not measured", label="Users waited"),
     "lost": Expected(
         "violated", "down", "4.18 s", "97.6%", "41 of 42", "Not measured", "54", "Down for users"
     ),
@@ -87,6 +87,8 @@ def test_pages_api_and_terminal_agree(
     run, expected = stored(name, tmp_path), RUNS[name]
     if analyzed_by == "today":
         rejudge.judge_again(run.pk, "ada")
+        if name == "down":  # 0.2.0 waited for the earliest request, and today's rule for the first answer
+            expected = expected._replace(recovery="13.2 s")
 
     tone = {"unaffected": "ok", "lost": "bad"}.get(name, "warn")
     pill = f'class="pill {tone}" data-impact="{expected.impact}">{expected.label}<'
