@@ -2,6 +2,8 @@
 
 import json
 import re
+import sys
+from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
@@ -11,11 +13,12 @@ from django.urls import Resolver404, resolve
 
 from engine import ROOT, document
 from engine.experiment import Experiment
-from tests.promises import doors, names
-from tests.promises.releases import RELEASES, environment, python
+from tests.promises import doors, names, released_names
+from tests.promises.releases import COMMITS, RELEASES, environment, python, unpack
 
-pytestmark = pytest.mark.systems
 FIRST = RELEASES[0]  # later releases have no exceptions
+# After a change to one of these, the releases are read again.
+READERS = (__file__, doors.__file__, released_names.__file__, ROOT / "requirements.txt")
 
 
 def doors_of(code: Path, state: Path) -> Any:
@@ -27,33 +30,54 @@ def today(tmp_path_factory: pytest.TempPathFactory) -> set[str]:
     return set(doors_of(ROOT, tmp_path_factory.mktemp("state"))["offers"])
 
 
-@pytest.fixture(scope="module")
-def released(release: Path, tmp_path_factory: pytest.TempPathFactory) -> Any:
-    return doors_of(release, tmp_path_factory.mktemp("state"))
+def migrations_of(code: Path) -> dict[str, str]:
+    files = code.glob("apps/*/migrations/0*.py")
+    return {f"{file.parts[-3]}.{file.stem}": sha256(file.read_bytes()).hexdigest() for file in files}
 
 
-def excepted(release: Path, heading: str) -> set[str]:
+def read(version: str, folder: Path) -> dict[str, Any]:
+    code = unpack(version, folder)
+    return {
+        "version": version,
+        "names": released_names.read(code),
+        "migrations": migrations_of(code),
+        "example": (code / "examples" / "kill.yaml").read_text(),
+        **doors_of(code, folder / "state"),
+    }
+
+
+@pytest.fixture(scope="module", params=RELEASES)
+def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
+    """What a release offered. Reading it takes seconds, so pytest's cache keeps it by the commit."""
+    key, cache = f"releases/{COMMITS[request.param]}", request.config.cache
+    readers = sha256(sys.version.encode() + b"".join(Path(file).read_bytes() for file in READERS)).hexdigest()
+    kept = cache.get(key, {})
+    if kept.get("readers") != readers:
+        kept = {"readers": readers, **read(request.param, tmp_path_factory.mktemp("release"))}
+        cache.set(key, kept)
+    return kept
+
+
+def excepted(released: Any, heading: str) -> set[str]:
     """The code in the first column of the table below that heading."""
     section = (ROOT / "docs" / "upgrade.md").read_text().partition(f" {heading}\n")[2].partition("\n#")[0]
     cells = " ".join(re.findall(r"(?m)^\|([^|]*)\|", section))
-    return set(re.findall("`([^`]+)`", cells)) if release.name == FIRST else set()
+    return set(re.findall("`([^`]+)`", cells)) if released["version"] == FIRST else set()
 
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
-def test_python_names_and_arguments_stay(release: Path) -> None:
-    broken = names.broken(release)
-    exceptions = excepted(release, "Python names that no longer work")
+def test_python_names_and_arguments_stay(released: Any) -> None:
+    broken = names.broken(released["names"])
+    exceptions = excepted(released, "Python names that no longer work")
     assert {name: why for name, why in broken.items() if name not in exceptions} == {}
     assert exceptions - broken.keys() == set(), "these work again: remove them from docs/upgrade.md"
 
 
-def test_commands_settings_yaml_operations_and_tools_stay(
-    release: Path, released: Any, today: set[str]
-) -> None:
+def test_commands_settings_yaml_operations_and_tools_stay(released: Any, today: set[str]) -> None:
     offers = set(released["offers"])
     kinds = {"python", "manage.py", "make", "setting", "fault", "experiment", "engine.target", "GET"}
     assert kinds <= {offer.split()[0] for offer in offers}
-    renamed = excepted(release, "Names of operations")
+    renamed = excepted(released, "Names of operations")
     gone = {offer for offer in offers - today if not offer.endswith("is required")}
     assert sorted(offer for offer in gone if offer.partition(" is called ")[2] not in renamed) == []
 
@@ -80,16 +104,11 @@ def test_addresses_stay(released: Any) -> None:
     assert [address for address in released["addresses"] if not is_served(address)] == []
 
 
-def test_the_released_example_is_an_experiment(release: Path) -> None:
-    assert Experiment.from_dict(*document.load((release / "examples" / "kill.yaml").read_text())).faults
+def test_the_released_example_is_an_experiment(released: Any) -> None:
+    assert Experiment.from_dict(*document.load(released["example"])).faults
 
 
-def test_released_migrations_are_unchanged(release: Path) -> None:
-    files = [path.relative_to(release) for path in release.glob("apps/*/migrations/0*.py")]
-    changed = {
-        f"{file.parts[1]}.{file.stem}"
-        for file in files
-        if not (ROOT / file).exists() or (ROOT / file).read_bytes() != (release / file).read_bytes()
-    }
-    assert files
-    assert changed == excepted(release, "Migrations")
+def test_released_migrations_are_unchanged(released: Any) -> None:
+    changed = {name for name, _ in released["migrations"].items() - migrations_of(ROOT).items()}
+    assert released["migrations"]
+    assert changed == excepted(released, "Migrations")
