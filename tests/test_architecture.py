@@ -1,7 +1,7 @@
 """Who may import whom, read from the imports themselves: see docs/architecture.md."""
 
 import ast
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import cache
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
@@ -21,7 +21,8 @@ FLOORS = (  # the rooms of engine/, lowest first; a room imports lower floors on
     {"clients", "proxy"},
     {"lab"},
     {"drivers"},
-    {"faults", "probes", "journeys", "collectors"},
+    {"faults", "probes", "journeys"},
+    {"collectors"},
     {"inspection", "experiment", "undo"},
     {"_recording"},
     {"judge", "exchange", "_upgrade"},
@@ -96,6 +97,7 @@ SHARED = {
 FRAMEWORKS = {"django", "celery", "channels", "channels_redis", "ninja", "apps", "chaosboard"}
 
 
+@cache
 def sources(folder: str) -> list[Path]:
     return [path for path in sorted((ROOT / folder).rglob("*.py")) if "migrations" not in path.parts]
 
@@ -104,15 +106,24 @@ def name(path: Path) -> str:
     return str(path.relative_to(ROOT))
 
 
+@cache
 def module_of(path: Path) -> str:
     return ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__")
+
+
+def statements_in(node: ast.AST) -> Iterator[ast.AST]:
+    """As `ast.walk`, without the expressions, which are nine tenths of the nodes."""
+    for field in ("body", "orelse", "finalbody", "handlers", "cases"):
+        for inner in getattr(node, field, ()):
+            yield inner
+            yield from statements_in(inner)
 
 
 @cache
 def imports(path: Path) -> tuple[tuple[int, str, str], ...]:
     """All that a file imports, also in functions and for annotations alone: line, module, and a name in it or ""."""
     statements: list[tuple[int, str, str]] = []
-    for node in ast.walk(ast.parse(path.read_text())):
+    for node in statements_in(ast.parse(path.read_text())):
         if isinstance(node, ast.Import):
             statements += [(node.lineno, alias.name, "") for alias in node.names]
         elif isinstance(node, ast.ImportFrom) and node.module:
@@ -184,9 +195,9 @@ def reaches_into(importer: str, module: str, part: str) -> bool:
     """Whether the import takes a private file, or a file of a private folder, past the package that owns it."""
     steps = f"{module}.{part}".strip(".").split(".")
     for depth, step in enumerate(steps):
-        path, private = ROOT.joinpath(*steps[: depth + 1]), ".".join(steps[: depth + 1])
         if not step.startswith("_") or step.startswith("__"):
             continue
+        path, private = ROOT.joinpath(*steps[: depth + 1]), ".".join(steps[: depth + 1])
         owner = private if depth == 1 and path.is_dir() else ".".join(steps[:depth])
         if is_within(importer, owner) or (
             private == "engine._recording" and importer.startswith(RELEASED_RECORDING)
@@ -247,7 +258,7 @@ def test_no_module_outside_a_shelf_names_a_plug_in() -> None:
 
 def test_apps_import_only_the_apps_they_may() -> None:
     for app, may in APPS.items():
-        own = [p for p in sources("apps") if p.relative_to(ROOT / "apps").with_suffix("").parts[0] == app]
+        own = [path for path in sources("apps") if is_within(module_of(path), f"apps.{app}")]
         assert own, app
         allowed = may | SHARED | {app, "accounts"}  # which knows who sees what
         assert not importing(

@@ -28,13 +28,14 @@ NEVER = {  # what to write instead
 WORDS = {
     re.compile(rf"(?<![\w./_-])({words})(?![\w/_=-])", re.IGNORECASE): say for words, say in NEVER.items()
 }
+ANY_WORD = re.compile(rf"\b({'|'.join(NEVER)})\b", re.IGNORECASE)  # one search clears nearly every text
 SHOWN_ATTRIBUTES = {"alt", "aria-label", "content", "data-label", "placeholder", "title"}
 TAGS = re.compile(r"{%.*?%}|{#.*?#}", re.DOTALL)
 VALUES = re.compile(r"{{.*?}}", re.DOTALL)
 DEFAULTS = re.compile(r'(?:default|yesno):"([^"]*)"')
 LITERALS = re.compile(r"""'([^'\\\n]*)'|"([^"\\\n]*)"|`([^`]*)`""")
 MARKUP = re.compile(r"`[^`]*`|<[^>]*>|(chain|goto) hurt")  # the last are names of kernel rules
-UNREAD = ("log.", "re.", "models.", "AssertionError")
+UNREAD = (b"log.", b"re.", b"models.", b"AssertionError")
 CODE = re.compile(r"```.*?```|`[^`\n]*`|\]\([^)]*\)", re.DOTALL)
 
 Text = tuple[int, str]  # its line, counted from 1
@@ -44,6 +45,7 @@ def faults_in(file: Path, texts: Iterable[Text]) -> list[str]:
     return [
         f"{file.relative_to(ROOT)}:{line}: “{found[0]}” in “{text.strip()[:90]}”; say: {instead}"
         for line, text in texts
+        if ANY_WORD.search(text)
         for pattern, instead in WORDS.items()
         if (found := pattern.search(text))
     ]
@@ -93,22 +95,22 @@ def of_script(source: str) -> Iterator[Text]:
 
 def of_module(source: str) -> Iterator[Text]:
     """Texts of more than one word, without those that only programmers read: docstrings, logs, fields of tables."""
-    tree = ast.parse(source)
-    unread: set[int] = set()
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
-            unread.add(id(node.value))
-        if isinstance(node, ast.Call) and ast.unparse(node.func).startswith(UNREAD):
-            unread |= {id(part) for part in ast.walk(node)}
+    lines = source.encode().splitlines()  # the columns of nodes count bytes
+    waiting: list[ast.AST] = [ast.parse(source)]
+    while waiting:
+        node = waiting.pop()
+        if isinstance(node, ast.Constant):
+            if isinstance(node.value, str) and " " in (text := MARKUP.sub("", node.value)).strip():
+                yield node.lineno, text
+            continue
+        is_docstring = isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
+        is_unread = isinstance(node, ast.Call) and lines[node.lineno - 1].startswith(UNREAD, node.col_offset)
         if isinstance(node, ast.JoinedStr):  # in f"`{ENGINE} heal`", the code goes on after the value
             for before, part in pairwise(node.values):
                 if isinstance(part, ast.Constant) and ast.unparse(before) == "{ENGINE}":
                     part.value = f"`{part.value}"
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in unread:
-            text = MARKUP.sub("", node.value)
-            if " " in text.strip():
-                yield node.lineno, text
+        if not (is_docstring or is_unread or isinstance(node, ast.Name)):
+            waiting += ast.iter_child_nodes(node)
 
 
 def of_document(source: str) -> Iterator[Text]:

@@ -22,7 +22,8 @@ def test_every_csv_is_written_by_a_sheet() -> None:
     importing = [
         str(path.relative_to(ROOT))
         for path in [*Path(ROOT, "apps").rglob("*.py"), *Path(ROOT, "chaosboard").rglob("*.py")]
-        for node in ast.walk(ast.parse(path.read_text()))
+        if "csv" in (source := path.read_text())
+        for node in ast.walk(ast.parse(source))
         if isinstance(node, ast.Import) and any(alias.name == "csv" for alias in node.names)
     ]
     assert importing == ["apps/spreadsheet.py"]
