@@ -12,7 +12,7 @@ BOARD := $(VENV)/.board
 WHOLE := $(VENV)/.whole
 TOOLS := $(VENV)/.tools
 
-.PHONY: demo up dev redis browser test test-systems lint _types _rules coverage audit bench torture upgrade docs pictures vendor install clean
+.PHONY: demo up dev redis browser check test test-systems lint _types _rules coverage audit bench torture upgrade docs pictures vendor install clean
 
 demo: $(BOARD)
 	@exec $(BIN)/python -m chaosboard.supervisor --demo
@@ -31,6 +31,10 @@ redis:
 browser:
 	@.ci/package chromium chromium 'the tests in a browser'
 	@[ ! -e /etc/debian_version ] || .ci/package libatomic1 /usr/lib/$$(uname -m)-linux-gnu/libatomic.so.1 Playwright
+
+# The answer in a minute: the lint, and the tests that start no other process. See tests/support/harness/quick.py.
+check: lint
+	@BIN=$(BIN) .ci/test quick
 
 # The tests that need no root and no server but Redis.
 test: $(TOOLS) $(if $(FAST),,browser)

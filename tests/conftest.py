@@ -3,6 +3,7 @@
 import gc
 import os
 import shutil
+import sys
 from collections.abc import Generator
 from typing import Any
 
@@ -17,6 +18,7 @@ from tests.support.harness.root import needs_root
 pytest_plugins = [
     "tests.support.harness.costs",
     "tests.support.harness.hangs",
+    "tests.support.harness.quick",
     "tests.support.databases.systems",
     "tests.support.network.kernel_nodes",
     "tests.support.hosts.docker_engine",
@@ -76,12 +78,18 @@ SWEEPS = {
     "test_with_an_empty_inject_a_run_does_not_pass": ("kill", "latency", "cpu", "isolate", "grpc-abort"),
     "test_without_any_rights_members_use_their_doors_and_replace_a_leader_that_is_cut_off": ("zookeeper",),
     "test_a_main_job_starts_in_five_clicks_and_its_report_explains_it": ("slow",),
+    # For the others, CI opens a recorded state: see tests/promises/recorded_states.py.
     "test_the_state_of_a_release_opens_and_its_faults_roll_back": (
-        *(f"{release}-sqlite" for release in RELEASES),
-        *(f"{release}-postgresql" for release in (RELEASES[0], RELEASES[-1])),
+        f"{RELEASES[0]}-postgresql",
+        f"{RELEASES[-1]}-sqlite",
     ),
-    # The test of a board's assessments reads a baseline of each release.
-    "test_the_command_resumes_an_assessment_and_reads_its_baseline": (RELEASES[2], RELEASES[-1]),
+    "test_the_assessments_of_a_board_open_and_an_interrupted_one_goes_on": (RELEASES[2], RELEASES[-1]),
+    "test_the_command_resumes_an_assessment_and_reads_its_baseline": (RELEASES[-1],),
+    "test_only_an_asynchronous_replica_lacks_acknowledged_writes": (
+        "mysql-asynchronous",
+        "mariadb-semi-synchronous",
+    ),
+    "test_a_replica_that_no_longer_replicates_fails_the_run": ("mariadb",),
     "test_a_shard_without_a_node_fails_the_read_and_the_probe": (),
     "test_a_partition_includes_the_link_to_etcd": (),
 }
@@ -161,9 +169,19 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> Generator[None, N
             item.add_marker(pytest.mark.systems)
         if item.get_closest_marker("systems") and item.nodeid.startswith(TIMING):
             item.add_marker(pytest.mark.timing)
+    _keep_hypothesis_out_of_the_source()
     yield  # pytest-django moves the tests with a database to the front
     items.sort(key=_rank)
     gc.freeze()  # all modules and tests are loaded, and stay
+
+
+def _keep_hypothesis_out_of_the_source() -> None:
+    """It would parse each loaded module of ours for constants to try, and has no setting against that.
+
+    That takes each process many seconds, and the examples of a test would depend on which others were collected.
+    """
+    if providers := sys.modules.get("hypothesis.internal.conjecture.providers"):
+        pytest.MonkeyPatch().setattr(providers, "is_local_module_file", lambda _: False)
 
 
 def _rank(item: pytest.Item) -> int:
