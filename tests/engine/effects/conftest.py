@@ -1,4 +1,4 @@
-"""A state directory for each test, and the web server of most scenes."""
+"""A state directory for each file, and the web server of most scenes."""
 
 import os
 import sys
@@ -15,6 +15,7 @@ from engine.json_object import Json
 from engine.run import observers
 from tests.support.harness.deadline import until
 from tests.support.harness.patience import bear_stalls
+from tests.support.runs.wardens import end_warden
 
 # Keeps a log in its directory, and goes on when that fails.
 SERVER = """
@@ -32,14 +33,19 @@ http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Answer).serve_f
 """
 
 
+@pytest.fixture(scope="module")
+def state(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
+    """One warden and one link proxy serve all tests of a file."""
+    yield (folder := tmp_path_factory.mktemp("state"))
+    end_warden(folder)
+    marked.stop(marked.marked(folder), grace=0)
+
+
 @pytest.fixture(autouse=True)
-def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    monkeypatch.setenv("CHAOSBOARD_STATE", str(tmp_path / "state"))
+def _settings(state: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("CHAOSBOARD_STATE", str(state))
     monkeypatch.setattr(observers, "LEADER_INTERVAL", 0.2)  # no run here is about the leader
     bear_stalls(monkeypatch.setattr)
-    (tmp_path / "state").mkdir()
-    yield tmp_path / "state"
-    marked.stop(marked.marked(tmp_path / "state"), grace=0)  # as the link proxy
 
 
 @pytest.fixture

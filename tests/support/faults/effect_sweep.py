@@ -25,7 +25,6 @@ from engine.run.injector import Injector
 from engine.target import Target, split_address
 from tests.support.harness.deadline import until
 from tests.support.harness.patience import bear_stalls
-from tests.support.runs.wardens import end_warden
 
 
 class Scene(NamedTuple):
@@ -152,7 +151,6 @@ def emptied(name: str, service: Json, params: Json) -> Json:
             stop=lambda: "",
             run_id=name,
         )
-    end_warden(state.root())
     return result.to_dict()
 
 
@@ -171,7 +169,6 @@ def injected(name: str, service: Json, params: Json, lasts: str) -> Json:
     finally:
         injector.heal_all()
         injector.close()
-        end_warden(state.root())
     (window,) = injector.windows
     measured = window.step.fault.is_measured(target)
     return {"state": window.state, "effect": window.effect, "untested": window.untested, "measured": measured}
