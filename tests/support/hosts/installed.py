@@ -1,10 +1,12 @@
 """The wheel in a virtual environment of its own, used without root from the directory of another Django project."""
 
 import os
-import shutil
 import subprocess
 import sys
 import sysconfig
+from contextlib import suppress
+from importlib.util import cache_from_source
+from itertools import product
 from pathlib import Path
 
 from engine import ROOT
@@ -52,6 +54,7 @@ class Installed:
             "PYTHONPATH": ".",
             "PYTHONUNBUFFERED": "1",
             "OPENBLAS_NUM_THREADS": "1",
+            "GOMAXPROCS": "1",
             "DJANGO_SETTINGS_MODULE": "project.settings",
             "CELERY_BROKER_URL": "of-the-project://",
             PORTS: os.environ.get(PORTS, ""),
@@ -82,12 +85,20 @@ class Installed:
 
 
 def _lend_bytecode(venv: Path) -> None:
-    """That of the same libraries in the tests' environment. Python uses it only where the source is the same."""
-    ours, (theirs,) = Path(sysconfig.get_path("purelib")), venv.glob("lib/*/site-packages")
-    for folder in [Path(folder) for folder, _, _ in os.walk(theirs)]:
-        for compiled in (ours / folder.relative_to(theirs)).glob("__pycache__/*.pyc"):
-            (folder / "__pycache__").mkdir(exist_ok=True)
-            shutil.copy(compiled, folder / "__pycache__")
+    """Copies the bytecode that the tests have of the same sources."""
+    (packages,) = venv.glob("lib/*/site-packages")
+    for source, home in product(list(packages.rglob("*.py")), (ROOT, Path(sysconfig.get_path("purelib")))):
+        ours = home / source.relative_to(packages)
+        with suppress(FileNotFoundError):
+            code = Path(cache_from_source(ours)).read_bytes()
+            if code[8:12] == _stamp(ours) and source.read_bytes() == ours.read_bytes():
+                (lent := Path(cache_from_source(source))).parent.mkdir(exist_ok=True)
+                lent.write_bytes(code[:8] + _stamp(source) + code[12:])
+
+
+def _stamp(source: Path) -> bytes:
+    """The time of its last change, as the header of its bytecode has it (PEP 552)."""
+    return int(source.stat().st_mtime).to_bytes(4, "little")
 
 
 def _uv(*arguments: str | Path) -> None:
