@@ -27,8 +27,13 @@ def new(found: Report) -> list[str]:
     return [finding.key for finding in found.findings if finding.new]
 
 
-def test_known_findings_pass() -> None:
-    found = baseline.compared(example_report(), saved(example_report()))
+@pytest.fixture(scope="module")
+def example() -> Report:
+    return example_report()
+
+
+def test_known_findings_pass(example: Report) -> None:
+    found = baseline.compared(example, saved(example))
     assert (found.verdict.exit_status, found.headline) == (
         0,
         "No new findings · 9 known · 1 not tested",
@@ -67,12 +72,12 @@ def test_an_unfinished_assessment_neither_passes_nor_fixes() -> None:
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be"])
-def test_a_trimmed_baseline_in_any_encoding_is_enough(encoding: str) -> None:
+def test_a_trimmed_baseline_in_any_encoding_is_enough(example: Report, encoding: str) -> None:
     names = ("kind", "service", "dependency", "journey", "text", "run")
-    findings = [{name: finding[name] for name in names} for finding in example_report().findings[1:]]
+    findings = [{name: finding[name] for name in names} for finding in example.findings[1:]]
     data = json.dumps({"findings": findings}, indent=1).replace("\n", "\r\n").encode(encoding)
-    expected = replace(example_report().findings[0], new=True)
-    assert baseline.new_findings(example_report(), baseline.parse(data)) == [expected]
+    expected = replace(example.findings[0], new=True)
+    assert baseline.new_findings(example, baseline.parse(data)) == [expected]
 
 
 @pytest.mark.parametrize(
