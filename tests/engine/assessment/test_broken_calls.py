@@ -6,7 +6,6 @@ import pytest
 
 from engine.assessment import baseline, course
 from engine.assessment.reporting import report
-from engine.faults._links.open_connections import NOTHING_TO_HIT
 from engine.judge.call_result import DeadConnections
 from engine.judge.journey_result import OwnLoad
 from engine.target import Node
@@ -26,9 +25,7 @@ def texts(plan, tries):
 
 
 def test_one_failed_request_after_an_idle_reset_counts_if_a_second_run_agrees():
-    plan, tries = ask(
-        "db", {"idle-reset": Taken(6, ["order"], until=0.2, blind=True, effect="hit 1 connection")}
-    )
+    plan, tries = ask("db", {"idle-reset": Taken(6, ["order"], until=0.2, blind=True, connections_hit=1)})
     assert not texts(plan, tries[:1])
     assert texts(plan, tries) == [
         "stale-connection: 1 request failed after db was back, on connections that broke while idle."
@@ -59,12 +56,10 @@ def test_a_weak_caller_has_one_finding(question, taken, said):
         pytest.param(
             "cache", "half-open", Taken(33, dead=DeadConnections(1, 0, None, 32, 32)), id="fallback"
         ),
-        pytest.param(
-            "db", "idle-reset", Taken(6, BOTH, until=3, effect="hit 1 connection"), id="late reconnect"
-        ),
-        pytest.param("db", "idle-reset", Taken(effect=NOTHING_TO_HIT), id="no pool to reset"),
-        pytest.param("db", "half-open", Taken(effect=NOTHING_TO_HIT), id="no pool to silence"),
-        pytest.param("cache", "dns", Taken(2, BOTH, effect=NOTHING_TO_HIT), id="no lookup"),
+        pytest.param("db", "idle-reset", Taken(6, BOTH, until=3, connections_hit=1), id="late reconnect"),
+        pytest.param("db", "idle-reset", Taken(hit_nothing=True), id="no pool to reset"),
+        pytest.param("db", "half-open", Taken(hit_nothing=True), id="no pool to silence"),
+        pytest.param("cache", "dns", Taken(2, BOTH, hit_nothing=True), id="no lookup"),
         pytest.param("payments", "throttled", Taken(10, calls=8, timeout=7.1), id="waits as told"),
         pytest.param("payments", "errors", Taken(3, BOTH, blind=True), id="cached health"),
     ],
@@ -77,7 +72,7 @@ def test_a_sound_caller_is_done_after_one_run(dependency, question, taken):
 
 
 def test_a_checked_pool_closes_its_finding_although_it_waits_on_silent_connections():
-    reset = Taken(6, ["order"], until=0.2, blind=True, effect="hit 1 connection")
+    reset = Taken(6, ["order"], until=0.2, blind=True, connections_hit=1)
     weak = report(*ask("db", {"idle-reset": reset, "half-open": WAITING}))
     fixed = report(*ask("db", {"idle-reset": Taken(6), "half-open": WAITING}))
     compared = baseline.compared(fixed, weak)

@@ -205,7 +205,7 @@ def test_a_dependency_that_answered_only_at_the_end_proves_nothing_of_its_caller
 def after_idle_reset(logs: list[Row], hits: int, connections: int = 1, longest: float = 0.01) -> Report:
     """No request fails, in two runs."""
     plan = replace(shop_plan(), steps=(step("api", "db", ["idle-reset"]),))
-    runs = [tried(plan, "api -> db", {"api -> db": Taken(effect=f"hit {hits} connections")}, n) for n in "12"]
+    runs = [tried(plan, "api -> db", {"api -> db": Taken(connections_hit=hits)}, n) for n in "12"]
     calls = (replace(runs[0].result.calls[0], connections=connections, longest_wait=longest),)
     return report(plan, [changed(run, calls=calls, measurements={"logs": logs}) for run in runs])
 
@@ -222,9 +222,7 @@ PLAIN = traceback(17, "OSError: reset")
 @pytest.mark.parametrize(("error", "is_found"), [("server closed the connection", True), ("no stock", False)])
 def test_a_failed_request_with_the_error_of_a_dead_connection_needs_no_second_run(error, is_found):
     plan = replace(shop_plan(), steps=(step("api", "db", ["idle-reset"]),))
-    run = tried(
-        plan, "api -> db", {"api -> db": Taken(6, ["browse"], until=0.2, effect="hit 5 connections")}, "1"
-    )
+    run = tried(plan, "api -> db", {"api -> db": Taken(6, ["browse"], until=0.2, connections_hit=5)}, "1")
     run = changed(run, measurements={"logs": logged(traceback(17, f"OSError: {error}"))})
     later = [tried(plan, "api -> db", {}, n) for n in "23"]
     assert [each.kind for each in report(plan, [run, *later]).defects] == ["stale-connection"] * is_found

@@ -88,7 +88,7 @@ def test_a_full_disk_that_destroys_earlier_writes_is_named():
 
 
 def test_a_full_disk_that_met_no_write_clears_nothing():
-    _, states = outcome("api", "api", "disk-full", Taken(effect="nothing to hit"))
+    _, states = outcome("api", "api", "disk-full", Taken(hit_nothing=True))
     assert states["lost-writes"] == "not-tested"
 
 

@@ -6,8 +6,10 @@ from typing import Any
 
 import pytest
 
+from engine.checkers.rw_register import RwRegister
 from engine.events import Event
 from engine.experiment import Experiment
+from engine.history import History
 from engine.judge.expectations import clean, expectations, measured
 from engine.judge.headline import details, headline
 from engine.judge.recording import Recording
@@ -97,8 +99,8 @@ def test_a_failed_run_begins_with_the_worst_reason() -> None:
 def test_wrong_data_is_named_by_its_anomaly() -> None:
     check = Judgement("linearizable", VIOLATED, "", findings=[STALE])
     assert line(recorded(), VIOLATED, checks=[check]) == "Not linearizable: stale read on key 4"
-    skew = Judgement(
-        "rw-register", VIOLATED, "", "the transactions are serializable", findings=[{"kind": "G2-item"}]
+    skew = replace(
+        RwRegister(level="serializable").check(History([])), verdict=VIOLATED, findings=[{"kind": "G2-item"}]
     )
     assert line(recorded(), VIOLATED, checks=[skew]) == "Not serializable: write skew (G2-item)"
     old = Judgement("staleness", VIOLATED, "", findings=[{"kind": "stale read", "stale_for": 3.2}])

@@ -84,7 +84,8 @@ class Taken:
     backs_off: bool | None = None
     lost: Mapping[str, int] = field(default_factory=dict)
     duplicated: Mapping[str, int] = field(default_factory=dict)
-    effect: str = "hit 30 calls"
+    connections_hit: int = 0
+    hit_nothing: bool = False
     dead: DeadConnections | None = None
     untested: str = ""
     exits: Sequence[Mapping[str, object]] = ()  # of the API; `at` and `back_at` count from the injection
@@ -155,7 +156,7 @@ def result(planned: Step, taken: Sequence[Taken]) -> Result:
     faults, at = [], BASELINE
     for i, each in enumerate(taken):
         end = at + each.duration
-        effect = "" if each.untested else each.effect
+        effect = "" if each.untested else "hit 30 calls"
         faults.append(
             Fault(
                 f"f{i}",
@@ -171,6 +172,8 @@ def result(planned: Step, taken: Sequence[Taken]) -> Result:
                 each.untested,
                 (),
                 effect,
+                connections_hit=each.connections_hit,
+                hit_nothing=each.hit_nothing,
             )
         )
         at = end + (PATIENCE + 0.1 if each.stuck else PAUSE)

@@ -26,6 +26,8 @@ def fault(**parts: Any) -> dict[str, Any]:
         "untested_cause": "",
         "ended_at": None,
         "started_by_rollback": None,
+        "connections_hit": 0,
+        "hit_nothing": False,
         **parts,
     }
 
