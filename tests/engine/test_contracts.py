@@ -56,9 +56,13 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.mark.parametrize(("registry", "name", "cls"), MEMBERS, ids=IDS)
 def test_it_says_what_it_is_and_what_each_parameter_does(registry: Any, name: str, cls: Any) -> None:
-    assert (cls.__doc__ or "").strip()
-    assert not cls.__doc__.startswith(f"{cls.__name__}("), "the docstring is dataclass's own"
-    assert [p.name for p in parameters.parameters(cls) if not p.help] == []
+    # Without a docstring, a dataclass has its signature there.
+    has_docstring = (cls.__doc__ or "").strip() and not cls.__doc__.startswith(f"{cls.__name__}(")
+    assert has_docstring, (
+        f"The {registry.noun} {name} needs a docstring: it is its description in the manual."
+    )
+    unexplained = [p.name for p in parameters.parameters(cls) if not p.help]
+    assert not unexplained, f"These parameters of {name} need a `help`: {', '.join(unexplained)}."
     assert registry.get(name) is cls
 
 

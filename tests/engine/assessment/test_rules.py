@@ -5,6 +5,7 @@ import re
 import subprocess
 import sys
 from dataclasses import replace
+from string import Formatter
 
 import pytest
 
@@ -14,6 +15,7 @@ from engine.assessment.observations import observations
 from engine.assessment.plan_parts import CHECK, Try
 from engine.assessment.reporting import report
 from engine.assessment.result import Report
+from engine.text import join
 from engine.verdict import Verdict
 from tests.support.harness.plugins import package
 from tests.support.records.assessed import (
@@ -117,10 +119,15 @@ def outcomes(kind, plan, run):
 
 # See test_each_call.py and test_refusals.py.
 ELSEWHERE = ("retry-refused", "wrong-status", "stale-address", "stale-primary", "stale-read")
+NO_CASE = (
+    'The rule {kind} has no test yet. Add "{kind}" to CASES in tests/engine/assessment/test_rules.py: '
+    "the step, how a weak shop takes it, and what keeps a run from measuring."
+)
 
 
 @pytest.mark.parametrize("kind", [k for k in rules.REGISTRY.built_in() if k not in ELSEWHERE])
 def test_a_rule_finds_clears_and_says_what_it_could_not_measure(kind):
+    assert kind in CASES, NO_CASE.format(kind=kind)
     (key, weak, spoil), plan = CASES[kind], shop_plan()
     restarts = step("shop", "api", ["cold-start"]), step("shop", "shop", ["deploy"])
     plan = replace(plan, steps=(*plan.steps, *restarts))
@@ -128,9 +135,34 @@ def test_a_rule_finds_clears_and_says_what_it_could_not_measure(kind):
         plan = replace(plan, steps=(step("api", "db", ["idle-reset"]),))
     sound = tried(plan, key, {}, "1")
     shown = plan, tried(plan, key, {key: weak}, "1")
-    assert outcomes(kind, *(thread_ends(*shown) if kind == "background-stopped" else shown))[0] == "signs"
-    assert outcomes(kind, plan, sound) == ["cleared"]
-    assert outcomes(kind, *spoil(plan, sound)) == ["gaps"]
+    of_weak = outcomes(kind, *(thread_ends(*shown) if kind == "background-stopped" else shown))
+    assert of_weak[:1] == ["signs"], f"The rule {kind} must return Found for the weak shop of its case."
+    assert outcomes(kind, plan, sound) == ["cleared"], (
+        f"The rule {kind} must return only Clear for the sound shop."
+    )
+    assert outcomes(kind, *spoil(plan, sound)) == ["gaps"], (
+        f"The rule {kind} must return only NotMeasured for the run that can't tell."
+    )
+
+
+@pytest.mark.parametrize("kind", rules.REGISTRY.built_in())
+def test_a_rule_says_what_it_finds_and_what_fixes_that(kind):
+    rule = rules.named(kind)
+    lacks = [f"the attribute `{name}`" for name in ("title", "harm", "fix") if not hasattr(rule, name)]
+    lacks += [f"the method `{name}`" for name in rule.__abstractmethods__]
+    lacks += [
+        f'a paragraph "{word} …" in its docstring'
+        for word in ("Cause:", "Example:")
+        if word not in (rule.__doc__ or "")
+    ]
+    assert not lacks, f"The rule {kind} still lacks {join(lacks)}."
+    fields = {name for _, name, _, _ in Formatter().parse(rule.fix)} - {None}
+    assert fields <= {"service", "dependency"}, (
+        f"The fix of {kind} may only have {{service}} and {{dependency}}."
+    )
+    assert 0 <= rule.harm <= 90, f"The harm of {kind} must be from 0 to 90."
+    unknown = [other for other in rule.explains if other not in rules.REGISTRY]
+    assert not unknown, f"The rule {kind} explains {join(unknown)}, which no rule finds. Correct `explains`."
 
 
 @pytest.mark.parametrize(
