@@ -32,7 +32,7 @@ browser:
 	@.ci/package chromium chromium 'the tests in a browser'
 	@[ ! -e /etc/debian_version ] || .ci/package libatomic1 /usr/lib/$$(uname -m)-linux-gnu/libatomic.so.1 Playwright
 
-# The answer in a minute: the lint, and the tests that start no other process. See tests/support/harness/quick.py.
+# The answer in a minute: the lint, and the tests of what changed that start no process. See tests/support/harness/quick.py.
 check: lint
 	@BIN=$(BIN) .ci/test quick
 

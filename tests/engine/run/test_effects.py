@@ -29,6 +29,8 @@ from engine.target.capabilities import Captured, Effect, ReadBack
 from engine.undo import UndoRecord, warden
 from tests.support.harness.deadline import DEADLINE, until
 
+pytestmark = pytest.mark.slow  # the faults last in real time
+
 NODES = [
     {"name": name, "address": f"127.0.0.1:{i}", "driver": {"memory": {}}} for i, name in enumerate("abc", 1)
 ]

@@ -1,7 +1,7 @@
 """A pytest plug-in: `--quick` selects the tests of `make check`, and lets none of them start a process.
 
-It leaves to `make test` the tests with the mark `slow`, those that use the database of an app without changes, and
-each test that tries to start a process.
+It runs the tests of the whole tree, and the folder of tests for each part that has changed: for `engine/judge/`
+that is `tests/engine/judge/`. A test that tries to start a process, or has the mark `slow`, is left to `make test`.
 """
 
 import re
@@ -15,9 +15,14 @@ import pytest
 
 from tests.support.dashboard.board import tables
 
+# The tests directly in these folders always run: they hold the rules for all files and all plug-ins.
+ALWAYS = ("tests", "tests/apps", "tests/engine", "tests/engine/effects", "tests/engine/kinds")
+FOLDERS = {  # of tests, by the start of a changed path
+    r"(?:tests/)?engine/_?(\w+)/": r"tests/engine/\1",
+    r"(?:(?:tests/)?apps|templates)/(\w+)/": r"tests/apps/\1",
+    r"(?:tests/)?chaosboard/": "tests/chaosboard",
+}
 STARTS = {"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn", "os.system"}  # audit events
-LEFT = "It starts a process, so `make test` runs it."
-APP = re.compile(r"(?m)^.. (?:tests/)?(?:(?:apps|templates)/(\w+)|chaosboard)/")  # in a line of git status
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -26,41 +31,52 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("quick"):
-        config.pluginmanager.register(Quick(changed_apps(config.rootpath)))
+        config.pluginmanager.register(Quick(config.rootpath))
 
 
-def changed_apps(root: Path) -> tuple[str, ...]:
-    """The folders of tests for the apps whose code, templates or tests differ from the last commit."""
-    command = ["git", "--no-optional-locks", "status", "--porcelain", "--no-renames"]
-    status = subprocess.run(command, cwd=root, capture_output=True, text=True, check=False).stdout
-    return tuple(f"tests/apps/{app}/" if app else "tests/chaosboard/" for app in APP.findall(status))
+def changed_paths(root: Path) -> list[str]:
+    """Those that are not committed, or else those of the last commit."""
+
+    def git(*words: str) -> list[str]:
+        command = ["git", "--no-optional-locks", *words, "--no-renames"]
+        return subprocess.run(command, cwd=root, stdout=subprocess.PIPE, text=True).stdout.splitlines()
+
+    uncommitted = [line[3:] for line in git("status", "--porcelain")]
+    return uncommitted or git("show", "--name-only", "--format=")
 
 
-def uses_database(item: pytest.Item) -> bool:
-    return bool(item.get_closest_marker("django_db")) or "django_db_setup" in item.fixturenames
+def changed_folders(root: Path) -> set[Path]:
+    return {
+        root / match.expand(folder)
+        for path in changed_paths(root)
+        for pattern, folder in FOLDERS.items()
+        if (match := re.match(pattern, path))
+    }
 
 
 class Quick:
-    def __init__(self, changed: tuple[str, ...]) -> None:
-        self.changed = changed
+    def __init__(self, root: Path) -> None:
+        self.root = root
+        self.always = {root / folder for folder in ALWAYS}
+        self.changed = set(filter(Path.is_dir, changed_folders(root)))
         self.is_guarding = False
         sys.addaudithook(self.guard)
 
     def guard(self, event: str, _: object) -> None:
         """Other threads are left alone: the test would wait in vain for one that was stopped."""
         if event in STARTS and self.is_guarding and threading.current_thread() is threading.main_thread():
-            pytest.skip(LEFT)
+            pytest.skip("It starts a process, so `make test` runs it.")
 
-    def is_selected(self, item: pytest.Item) -> bool:
-        if item.get_closest_marker("slow"):
-            return False
-        return not uses_database(item) or item.nodeid.startswith(self.changed)
+    def pytest_ignore_collect(self, collection_path: Path) -> bool | None:
+        if collection_path.is_dir():
+            leads_there = any(folder.is_relative_to(collection_path) for folder in self.always | self.changed)
+        else:
+            leads_there = collection_path.parent in self.always
+        return None if leads_there or self.changed.intersection(collection_path.parents) else True
 
-    def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Item]) -> None:
-        config.hook.pytest_deselected(items=[item for item in items if not self.is_selected(item)])
-        items[:] = filter(self.is_selected, items)
-        if any(map(uses_database, items)):
-            tables()  # the first time, a process makes them
+    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
+        items[:] = [item for item in items if not item.get_closest_marker("slow")]
+        tables()  # the first time, a process makes them
 
     def guarded(self) -> Generator[None, None, None]:
         self.is_guarding = True
@@ -70,3 +86,9 @@ class Quick:
             self.is_guarding = False
 
     pytest_runtest_setup = pytest_runtest_call = pytest.hookimpl(wrapper=True)(guarded)
+
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        folders = ", ".join(sorted(str(folder.relative_to(self.root)) for folder in self.changed))
+        terminalreporter.line(
+            f"Folders with changes: {folders or 'none'}. `make test` runs all, also the skipped tests."
+        )
