@@ -10,6 +10,7 @@ from engine.drivers.outgoing import way_of
 from engine.errors import EngineError
 from engine.experiment.compatibility import why_not_compatible
 from engine.faults import REGISTRY as FAULTS
+from engine.host._processes import host_snapshot
 from engine.inspection import catalogue
 from engine.inspection.catalogue import NODES_PARAMETER, Entry
 from engine.probes import REGISTRY as PROBES
@@ -22,6 +23,7 @@ Choices = list[tuple[str, str]]
 COMMON_FAULTS = ("kill", "latency", "partition")
 
 
+@host_snapshot.taken()
 def faults_offered(target: Target, *, outgoing: bool = False) -> dict[str, str]:
     """For each fault: why no node supports it, or its environment refuses it; "" if neither.
 

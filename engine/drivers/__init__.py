@@ -2,6 +2,7 @@
 
 from contextlib import suppress
 from dataclasses import replace
+from functools import cache
 
 from engine.drivers._base import REGISTRY, Driver, Life, Selector, control, drivers_of
 from engine.drivers._roles import Roles
@@ -220,10 +221,13 @@ def _unsupported(node: Node, ways: list[tuple[type, ...]]) -> Refused:
 
 def offering(needs: Needs) -> list[str]:
     """The names of the drivers that offer all of `needs`, on some machine."""
+    return [name for name, cls in REGISTRY if _has_methods(cls, needs)]
+
+
+@cache  # the editor asks for each fault, node and driver
+def _has_methods(driver: type, needs: Needs) -> bool:
     ways = [
         [name for capability in wanted for name in vars(capability) if not name.startswith("_")]
         for wanted in ways_of(needs)
     ]
-    return [
-        name for name, cls in REGISTRY if any(all(hasattr(cls, method) for method in way) for way in ways)
-    ]
+    return any(all(hasattr(driver, method) for method in way) for way in ways)

@@ -220,8 +220,9 @@ def drivers_of(node: Node) -> list[tuple[str, Driver]]:
     drivers: list[tuple[str, Driver]] = []
     if (own := control(node)) is not None:
         drivers += [(node.control, own), *own.others()]
-    drivers += [(name, cls()) for name, cls in REGISTRY if node.kind in cls.kinds and name != node.control]
-    drivers += [(name, cls()) for name, cls in REGISTRY if node.control in cls.beside]
+    known = list(REGISTRY)
+    drivers += [(name, cls()) for name, cls in known if node.kind in cls.kinds and name != node.control]
+    drivers += [(name, cls()) for name, cls in known if node.control in cls.beside]
     if node.upstream and node.control != "link":
         drivers.append(("link", REGISTRY.get("link")()))
     return drivers
