@@ -86,11 +86,14 @@ class Board:
             if self.demo:
                 self._run_until(self.demo.systems_started)
                 self.demo.start_experiments()
-            self._run_until(self._check_demo_request)
+            self._keep_running()
         except (GivenUp, CannotStart) as error:
             self.say(f"Stopping: {error}")
             return 1
         return 0
+
+    def _keep_running(self) -> None:
+        self._run_until(self._check_demo_request)
 
     def _prepare(self, environ: dict[str, str]) -> str | None:
         """Starts the fork server and migrates the tables. Returns the password of a new administrator."""
