@@ -13,9 +13,11 @@ import pytest
 from playwright.sync_api import Browser, Page, expect, sync_playwright
 
 from chaosboard import ports, processes
+from engine import ROOT
 from engine.host.processes import listeners
 from tests.support.dashboard.board import Board, clear
 from tests.support.harness.deadline import until
+from tests.whole.appearance import DESKTOP
 
 
 @pytest.fixture(scope="package")
@@ -40,7 +42,7 @@ def board(running_board: Board) -> Board:
     return running_board
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def only_shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     """Waits until no other worker has a shop that discovery finds: the APIs of two would be offered as one service."""
     with (tmp_path_factory.getbasetemp().parent / "discovery.lock").open("w") as lock:
@@ -73,6 +75,7 @@ def serving(folder: Path, *arguments: str) -> Iterator[Server]:
     child.wait()
 
 
+AXE = ROOT / "tests" / "clients" / "node_modules" / "axe-core" / "axe.min.js"
 DEADLINE = 120_000  # ms; a busy machine takes its time, and what never comes true fails all the same
 FLAGS = ["--no-sandbox", "--disable-gpu", "--disable-quic", "--disable-background-networking"]
 # A script that keeps the live page open after its run has ended, in place of the report
@@ -99,7 +102,7 @@ def page(request: pytest.FixtureRequest, browser: Browser) -> Iterator[Page]:
     In a test marked `torn_sockets` Chromium may report connections that broke, and nothing else.
     """
     complaints: list[str] = []
-    page = browser.new_page(viewport={"width": 1440, "height": 900})
+    page = browser.new_page(viewport=DESKTOP)
     page.set_default_timeout(DEADLINE)
     page.on("console", lambda m: complaints.append(m.text) if m.type in ("error", "warning") else None)
     page.on("pageerror", lambda error: complaints.append(str(error)))
@@ -109,6 +112,18 @@ def page(request: pytest.FixtureRequest, browser: Browser) -> Iterator[Page]:
     if request.node.get_closest_marker("torn_sockets"):
         complaints = [c for c in complaints if "WebSocket connection" not in c and "net::ERR_" not in c]
     assert complaints == []
+
+
+@pytest.fixture
+def looked_at(browser: Browser) -> Iterator[Page]:
+    """A page that axe-core may measure: it sets styles, which the board's own policy forbids."""
+    if not AXE.exists():
+        why = f"axe-core is missing: .ci/npm {AXE.parents[2].relative_to(ROOT)}"
+        (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)(why)
+    with browser.new_context(bypass_csp=True, viewport=DESKTOP) as context:
+        context.add_init_script(path=AXE)
+        context.set_default_timeout(DEADLINE)
+        yield context.new_page()
 
 
 def log_in(page: Page, board: Board) -> None:

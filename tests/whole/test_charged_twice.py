@@ -15,12 +15,10 @@ from engine.lab.systems.shop import Shop
 from tests.support.dashboard.board import Board
 from tests.support.databases.systems import passable, running
 from tests.support.harness.deadline import until
+from tests.whole.appearance import photograph, serious
 from tests.whole.conftest import log_in
-from tests.whole.test_every_page import photograph
 from tests.whole.test_from_discovery_to_verdict import move_away, text
-from tests.whole.test_histories import axe, looked_at, serious
 
-__all__ = ["axe", "looked_at"]
 pytestmark = [pytest.mark.browser, pytest.mark.systems]
 API, PAYMENTS = PORTS = 30120, 30121  # discovery asks these in tests, and none of the shop's other ports
 MAX_CLICKS = 15

@@ -1,31 +1,22 @@
-"""Every page that the board's addresses offer, measured by axe-core on a whole board that has run an experiment."""
+"""`make dev` in a copy of the checkout: every page has data, is accessible and fits a telephone, and changes are reloaded."""
 
-import os
-import re
-import subprocess
-import sys
+import json
+import shutil
 
 import pytest
-from django.urls import get_resolver
-from playwright.sync_api import Page, ViewportSize
+from django.urls import NoReverseMatch, get_resolver, reverse
 
+from chaosboard import processes
 from engine import ROOT
+from engine.inspection.sources.processes import PORTS
 from tests.chaosboard.test_urls import names
-from tests.support import HISTORIES
-from tests.support.dashboard.board import Board
-from tests.support.dashboard.pages import addresses
+from tests.support.dashboard.board import Board, clear
 from tests.support.harness.deadline import until
-from tests.whole.conftest import Server, log_in
-from tests.whole.test_histories import axe, looked_at, serious, upload
+from tests.whole.appearance import DESKTOP, TELEPHONE, photograph, serious
+from tests.whole.conftest import log_in
 
-__all__ = ["axe", "looked_at"]
-
-DESKTOP: ViewportSize = {"width": 1440, "height": 900}
-TELEPHONE: ViewportSize = {"width": 390, "height": 844}
-STORE_CALLS = """
-from tests.support.rows import factories, stored_calls
-print(stored_calls.stored(factories.target("traced")).pk)
-"""
+pytestmark = [pytest.mark.browser, pytest.mark.systems]
+COPIED = ("apps", "chaosboard", "engine", "static", "templates", "tests/dev")
 NO_PAGES = {
     # answered by another page
     "share_overview", "revoke_overview", "start_demo", "undo", "experiments:delete", "schedules:delete",
@@ -46,8 +37,6 @@ NO_PAGES = {
     "assessments:stop", "assessments:resume", "assessments:restart", "assessments:again", "assessments:accept",
     "assessments:reopen", "assessments:continue",
     "assessments:assign",
-    "assessments:finding",  # needs a finding: test_finding_page.py measures it
-    "setup",  # needs a recording: test_from_an_address.py opens it
     # parts of pages
     "searches:progress", "monitors:latency", "changes", "targets:check", "experiments:draw", "experiments:preview",
     "schedules:preview", "runs:violation", "runs:logs", "targets:links", "experiments:ways", "assessments:progress",
@@ -59,122 +48,102 @@ NO_PAGES = {
     "moved", "metrics", "runs:dashboard",
 }  # fmt: skip
 
+NOT_FOUND = {"nowhere": "/nowhere/", "choose_password": "/password/x/x/"}
+SETTINGS_OF_MAKE_UP = "DATABASE_URL=sqlite:///{folder}/var/db.sqlite3\nTIME_ZONE=Nowhere\n"
+
+
+@pytest.fixture(scope="module")
+def checkout(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("checkout")
+    for name in COPIED:
+        shutil.copytree(ROOT / name, folder / name)
+    for name in (".venv", "docs", "examples", "tests/__init__.py", "tests/engine", "tests/support"):
+        (folder / name).symlink_to(ROOT / name)
+    (folder / ".env").write_text(SETTINGS_OF_MAKE_UP.format(folder=folder))
+    return folder
+
+
+@pytest.fixture(scope="module")
+def dev(checkout):
+    state = checkout / ".dev"
+    try:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("DEBUG", "0")  # for the product's own page 404
+            patch.delenv(PORTS)
+            board = Board(state, root=checkout, module="tests.dev")
+        yield board
+        assert board.command.end().endswith("Stopped. 0 faults rolled back.\n")
+        assert processes.marked(state) == []
+        assert not (checkout / "var").exists()
+    finally:
+        clear(state)
+
 
 @pytest.fixture
-def tested(board: Board, server: Server) -> dict[str, str]:
-    """The address of every page, by its name: of services, an incident, two judged runs and so on."""
-    incident_link = re.compile(r'href="/services/incidents/(\d+)/"')
-    node = {"name": "one", "address": server.address, "driver": {"process": {"pid": server.pid}}}
-    service = board.api("POST", "services", {"name": "web", "kind": "http", "nodes": [node]})["id"]
-    experiment = board.api(
-        "POST",
-        "experiments",
-        {
-            "name": "it pauses",
-            "target": "web",
-            "baseline": "1s",
-            "steady_state": [{"probe": "http", "every": "100ms", "tolerance": {"availability": ">= 0%"}}],
-            "faults": [{"at": "0s", "for": "1s", "pause": {"nodes": "one"}}],
-            "recovery": {"timeout": "10s", "stable": "500ms"},
-        },
-    )["id"]
-    schedule = board.api(
-        "POST", "schedules", {"experiment": "it pauses", "cron": "daily at 3", "timezone": "Asia/Tokyo"}
-    )["id"]
-    down = {"name": "gone", "nodes": [{"address": "127.0.0.1:1"}], "kind": "tcp", "force": True}
-    board.api("POST", "services", down)
-    runs = [board.api("POST", f"experiments/{experiment}/start")["id"] for _ in range(2)]
-    unbegun = board.api("POST", f"experiments/{experiment}/start")["id"]  # its service has a run already
-    board.api("POST", f"runs/{unbegun}/abort")
-    history = upload(board, HISTORIES / "set/lost.violated.jsonl")
-    until(lambda: all(board.api("GET", f"runs/{run}")["state"] == "done" for run in runs))
-    until(lambda: board.api("GET", f"histories/{history}")["state"] == "judged")
-    until(lambda: incident_link.search(board.client.get("/services/incidents/").text))
-    incident = incident_link.search(board.client.get("/services/incidents/").text)
-    assert incident
-    board.post(
-        "/notifications/add/",
-        {"name": "team", "url": "json://127.0.0.1:1/", "severity": "2", "timezone": "UTC"},
-    )
-    status_page = {"title": "Shop", "public": "on", f"show-{service}": "on"}
-    board.post("/services/status-pages/add/", status_page)
-    board.post(f"/runs/{runs[1]}/share/", {"days": "7"})
-    shared = re.search(
-        r'value="http://[^/]+(/shared/[^"]+)"', board.client.get(f"/runs/{runs[1]}/report/").text
-    )
-    assert shared
-    board.post("/people/teams/", {"name": "payments"})
-    board.post("/people/1/roles/", {"team": "payments", "role": "viewer"})
-    board.post("/services/environments/1/", {"confirmation": "approval", "max_down": "100%"})
-    board.post(f"/experiments/{experiment}/start/", {})
-    assessment = board.post(f"/services/{service}/assess/", {}).url.path  # which waits for an approval
-    board.post(f"{assessment}stop/", {})
-    board.post("/services/environments/1/", {"confirmation": "", "max_down": "100%"})  # as it was
-    visit = {"name": "visit", "steps": [{"get": "/"}]}
-    journey = board.api("POST", f"services/{service}/journeys", visit)["id"]
-    environ = {key: value for key, value in os.environ.items() if not key.startswith("DJANGO_")}
-    environ["CHAOSBOARD_STATE"] = str(board.state)
-    command = [sys.executable, "manage.py", "shell", "--verbosity=0", "--command", STORE_CALLS]
-    traced = int(subprocess.check_output(command, cwd=ROOT, env=environ))
-    return {
-        **addresses(
-            service,
-            experiment,
-            schedule,
-            runs,
-            history,
-            shared[1],
-            int(incident[1]),
-            1,
-            1,
-            "/status/shop/",
-            journey,
-        ),
-        "assessments:detail": assessment,
-        "experiments:start": "/experiments/start/",
-        "calls": f"/assessments/{traced}/#calls",
-        "unbegun": f"/runs/{unbegun}/report/",
-        "change_password": "/account/password/",
-        "choose_password": "/password/x/x/",
-        "account_reauthenticate": "/account/confirm/",
-        "shared_overview": board.api("POST", "overview/shares", {"days": 1})["url"].removeprefix(board.url),
-        "teams": "/people/teams/",
-        "roles": "/people/1/roles/",
-        "mfa_index": "/account/two-factor/",
-        "mfa_activate_totp": "/account/two-factor/app/add/",
-        "mfa_add_webauthn": "/account/two-factor/passkeys/add/",
-        "targets:environment": "/services/environments/1/",
-        "runs:approval": "/runs/approvals/1/",
-    }
-
-
-def test_no_page_keeps_anybody_out(board: Board, tested: dict[str, str], looked_at: Page) -> None:
+def pages(dev):
+    """The addresses by name. A page that takes no argument needs no entry in the seed."""
+    found = json.loads((dev.state / "pages.json").read_text()) | NOT_FOUND
     offered = {name for name, _ in names(get_resolver().url_patterns) if not name.startswith("api:")}
-    assert offered - NO_PAGES == {*tested, "login"} - {"nowhere", "unbegun", "calls"}
-    page, violations = looked_at, {}
-    page.goto(f"{board.url}/login/")
-    violations["/login/"] = serious(page)
-    log_in(page, board)
-    for name, address in tested.items():
-        assert page.goto(f"{board.url}{address}").status != 404 or name in ("nowhere", "choose_password"), (
-            address
-        )
-        page.wait_for_load_state("load")
-        violations[address] = serious(page)
+    assert offered >= NO_PAGES
+    for name in offered - NO_PAGES - {*found, "login"}:
+        try:
+            found[name] = reverse(name)
+        except NoReverseMatch:
+            pytest.fail(f"The page {name} has no data. Add it to tests/dev/seed.py.")
+    return found
+
+
+def test_every_page_has_data_and_keeps_nobody_out(dev, pages, looked_at):
+    until(lambda: all(each["state"] == "judged" for each in dev.api("GET", "histories")["histories"]))
+    page, problems = looked_at, {}
+    page.goto(f"{dev.url}/login/")
+    problems["/login/"] = serious(page)
+    log_in(page, dev)
+    for name, address in pages.items():
+        status = page.goto(f"{dev.url}{address}").status
+        assert status == (404 if name in NOT_FOUND else 200), address
+        problems[address] = serious(page)
+        if name not in NOT_FOUND and page.locator(".empty").count():
+            problems[address].append("empty: add its data to tests/dev/seed.py")
         photograph(page, f"{name} wide")
         page.set_viewport_size(TELEPHONE)
         try:
             until(lambda: page.evaluate("document.documentElement.scrollWidth <= innerWidth"), 20)
         except AssertionError:  # charts follow a moment later, what is too wide never does
-            violations[address].append("wider than a telephone")
+            problems[address].append("wider than a telephone")
         photograph(page, f"{name} narrow")
         page.set_viewport_size(DESKTOP)
-    assert {address: problems for address, problems in violations.items() if problems} == {}
+    assert {address: found for address, found in problems.items() if found} == {}
 
 
-def photograph(page: Page, name: str) -> None:
-    """Dark and light, into the folder that SCREENSHOTS names: for people to look at after a change."""
-    if folder := os.environ.get("SCREENSHOTS"):
-        for scheme in ("dark", "light"):
-            page.emulate_media(color_scheme=scheme)
-            page.screenshot(path=f"{folder}/{name} {scheme}.png", full_page=True, animations="disabled")
+def test_monitoring_finds_only_the_node_down_that_the_seed_took_down(dev):
+    def down():
+        services = dev.api("GET", "services")["services"]
+        return [node["name"] for service in services for node in service["nodes"] if not node["up"]]
+
+    until(lambda: down() == ["payments-3"])
+
+
+def edit(file, old, new):
+    assert old in file.read_text()
+    file.write_text(file.read_text().replace(old, new))
+
+
+def test_a_changed_template_or_static_file_shows_at_once(dev, checkout):
+    for file, address, old in (
+        ("templates/runs/list.html", "/runs/", "<h1>"),
+        ("static/css/app.css", "/static/css/app.css", "dialog::backdrop"),
+    ):
+        assert "changed-here" not in dev.client.get(address).text
+        edit(checkout / file, old, f"{old} changed-here")
+        assert f"{old} changed-here" in dev.client.get(address).text
+
+
+def test_changed_code_analyzes_the_runs_again_and_a_mistake_ends_nothing(dev, checkout):
+    file, analysis = checkout / "engine/judge/__init__.py", "headline=headline("
+    edit(file, analysis, f"headline=:{analysis}")
+    dev.command.wait_for("Waiting for the next change.")
+    assert "SyntaxError" in dev.command.printed()
+    edit(file, f"headline=:{analysis}", 'headline="Reloaded: " + headline(')
+    dev.command.wait_for("Reloaded in")
+    assert "Reloaded: 2 votes were stored twice" in dev.client.get("/runs/").text

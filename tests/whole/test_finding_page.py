@@ -12,11 +12,10 @@ from playwright.sync_api import Browser, Page, Route, expect
 from engine import ROOT
 from tests.support.dashboard.board import Board
 from tests.support.rows.explained import LOCATION
+from tests.whole.appearance import serious
 from tests.whole.conftest import log_in
-from tests.whole.test_histories import axe, looked_at, serious
 from tests.whole.test_mcp import apart, call, over_http, token
 
-__all__ = ["axe", "looked_at"]
 pytestmark = [pytest.mark.browser, pytest.mark.systems]
 STORE = """
 from tests.support.rows import explained, factories, stored_assessments

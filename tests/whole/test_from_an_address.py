@@ -14,8 +14,8 @@ from tests.apps.journeys.notes import Notes, notes
 from tests.support.dashboard.board import Board, clear
 from tests.support.programs.notes_app import PASSWORD
 from tests.support.programs.recordings import save_a_note
+from tests.whole.appearance import DESKTOP, TELEPHONE, photograph
 from tests.whole.conftest import log_in
-from tests.whole.test_every_page import DESKTOP, TELEPHONE, photograph
 
 __all__ = ["notes"]
 pytestmark = [pytest.mark.browser, pytest.mark.systems]

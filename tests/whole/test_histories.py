@@ -1,56 +1,21 @@
-"""Violated histories of every kind, on a whole board and in a real browser, judged by its real workers."""
+"""Violated histories on a whole board and in a real browser, judged by its real workers."""
 
 import json
-import os
 import re
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from playwright.sync_api import Page, expect
 
-from engine import ROOT
 from tests.support import HISTORIES
 from tests.support.dashboard.board import Board
 from tests.support.harness.deadline import until
-from tests.whole.conftest import DEADLINE, log_in
+from tests.whole.appearance import serious
+from tests.whole.conftest import log_in
 
-AXE = ROOT / "tests" / "clients" / "node_modules" / "axe-core" / "axe.min.js"
-KINDS = [
-    "set/lost",
-    "set/resurrected",
-    "counter/bounds",
-    "bank/total",
-    "queue/order",
-    "register/unknown-write-lands-late",
-    "list-append/read-skew",
-]
+# A lost write, an operation that never ended, and a cycle. tests/apps/histories/test_pages.py draws the other kinds.
+KINDS = ["set/lost", "register/unknown-write-lands-late", "list-append/read-skew"]
 LOOKED_AT = ("set/lost", "list-append/read-skew")  # by axe-core: each takes it a while
-FIND = "async () => (await axe.run(document, { resultTypes: ['violations'] })).violations"
-
-
-@pytest.fixture
-def looked_at(page: Page, axe: str) -> Iterator[Page]:
-    """A page that axe-core may measure: it sets styles, which the board's own policy forbids."""
-    assert page.context.browser
-    context = page.context.browser.new_context(bypass_csp=True, viewport={"width": 1440, "height": 900})
-    context.add_init_script(axe)
-    context.set_default_timeout(DEADLINE)
-    yield context.new_page()
-    context.close()
-
-
-@pytest.fixture
-def axe() -> str:
-    if not AXE.exists():
-        why = f"axe-core is missing: .ci/npm {AXE.parents[2].relative_to(ROOT)}"
-        (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)(why)
-    return AXE.read_text()
-
-
-def serious(page: Page) -> list[str]:
-    """What axe-core finds. Every rule counts, also those for landmarks and other best practices."""
-    return [f"{v['id']}: {v['help']}: {[n['html'] for n in v['nodes'][:3]]}" for v in page.evaluate(FIND)]
 
 
 def upload(board: Board, path: Path) -> int:
@@ -61,7 +26,7 @@ def upload(board: Board, path: Path) -> int:
     return int(answer.json()["id"])
 
 
-def test_every_kind_is_shown_as_the_command_judges_it(board: Board, looked_at: Page) -> None:
+def test_a_violation_is_shown_as_the_command_judges_it(board: Board, looked_at: Page) -> None:
     page = looked_at
     log_in(page, board)
     kept = {which: upload(board, HISTORIES / f"{which}.violated.jsonl") for which in KINDS}

@@ -16,10 +16,9 @@ from engine.lab.programs import VALKEY
 from tests.support.dashboard.board import Board, clear
 from tests.support.harness.deadline import until
 from tests.support.servers import mail_server, webhook
+from tests.whole.appearance import serious
 from tests.whole.conftest import log_in
-from tests.whole.test_histories import axe, looked_at, serious
 
-__all__ = ["axe", "looked_at"]
 pytestmark = [pytest.mark.browser, pytest.mark.sweep]  # waits two minutes for the real scheduler
 EXPERIMENT = {
     "name": "Crash of the cache",

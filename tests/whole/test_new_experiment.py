@@ -8,10 +8,9 @@ from playwright.sync_api import expect
 from tests.support import web_shop
 from tests.support.dashboard.board import Board, clear
 from tests.support.harness.root import needs_root
+from tests.whole.appearance import serious
 from tests.whole.conftest import DEADLINE, log_in
-from tests.whole.test_histories import axe, looked_at, serious
 
-__all__ = ["axe", "looked_at"]
 pytestmark = [pytest.mark.browser, needs_root]
 PORTS = range(30140, 30146)  # among those that discovery asks in tests
 MAX_CLICKS = 5
@@ -35,7 +34,7 @@ JOBS = {  # the two choices, the headline, and the cause
 
 
 @pytest.fixture(scope="module")
-def shop(browser, tmp_path_factory):
+def shop(only_shop, browser, tmp_path_factory):
     """A dashboard of its own, which has only the services of the shop."""
     state = tmp_path_factory.mktemp("shop") / "state"
     with web_shop.running(at=PORTS):

@@ -4,10 +4,9 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from tests.support.dashboard.board import Board
+from tests.whole.appearance import serious
 from tests.whole.conftest import log_in
-from tests.whole.test_histories import axe, looked_at, serious
 
-__all__ = ["axe", "looked_at"]
 pytestmark = [pytest.mark.browser, pytest.mark.systems]
 
 

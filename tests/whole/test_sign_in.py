@@ -6,10 +6,9 @@ from playwright.sync_api import Page, expect
 
 from tests.support.dashboard.board import Board
 from tests.support.harness.deadline import until
+from tests.whole.appearance import serious
 from tests.whole.conftest import Server
-from tests.whole.test_histories import axe, looked_at, serious
 
-__all__ = ["axe", "looked_at"]
 PASSWORD = "copper lantern walks"
 AUTHENTICATOR = {
     "protocol": "ctap2",

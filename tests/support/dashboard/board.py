@@ -21,17 +21,21 @@ from engine import ROOT
 from engine.inspection.sources.processes import PORTS
 from tests.support.harness.deadline import DEADLINE, until
 
+SUPERVISOR = "chaosboard.supervisor"
+
 
 class Command:
     """`python -m chaosboard.supervisor` with what it has printed so far."""
 
-    def __init__(self, state: Path, port: int, *more: str, root: Path = ROOT) -> None:
+    def __init__(
+        self, state: Path, port: int, *more: str, root: Path = ROOT, module: str = SUPERVISOR
+    ) -> None:
         environ = {k: v for k, v in os.environ.items() if not k.startswith(("DJANGO_", "CHAOSBOARD_"))}
         environ |= {"CHAOSBOARD_STATE": str(state), "REDIS_URL": "", PORTS: os.environ.get(PORTS, "")}
         self.output = state.with_name(f"{state.name}-{port}-{len(list(state.parent.iterdir()))}.txt")
         with self.output.open("wb") as output:
             self.process = subprocess.Popen(
-                [sys.executable, "-m", "chaosboard.supervisor", "--port", str(port), *more],
+                [sys.executable, "-m", module, "--port", str(port), *more],
                 cwd=root,
                 env=environ,
                 stdout=output,
@@ -84,13 +88,13 @@ def tables() -> Path:
 class Board:
     """A running board with a client that is signed in as administrator."""
 
-    def __init__(self, state: Path, *more: str, root: Path = ROOT) -> None:
+    def __init__(self, state: Path, *more: str, root: Path = ROOT, module: str = SUPERVISOR) -> None:
         if not state.exists() and "DATABASE_URL" not in os.environ:
             state.mkdir(mode=0o700)
             shutil.copy(tables(), state / "db.sqlite3")
         self.state = state
         self.port = ports.choose(1)[0]
-        self.command = Command(state, self.port, *more, root=root)
+        self.command = Command(state, self.port, *more, root=root, module=module)
         self.command.wait_for("Press Ctrl-C to roll back all faults and stop")
         match = re.search(r"Sign in: admin / (\S+)", self.command.printed())
         assert match, self.command.printed()
