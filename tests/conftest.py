@@ -97,9 +97,12 @@ SWEEPS = {
 LONGEST = (
     "tests/whole/test_main_job.py",
     "tests/engine/run/test_effects.py",
-    "tests/whole/test_from_discovery_to_verdict.py",
-    "tests/whole/test_torture.py",
     "tests/whole/test_every_page.py",
+    "tests/whole/test_from_discovery_to_verdict.py",  # these three wait for each other's shop
+    "tests/whole/test_charged_twice.py",
+    "tests/whole/test_new_experiment.py",
+    "tests/whole/test_editor.py",
+    "tests/whole/test_torture.py",
     "tests/whole/test_resume.py",
     "tests/whole/test_without_root.py",
     *TIMING,

@@ -1,10 +1,11 @@
 """Two schedulers as two processes on one database: each slot starts exactly once."""
 
-import json
 import os
 import shutil
+import sqlite3
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -42,12 +43,6 @@ for slot in range({SLOTS}):
     Run.objects.update(state="done")
     print("ended", flush=True)
 """
-LOOK = """
-import json
-from apps.runs.models import Run
-from apps.schedules.models import Slot
-print(json.dumps({"slots": list(Slot.objects.values_list("state", flat=True)), "runs": Run.objects.count()}))
-"""
 
 
 def django(code: str) -> list[str]:
@@ -62,14 +57,8 @@ def test_each_slot_starts_exactly_once(tmp_path: Path) -> None:
         "DJANGO_SETTINGS_MODULE": "chaosboard.settings",
         "REDIS_URL": "",
     }
-
-    def do(code: str) -> str:
-        return subprocess.run(
-            django(code), cwd=ROOT, env=environ, capture_output=True, text=True, check=True
-        ).stdout
-
     shutil.copy(tables(), tmp_path / "db.sqlite3")
-    do(PREPARE)
+    subprocess.run(django(PREPARE), cwd=ROOT, env=environ, check=True)
     schedulers = [
         subprocess.Popen(
             django(SCHEDULER), cwd=ROOT, env=environ, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE
@@ -90,4 +79,6 @@ def test_each_slot_starts_exactly_once(tmp_path: Path) -> None:
         for scheduler in schedulers:
             scheduler.kill()
             scheduler.wait()
-    assert json.loads(do(LOOK)) == {"slots": ["started"] * SLOTS, "runs": SLOTS}
+    with closing(sqlite3.connect(tmp_path / "db.sqlite3")) as database:
+        assert database.execute("SELECT state FROM schedules_slot").fetchall() == [("started",)] * SLOTS
+        assert database.execute("SELECT COUNT(*) FROM runs_run").fetchone() == (SLOTS,)
