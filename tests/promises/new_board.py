@@ -1,5 +1,6 @@
 """Opens the state of a release with today's code, and prints as JSON what it finds there."""
 
+import gc
 import json
 import sys
 from datetime import timedelta
@@ -12,6 +13,8 @@ from django.core.checks import run_checks
 from django.core.management import call_command
 from django.db import connection, transaction
 from django.utils import timezone
+
+from engine.garbage import on_large_stack
 
 PAGES = (
     "/", "/services/1/", "/services/1/links/", "/experiments/1/", "/schedules/", "/consistency/1/", "/runs/",
@@ -74,5 +77,7 @@ def main(written: Any) -> dict[str, Any]:
 
 
 if __name__ == "__main__":
+    gc.disable()  # a third of the time of this short life
     django.setup()
-    json.dump(main(json.loads(Path(sys.argv[1]).read_text())), sys.stdout)
+    written = json.loads(Path(sys.argv[1]).read_text())
+    json.dump(on_large_stack(lambda: main(written)), sys.stdout)

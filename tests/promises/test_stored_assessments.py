@@ -15,7 +15,8 @@ from engine.host import ports
 from engine.host.processes import listeners
 from tests.promises import assessing_board
 from tests.promises.releases import RELEASES, environment, python
-from tests.promises.test_stored_data import differences, end, verdicts, web_server
+from tests.promises.running import end, web_server
+from tests.promises.test_stored_data import differences, verdicts
 from tests.support.harness.deadline import until
 from tests.support.harness.root import needs_root
 

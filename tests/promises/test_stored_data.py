@@ -2,62 +2,26 @@
 
 import json
 import shutil
-import subprocess
-import sys
 from collections.abc import Iterator
-from contextlib import ExitStack, suppress
+from functools import cache
 from pathlib import Path
 from typing import Any
 
-import httpx
 import psutil
-import psycopg
 import pytest
 from pytest_django import DjangoDbBlocker
 
 from engine import ROOT
-from engine.host import ports
-from tests.promises import new_board, old_board
+from tests.promises import new_board, old_board, recorded_states
 from tests.promises.releases import RELEASES, environment, python
+from tests.promises.running import Pair, answers, interrupt_board, servers
 from tests.support.dashboard.board import tables
 from tests.support.dashboard.schema import schema_of
-from tests.support.databases import postgres, valkey
+from tests.support.databases import postgres
 from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
-
-
-def answers(port: int) -> bool:
-    with suppress(httpx.TransportError):
-        return httpx.head(f"http://127.0.0.1:{port}/", timeout=5, trust_env=False).is_success
-    return False
-
-
-def using(folder: Path) -> list[psutil.Process]:
-    """All that the test and either board started: each has the folder in its environment."""
-    processes = psutil.process_iter(["environ", "cmdline"])
-    return [p for p in processes if any(str(folder) in text for text in (p.info["environ"] or {}).values())]
-
-
-def end(folder: Path) -> None:
-    """All are frozen first, the warden before the others, so that none sees another die and rolls back."""
-    while processes := sorted(using(folder), key=lambda p: "warden" not in " ".join(p.info["cmdline"] or ())):
-        for signal in (psutil.Process.suspend, psutil.Process.kill):
-            for process in processes:
-                with suppress(psutil.NoSuchProcess):
-                    signal(process)
-
-
-def web_server(stack: ExitStack, folder: Path, port: int) -> psutil.Popen:
-    command = [sys.executable, "-m", "http.server", str(port), "--bind", "127.0.0.1"]
-    quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
-    server = psutil.Popen(
-        command, cwd=folder, env={"HOME": str(folder / "pair")}, start_new_session=True, **quiet
-    )
-    stack.callback(server.wait)
-    stack.callback(end, folder / "pair")
-    until(lambda: answers(port))
-    return server
+schema_of_new = cache(schema_of)
 
 
 def differences(old: Any, new: Any, path: str = "") -> Iterator[str]:
@@ -104,22 +68,20 @@ def changed_answers(released: Any, today: Any) -> list[str]:
 @pytest.fixture(scope="module")
 def answers_of_today(tmp_path_factory: pytest.TempPathFactory) -> Any:
     folder = tmp_path_factory.mktemp("today")
-    with ExitStack() as stack:
-        cache = valkey.Server()
-        stack.callback(cache.kill)
-        cache.start()
-        pair = ports.choose(2)
-        for port in pair:
-            web_server(stack, folder, port)
-        stack.callback(end, folder / "state")
+    with servers(folder) as (port, pair):
         database = f"sqlite:///{shutil.copy(tables(), folder)}"
         environ = environment(ROOT, folder / "state", ONLY_ANSWERS="yes", DATABASE_URL=database)
-        python(ROOT, environ, old_board.__file__, folder / "answers.json", *map(str, (cache.port, *pair)))
+        python(ROOT, environ, old_board.__file__, folder / "answers.json", *map(str, (port, *pair)))
     return json.loads((folder / "answers.json").read_text())
 
 
 def verdicts(result: Any) -> dict[str, str]:
     return {check["name"]: check["verdict"] for check in result["checks"]}
+
+
+@pytest.fixture(scope="module")
+def new_sqlite(tmp_path_factory: pytest.TempPathFactory) -> str:
+    return f"sqlite:///{shutil.copy(tables(), tmp_path_factory.mktemp('new'))}"
 
 
 @pytest.fixture(scope="module")
@@ -131,63 +93,62 @@ def new_postgres(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         yield url
 
 
-def beside(url: str, name: str) -> str:
-    """The address of an empty database on the same server."""
-    with psycopg.connect(url, autocommit=True) as connection:
-        connection.execute(f"CREATE DATABASE {name} ENCODING 'UTF8' TEMPLATE template0")
-    return f"{url.rpartition('/')[0]}/{name}"
+def opened(folder: Path, pair: Pair, **settings: str) -> Any:
+    """What today's code finds in the state of a release, after it has rolled back both faults."""
+    paused, killed = pair.values()
+    until(lambda: paused.status() == psutil.STATUS_STOPPED)
+    assert killed.wait(30) == -9
+    environ = environment(ROOT, folder / "state", **settings)
+    found = json.loads(python(ROOT, environ, new_board.__file__, folder / "answers.json"))
+    assert paused.status() != psutil.STATUS_STOPPED
+    until(lambda: all(map(answers, pair)))
+    return found
+
+
+def assert_same_tables(url: str, new: str, blocker: DjangoDbBlocker) -> None:
+    """Tables that are created at once, as those at `new`, are those that each step leads to."""
+    with blocker.unblock():
+        assert schema_of(url) == schema_of_new(new)
+
+
+@pytest.mark.parametrize("release", recorded_states.RECORDED, indirect=True)
+def test_the_recorded_state_of_a_release_opens_and_its_faults_roll_back(
+    release: Path, new_sqlite: str, answers_of_today: Any, tmp_path: Path, django_db_blocker: DjangoDbBlocker
+) -> None:
+    with servers(tmp_path) as (_, pair):
+        recorded_states.restore(release, tmp_path, pair)
+        found = opened(tmp_path, pair)
+    assert_same_tables(f"sqlite:///{tmp_path}/state/db.sqlite3", new_sqlite, django_db_blocker)
+    assert_whole(release, found, tmp_path / "answers.json", answers_of_today)
 
 
 @pytest.mark.parametrize("database", ["sqlite", "postgresql"])
 def test_the_state_of_a_release_opens_and_its_faults_roll_back(
     release: Path,
     database: str,
+    new_sqlite: str,
     new_postgres: str,
     answers_of_today: Any,
     tmp_path: Path,
     django_db_blocker: DjangoDbBlocker,
 ) -> None:
-    state, file, log = tmp_path / "state", tmp_path / "answers.json", tmp_path / "release.log"
     if database == "postgresql":
-        new, url = new_postgres, beside(new_postgres, f"of_{release.name.replace('.', '_')}")
+        new, url = new_postgres, postgres.beside(new_postgres, f"of_{release.name.replace('.', '_')}")
         settings = {"DATABASE_URL": url}
     else:
-        new, url = (f"sqlite:///{path}" for path in (shutil.copy(tables(), tmp_path), state / "db.sqlite3"))
+        new, url = new_sqlite, f"sqlite:///{tmp_path}/state/db.sqlite3"
         settings = {}
-    with ExitStack() as stack:
-        cache = valkey.Server()
-        stack.callback(cache.kill)
-        cache.start()
-        pair = ports.choose(2)
-        paused, killed = (web_server(stack, tmp_path, port) for port in pair)
+    with servers(tmp_path) as (port, pair):
+        interrupt_board(release, tmp_path, port, pair, **settings)
+        found = opened(tmp_path, pair, **settings)
+    assert found["database"] == database
+    assert_same_tables(url, new, django_db_blocker)
+    assert_whole(release, found, tmp_path / "answers.json", answers_of_today)
 
-        command = [sys.executable, "-P", old_board.__file__, file, *map(str, (cache.port, *pair))]
-        output = stack.enter_context(log.open("w"))
-        board = subprocess.Popen(
-            command, cwd=release, env=environment(release, state, **settings), stderr=output
-        )
-        stack.callback(board.wait)
-        stack.callback(end, state)
 
-        def active() -> bool:
-            assert board.poll() is None, log.read_text()
-            events = state / "runs" / "2" / "events.jsonl"
-            return events.exists() and events.read_text().replace(" ", "").count('"state":"active"') == 2
-
-        until(active, 240)
-        end(state)
-        assert (paused.status(), killed.wait(30)) == (psutil.STATUS_STOPPED, -9)
-
-        found = json.loads(python(ROOT, environment(ROOT, state, **settings), new_board.__file__, file))
-        assert paused.status() != psutil.STATUS_STOPPED
-        until(lambda: all(map(answers, pair)))
-
-    with django_db_blocker.unblock():  # tables that are created at once are those that each step leads to
-        assert schema_of(url) == schema_of(new)
-
+def assert_whole(release: Path, found: Any, file: Path, answers_of_today: Any) -> None:
     assert changed_answers(json.loads(file.read_text()), answers_of_today) == []
     written = json.loads(file.read_text())["api"]
-    assert found["database"] == database
     assert [line.partition(":")[0] for line in found["warnings"]] == ["No run can start on blog"]
     assert sorted(set(differences(written, found["api"]))) == []
     assert {page: status for page, status in found["statuses"].items() if status != 200} == {}

@@ -17,7 +17,7 @@ from engine.target import Target
 from tests.engine.test_secrets import errors_of
 from tests.promises import unsealed_board
 from tests.promises.releases import environment, python
-from tests.promises.test_stored_data import end
+from tests.promises.running import end
 from tests.promises.unsealed_board import HOOK, JWT, PARTNER, SESSION, TOKEN
 from tests.support.harness.deadline import until
 

@@ -95,6 +95,13 @@ def empty_database() -> Iterator[str]:
         yield f"postgres://postgres@127.0.0.1:{port}/board"
 
 
+def beside(url: str, name: str) -> str:
+    """The address of an empty database on the same server."""
+    with psycopg.connect(url, autocommit=True) as connection:
+        connection.execute(f"CREATE DATABASE {name} ENCODING 'UTF8' TEMPLATE template0")
+    return f"{url.rpartition('/')[0]}/{name}"
+
+
 @contextmanager
 def _running(system: Postgres) -> Iterator[Cluster]:
     folder = Path(tempfile.mkdtemp(prefix="chaosboard-postgres-", dir="/tmp"))
