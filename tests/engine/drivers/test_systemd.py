@@ -34,14 +34,20 @@ def host(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactor
     booted.stop()
 
 
-@pytest.fixture
-def far(host: Booted, tmp_path: Path) -> Iterator[FarEnd]:
-    """The engine on that host, where the units web, always and stubborn run."""
-    host.systemctl("start", "dbus", "web", "always", "late", "stubborn", "ssh")
+@pytest.fixture(scope="module")
+def shared_far(host: Booted, tmp_path_factory: pytest.TempPathFactory) -> Iterator[FarEnd]:
     command = host.inside(sys.executable, "-m", "engine.undo.remote", "--state")
-    remote_end = FarEnd(tmp_path / "far", command)
+    remote_end = FarEnd(tmp_path_factory.mktemp("far"), command)
     yield remote_end
     remote_end.close()
+
+
+@pytest.fixture
+def far(host: Booted, shared_far: FarEnd) -> Iterator[FarEnd]:
+    """The engine on that host, where the units web, always and stubborn run."""
+    host.systemctl("start", "dbus", "web", "always", "late", "stubborn", "ssh")
+    yield shared_far
+    shared_far.restore()
 
 
 def node(unit: str) -> dict[str, Any]:
@@ -432,7 +438,7 @@ def test_the_kernel_and_systemd_report_the_exit_of_a_unit(
     host: Booted, far: FarEnd, unit: str, sources: int
 ) -> None:
     def poll() -> dict[str, Any]:
-        return far.ask("exits", id="run", node=node(unit))["watch"]
+        return far.ask("exits", id=f"run-{unit}", node=node(unit))["watch"]
 
     pid, exits = poll()["life"][0], []
     host.systemctl("kill", "--signal=USR1", unit)

@@ -1,11 +1,9 @@
 """What stops along with a unit runs again after the rollback: against a real systemd."""
 
 import subprocess
-import sys
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
-from pathlib import Path
 from typing import Any
 
 import psutil
@@ -13,11 +11,12 @@ import pytest
 
 from engine import undo
 from engine.undo import store
-from tests.engine.drivers.test_systemd import _line, node
+from tests.engine.drivers.test_systemd import _line, node, shared_far
 from tests.support.harness.deadline import until
 from tests.support.hosts.remote_end import FarEnd
 from tests.support.hosts.systemd_host import MODES, Booted
 
+__all__ = ["shared_far"]
 pytestmark = pytest.mark.systems
 
 
@@ -65,10 +64,9 @@ def host(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Booted]:
 
 
 @pytest.fixture
-def far(host: Booted, tmp_path: Path) -> Iterator[FarEnd]:
-    remote_end = FarEnd(tmp_path / "far", host.inside(sys.executable, "-m", "engine.undo.remote", "--state"))
-    yield remote_end
-    remote_end.close()
+def far(host: Booted, shared_far: FarEnd) -> Iterator[FarEnd]:
+    yield shared_far
+    shared_far.restore()
     host.systemctl("stop", *SHOP, *OTHERS, check=False)
     host.systemctl("stop", "base")
     host.systemctl("reset-failed")

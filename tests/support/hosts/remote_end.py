@@ -5,10 +5,12 @@ import json
 import subprocess
 import sys
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-from engine import ROOT
+from engine import ROOT, undo
+from tests.support.harness.deadline import until
 
 HERE = (sys.executable, "-m", "engine.undo.remote", "--state")
 
@@ -19,9 +21,18 @@ class FarEnd:
     def __init__(self, state: Path, argv: Sequence[str] = HERE, **how: Any) -> None:
         self.state = state
         self._numbers = itertools.count()
-        self.process = subprocess.Popen(
-            [*argv, str(state)], cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, **how
-        )
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+        self._start = partial(subprocess.Popen, [*argv, str(state)], cwd=ROOT, **pipes, **how)
+        self.process = self._start()
+
+    def restore(self) -> None:
+        """For the next test: starts the engine again if it was killed, and rolls back the faults that are left."""
+        if self.process.poll() is not None:
+            self.close()
+            self.process = self._start()
+        for record in undo.records(self.state):
+            self.ask("heal", id=record.id)
+        until(lambda: undo.records(self.state) == [])
 
     def ask(self, do: str, **more: Any) -> dict[str, Any]:
         n = next(self._numbers)
