@@ -40,7 +40,7 @@ def daemon() -> Iterator[Pm2]:
 @pytest.fixture
 def pm2(daemon: Pm2) -> Iterator[Pm2]:
     yield daemon
-    daemon.order("delete", "all")
+    daemon.clear()
 
 
 @in_every_mode

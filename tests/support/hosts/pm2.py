@@ -77,6 +77,12 @@ class Pm2:
         """What `pm2 jlist` prints. That command takes half a second of the processor to start."""
         return list(pm2_daemon.call(f"{self.home}{pm2_daemon.SOCKET}", "getMonitorData", {}))
 
+    def clear(self) -> None:
+        """What `pm2 delete all` does."""
+        for row in self.listed():
+            pm2_daemon.call(f"{self.home}{pm2_daemon.SOCKET}", "deleteProcessId", row["pm_id"])
+        assert self.listed() == []
+
     def start(self, name: str, wrapper: str = "", **settings: object) -> App:
         """Starts a server with the settings of an ecosystem file; `wrapper` is a shell command with `{}` for it."""
         (port,) = ports.choose(1)
