@@ -402,7 +402,7 @@ def test_an_isolated_container_comes_back_with_its_names_and_addresses(engine: D
     assert pid_of(web) == pid
     assert len(engine.interfaces(pid)) == 2
     until(lambda: engine.fetch("172.31.77.9") == "ok")
-    assert b"172.31.77.9" in client.exec_run(["busybox", "nslookup", "web"]).output
+    assert "172.31.77.9" in engine.output(client, "busybox", "nslookup", "web")
 
 
 def test_a_network_that_somebody_put_back_without_its_names_is_put_right(engine: DockerEngine) -> None:

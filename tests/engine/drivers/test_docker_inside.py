@@ -29,7 +29,7 @@ from tests.support.network.networks import Space, need_networks, tables
 from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
-ID = "a1"
+ID = "inside1"  # `kill_all` looks for it on the whole machine, where other tests run too
 SERVERS = "httpd -f -p 80 -h /www & valkey --port 6379 --save '' --protected-mode no"
 
 
@@ -88,7 +88,7 @@ class Inside:
 
     def run(self, *command: str) -> str:
         """What a program of the container says."""
-        return str(self.container.exec_run(["busybox", *command]).output.decode())
+        return self.engine.output(self.container, "busybox", *command)
 
     def ahead(self) -> int:
         """Hours by which the cache of the container is ahead of this host."""

@@ -143,6 +143,19 @@ class DockerEngine:
         except OSError:
             return True
 
+    def output(self, container: Any, *command: str) -> str:
+        """What a program prints in the container.
+
+        `exec_run` loses the output that arrives together with the headers, as on a busy machine (docker/docker-py#3332).
+        """
+        id = self.api.exec_create(container.id, command)["Id"]
+        answer = self.api.post(f"{self.api.base_url}/exec/{id}/start", json={"Detach": False})
+        answer.raise_for_status()
+        frames, printed = io.BytesIO(answer.content), b""
+        while header := frames.read(8):  # the stream in four bytes, and the length in four
+            printed += frames.read(int.from_bytes(header[4:]))
+        return printed.decode()
+
     def clear(self) -> None:
         for container in self.client.containers.list(all=True):
             container.remove(force=True)
