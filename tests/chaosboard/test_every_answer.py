@@ -53,8 +53,14 @@ __all__ = ["state"]
 pytestmark = [pytest.mark.systems, pytest.mark.django_db(transaction=True), pytest.mark.usefixtures("state")]
 
 OWN = PK + 1  # the number of blue's row of each kind
-SECRET = re.compile(f".{{0,60}}(?:{NAME}|{re.escape(HOST)}).{{0,60}}", re.IGNORECASE)
+SECRET = re.compile(f"{NAME}|{re.escape(HOST)}", re.IGNORECASE)
 Answers = Iterator[tuple[str, str]]  # what was asked, and the whole answer
+
+
+def leak_in(text: str) -> str:
+    """The first secret, with the text around it."""
+    found = SECRET.search(text)
+    return text[max(found.start() - 60, 0) : found.end() + 60] if found else ""
 
 
 def text_of(client: Client, method: str, path: str) -> str:
@@ -198,7 +204,7 @@ def test_no_answer_has_a_name_of_another_team(monkeypatch: pytest.MonkeyPatch, s
     answers["a shared link, opened by an administrator"] = text_of(administrator, "GET", f"{shared}json")
     answers |= [*of_sockets(client, runs[0]), *of_messages(user, blue), *of_tools(user, runs[0])]
 
-    leaks = [f"{asked}: {found[0]}" for asked, text in answers.items() if (found := SECRET.search(text))]
+    leaks = [f"{asked}: {found}" for asked, text in answers.items() if (found := leak_in(text))]
     assert not leaks, "\n".join(leaks)
     neutral, first = f"hidden-service-{Target.objects.get(name=SHOP).pk}", runs[0].pk
     telling = {asked for asked, text in answers.items() if neutral in text}
@@ -221,7 +227,8 @@ def test_no_answer_has_a_name_of_another_team(monkeypatch: pytest.MonkeyPatch, s
         "list_findings",
     }
     report = administrator.get(f"/api/v1/runs/{first}/result").json()
-    assert f"{NAME}_output" in administrator.get(f"/runs/{first}/logs/").text
+    assert f"{NAME}_output" in (logs := administrator.get(f"/runs/{first}/logs/").text)
+    assert NAME in leak_in(logs)
     assert report["recovery"]["service"] == SHOP
     assert f"{NAME} ledger is gone" in report["causes"][-1]["error"] + report["causes"][0]["error"]
     assert client.get(f"/api/v1/runs/{first}/result").json()["verdict"] == report["verdict"] == "violated"

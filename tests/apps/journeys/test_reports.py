@@ -17,7 +17,7 @@ from engine.judge.result import Result
 from tests.apps.journeys.application import ORDER, Application, add_service
 from tests.support.rows import factories
 
-SECRET = re.compile(r".{0,60}(?:crimson|\bbasket|billed|/orders|/login).{0,60}", re.IGNORECASE)
+SECRET = re.compile(r"(?:crimson|\bbasket|billed|/orders|/login).{0,60}", re.IGNORECASE)
 
 
 @pytest.mark.systems
