@@ -34,6 +34,7 @@ from engine.inspection.sources.processes import PORTS
 from engine.lab.programs import ETCD, JAVA, MARIADB, MARIADB_INSTALL, NATS, NGINX, RABBITMQ, ZOOKEEPER, run
 from engine.lab.rights import give, unprivileged
 from engine.lab.systems.postgres import connect
+from engine.lab.systems.rabbitmq import ERLANG_FLAGS
 from engine.lab.systems.zookeeper import EXTRA_JARS, FLAGS, MAIN
 from engine.probes.rabbitmq import Rabbitmq
 from engine.target import Target
@@ -357,6 +358,7 @@ def rabbitmq(folder: Path, authority: Authority) -> Iterator[tuple[int, int, int
         "RABBITMQ_CONFIG_FILE": str(home / "rabbitmq.conf"),
         "RABBITMQ_CONF_ENV_FILE": str(home / "env.conf"),
         "RABBITMQ_ENABLED_PLUGINS_FILE": str(home / "plugins"),
+        "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": ERLANG_FLAGS,
         "RUNNING_UNDER_SYSTEMD": "true",
         "ERL_EPMD_PORT": str(mapper),  # or it would start a port mapper that outlives it
     }
