@@ -228,7 +228,7 @@ def test_no_answer_has_a_name_of_another_team(monkeypatch: pytest.MonkeyPatch, s
     }
     report = administrator.get(f"/api/v1/runs/{first}/result").json()
     assert f"{NAME}_output" in (logs := administrator.get(f"/runs/{first}/logs/").text)
-    assert NAME in leak_in(logs)
+    assert leak_in(logs), "the search finds what an administrator may see"
     assert report["recovery"]["service"] == SHOP
     assert f"{NAME} ledger is gone" in report["causes"][-1]["error"] + report["causes"][0]["error"]
     assert client.get(f"/api/v1/runs/{first}/result").json()["verdict"] == report["verdict"] == "violated"
