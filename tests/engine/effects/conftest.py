@@ -65,6 +65,7 @@ def web(tmp_path: Path, data: Path) -> Iterator[Json]:
     )
     until(lambda: listeners(port))
     yield {"name": "one", "address": f"127.0.0.1:{port}", "driver": {"process": {"port": port}}}
-    for pid in listeners(port, anew=True):
-        with suppress(psutil.NoSuchProcess):
-            psutil.Process(pid).kill()
+    for process in psutil.process_iter(["cmdline"]):  # one that a rollback has started may not listen yet
+        if (process.info["cmdline"] or [])[-2:] == [str(port), str(data)]:
+            with suppress(psutil.NoSuchProcess):
+                process.kill()
