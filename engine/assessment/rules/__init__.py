@@ -137,7 +137,7 @@ class _InconsistentData(Rule):
 
 
 # These kinds follow from the verdict of an ordinary run, so nothing checks them.
-_OF_VERDICTS: dict[str, type[Rule]] = {MISSED_LIMIT: _MissedLimit, INCONSISTENT_DATA: _InconsistentData}
+_OF_VERDICTS = {MISSED_LIMIT: _MissedLimit, INCONSISTENT_DATA: _InconsistentData}
 
 
 REGISTRY: Registry[Rule] = Registry(__name__, Rule, "rule", family="rules")  # type: ignore[type-abstract]  # the base is only compared
