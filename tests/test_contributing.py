@@ -14,11 +14,13 @@ from typing import Any
 import pytest
 
 from engine import ROOT, faults, probes, undo
+from engine.assessment import rules
 from engine.lab import systems
 from engine.lab.cluster import Cluster
 from engine.parameters import build
 from engine.registry import Registry
 from engine.target import Node, Target
+from tests.engine.assessment import test_rules
 from tests.support.harness.deadline import DEADLINE
 from tests.support.hosts.sshd import Sshd
 
@@ -130,6 +132,14 @@ def test_the_fault_is_injected_and_rolled_back(
         ("clean", "0 workers are frozen")
     ]
     assert greeting(server) == b"hello"
+
+
+def test_the_rule_passes_the_tests_of_all_rules_with_its_case(monkeypatch: pytest.MonkeyPatch) -> None:
+    plug_in(monkeypatch, rules.REGISTRY, "slow-fallback")
+    (line,) = re.findall(r'(?m)^"slow-fallback": .*', GUIDES["engine/assessment/README.md"])
+    monkeypatch.setattr(test_rules, "CASES", eval(f"{{{line}}}", vars(test_rules)))
+    test_rules.test_a_rule_says_what_it_finds_and_what_fixes_that("slow-fallback")
+    test_rules.test_a_rule_finds_clears_and_says_what_it_could_not_measure("slow-fallback")
 
 
 async def test_the_probe_tells_an_ssh_server_from_another(
