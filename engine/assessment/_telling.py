@@ -9,6 +9,7 @@ from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
 from engine.assessment.result import Finding
 from engine.assessment.rules import About
+from engine.assessment.rules._shared import pools
 from engine.json_object import Json
 
 _SERVER = re.compile(  # the frames that call a request handler
@@ -61,8 +62,16 @@ def sources(
     logs = [log for log in logs if log.trace or log.row["level"] == "error" or log.row["count"] > 1]
     if not finding.effect:  # the one error that ended a thread did not fail the requests
         logs = [log for log in logs if log.row["count"] > 1 or not _is_of_other_thread(log)]
+    if About.TIMEOUT in rule.about:
+        logs = _without_timeouts(logs)
     is_own = finding.service == finding.dependency and not observation.has(Trait.FILLS_DISK)
     return [] if is_own else [*stacks, *logs]
+
+
+def _without_timeouts(logs: list[Source]) -> list[Source]:
+    """A timeout that has struck does not explain a missing one. Its frames still show where calls waited."""
+    kept = [log if pools.says_exhausted(log.quote) else log._replace(quote="") for log in logs]
+    return [log for log in kept if log.quote or log.location]
 
 
 def _last_words(finding: Finding, exits: list[Json], logs: list[Source]) -> list[Source]:
