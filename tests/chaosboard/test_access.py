@@ -176,7 +176,16 @@ def may(caller: str, method: str, path: str) -> bool:
     return role is not None and ROLES.index(role) >= ROLES.index(needed(method, path))
 
 
+@pytest.fixture
+def bare_refusals(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Thousands of refusals would each be a whole page. test_teams.py reads these pages."""
+    for module in ("chaosboard.middleware", "chaosboard.views"):
+        monkeypatch.setattr(f"{module}.render", lambda *_, status: HttpResponse(status=status))
+
+
+@pytest.mark.slow
 @pytest.mark.django_db
+@pytest.mark.usefixtures("bare_refusals")
 def test_who_may_call_what(monkeypatch) -> None:
     monkeypatch.setattr(
         "axes.middleware.AxesMiddleware.__call__", lambda self, request: self.get_response(request)
@@ -200,6 +209,7 @@ def test_who_may_call_what(monkeypatch) -> None:
 
 
 @pytest.mark.django_db
+@pytest.mark.usefixtures("bare_refusals")
 def test_a_session_changes_nothing_for_another_site() -> None:
     """Every call that is no GET needs the CSRF token of a page."""
     client = Client(enforce_csrf_checks=True)
@@ -209,6 +219,11 @@ def test_a_session_changes_nothing_for_another_site() -> None:
     calls = [call for call in (*pages(get_resolver().url_patterns), *api_calls()) if call[0] != "GET"]
     passed = [f"{method} {path}" for method, path in calls if client.generic(method, path).status_code != 403]
     assert passed == []
+
+
+@pytest.mark.django_db
+def test_a_form_without_its_token_gets_a_page_with_the_remedy() -> None:
+    assert "Reload and try again" in Client(enforce_csrf_checks=True).post("/login/").text
 
 
 @pytest.mark.django_db(transaction=True)

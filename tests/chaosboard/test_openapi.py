@@ -15,14 +15,14 @@ from tests.support.rows import factories
 from tests.support.servers.addresses import state
 
 __all__ = ["state"]
-THOROUGH = settings(
-    max_examples=15, deadline=None, database=None, derandomize=True, suppress_health_check=list(HealthCheck)
-)
+REPEATABLE = settings(deadline=None, database=None, derandomize=True, suppress_health_check=list(HealthCheck))
 
 
+@pytest.mark.slow
 @pytest.mark.django_db
 @pytest.mark.usefixtures("state")
-def test_no_call_ends_in_a_server_error(admin_user, monkeypatch) -> None:
+@pytest.mark.parametrize("examples", [6, pytest.param(15, marks=pytest.mark.sweep)])
+def test_no_call_ends_in_a_server_error(examples: int, admin_user, monkeypatch) -> None:
     monkeypatch.setattr(queue.current_app, "send_task", lambda *a, **k: None)
     monkeypatch.setattr(connection, "close_if_unusable_or_obsolete", lambda: None)  # it is the test's own
     headers = {"Authorization": f"Bearer {Token.make(admin_user, 'schemathesis')[1]}", "Host": "localhost"}
@@ -35,5 +35,5 @@ def test_no_call_ends_in_a_server_error(admin_user, monkeypatch) -> None:
         answers[answer.status_code] += 1
 
     for operation in schema.get_all_operations():
-        THOROUGH(given(operation.ok().as_strategy())(ask))()
+        settings(REPEATABLE, max_examples=examples)(given(operation.ok().as_strategy())(ask))()
     assert answers[200] > 20, answers  # some pass the door and the checks of the input

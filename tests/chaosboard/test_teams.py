@@ -39,7 +39,8 @@ pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("state")]
 
 PK = 700000  # as the calls of the table have it
 NAME = "crimson"  # is in all that the team has
-ROLES = (Role.VIEWER, Role.OPERATOR, Role.OWNER)
+# An operator reads what a viewer does, and is refused much as well.
+ROLES = (pytest.param(Role.VIEWER, marks=pytest.mark.sweep), Role.OPERATOR, Role.OWNER)
 OF_THE_BOARD = (  # for whose changes no role in a team counts
     "/demo/",
     "/runs/retention/",
@@ -114,6 +115,7 @@ def sent(client: Client, method: str, path: str) -> tuple[int, str]:
     return answer.status_code, text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("role", ROLES)
 def test_another_team_finds_nothing_and_the_own_one_what_its_role_allows(role: Role) -> None:
     own, other = Team.objects.create(name="red"), Team.objects.create(name="blue")

@@ -1,4 +1,5 @@
 from datetime import timedelta
+from unittest.mock import Mock
 
 import pytest
 from django.contrib.auth.models import User
@@ -14,8 +15,9 @@ from tests.support.servers.addresses import state as state
 
 
 @pytest.fixture
-def shop(db: None) -> Target:
-    """With a route that gets all notifications."""
+def shop(db: None, monkeypatch: pytest.MonkeyPatch) -> Target:
+    """With a route that gets all notifications. Its nodes are simulated, so no process starts to watch their calls."""
+    monkeypatch.setattr("engine.host._sockets.call_record.Watcher", Mock(side_effect=OSError))
     Route.objects.create(name="all", url="", severity=Severity.INFO)
     return stored_assessments.shop()
 

@@ -137,6 +137,7 @@ def all_nodes():
     return list(Node._base_manager.values_list("address", "control_params", "target__entry"))
 
 
+@pytest.mark.parametrize("step", [4, pytest.param(1, marks=pytest.mark.sweep)], ids=["some", "all"])
 @pytest.mark.parametrize(
     ("thing", "way"),
     [
@@ -144,14 +145,15 @@ def all_nodes():
         *(pytest.param("container", way, marks=pytest.mark.systems) for way in WAYS),
     ],
 )
-def test_each_spelling_is_refused_at_each_way_in(thing, way, request, start, monkeypatch):
+def test_each_spelling_is_refused_at_each_way_in(step, thing, way, request, start, monkeypatch):
+    """All ways ask one guard. So only the API always gets each spelling."""
     spellings, free = request.getfixturevalue(thing), start("search")
     monkeypatch.setenv(PORTS, str(free.port))
     if way in WAYS_OF_ADDRESSES:
         spellings = [node for node in spellings if node == at(node["address"])]
     client, own = owner("search"), stored("search", "index", at("127.0.0.1:7"))
     before = all_nodes()
-    for node in spellings:
+    for node in spellings if way is api_post else spellings[::step]:
         answer = way(client, own, node)
         assert (REFUSAL in answer, "invoices" in answer, all_nodes()) == (True, False, before), node
     assert REFUSAL not in way(client, own, free.node)
