@@ -1,4 +1,4 @@
-"""`make test` and `make test-systems` together run every test once, and `.ci/run` runs both."""
+"""`make lint`, `make test` and `make test-systems` together run every test once, and `.ci/run` runs all three."""
 
 import os
 import shutil
@@ -24,6 +24,9 @@ def test_systems(): ...
 @pytest.mark.browser
 @pytest.mark.systems
 def test_both(): ...
+@pytest.mark.systems
+@pytest.mark.sweep
+def test_sweep(): ...
 """
 CONFTEST = """
 pytest_plugins = ["costs"]
@@ -53,6 +56,9 @@ def project(tmp_path: Path) -> Path:
     for folder in ("whole", "engine"):
         (tmp_path / "tests" / folder).mkdir(parents=True)
         (tmp_path / "tests" / folder / f"test_{folder}.py").write_text(TESTS)
+    (tmp_path / "tests" / "promises").mkdir()
+    for file in ("test_architecture.py", "promises/test_programs.py"):
+        (tmp_path / "tests" / file).write_text("def test_rule(): ...")
     return tmp_path
 
 
@@ -77,6 +83,7 @@ def everywhere(*names: str) -> list[str]:
 
 
 def test_each_test_belongs_to_one_command(project: Path) -> None:
+    assert make(project, "_rules") == ["tests/test_rule", "promises/test_rule"]
     assert sorted(make(project, "test")) == everywhere("plain", "browser")
     installed = set((project / "installed").read_text().split())
     assert installed - {"libatomic1"} == {"redis-server", "chromium"}  # the library only on Debian
@@ -100,7 +107,10 @@ def test_timing_and_whole_boards_come_after_the_other_systems(project: Path) -> 
 def test_the_hosted_workflow_runs_each_phase_alone(project: Path) -> None:
     workflow = yaml.safe_load((ROOT / ".github/workflows/test.yml").read_text())
     names = workflow["jobs"]["systems"]["strategy"]["matrix"]["phase"]
-    assert [make(project, "test-systems", f"PHASE={name}") for name in names] == PHASES
+    assert [make(project, "test-systems", f"PHASE={name}") for name in names] == [
+        *PHASES,
+        everywhere("sweep"),
+    ]
 
 
 def test_the_table_of_packages_is_installed_by_section_until_one_fails(project: Path) -> None:
