@@ -160,15 +160,15 @@ def test_a_breaker_that_stays_open_is_shown_by_its_one_warning(warning: str) -> 
 
 def test_a_missing_timeout_is_explained_by_an_empty_pool_and_only_located_by_other_errors() -> None:
     waits = replace(FAILS, waiting=31.0)
-    empty = "ERROR Knex: Timeout acquiring a connection"
-    assert "Timeout acquiring" in finding(HANG, often(empty), waits).cause
+    empty = "ERROR connection pool exhausted"
+    assert "pool exhausted" in finding(HANG, often(empty), waits).cause
     assert not quotes(finding(HANG, often("ERROR connection 18 timed out"), waits))
     assert not quotes(finding(HANG, often("ERROR Connection ended unexpectedly"), waits))
     assert not quotes(finding(HANG, often("[CRITICAL] WORKER TIMEOUT (pid:7)"), waits))
     found = finding(HANG, often(traceback(9, "OSError: reset")), waits)
     assert (found.cause, found.location) == ("", "app.py:9")
     found = finding(HANG, [*often(traceback(9, "OSError: reset")), *often(empty)], waits)
-    assert ("Timeout acquiring" in found.cause, found.location) == (True, "app.py:9")
+    assert ("pool exhausted" in found.cause, found.location) == (True, "app.py:9")
 
 
 def test_a_shutdown_is_explained_by_the_old_process_and_not_by_the_new_one() -> None:
