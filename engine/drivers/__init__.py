@@ -221,7 +221,8 @@ def _unsupported(node: Node, ways: list[tuple[type, ...]]) -> Refused:
 
 def offering(needs: Needs) -> list[str]:
     """The names of the drivers that offer all of `needs`, on some machine."""
-    return [name for name, cls in REGISTRY if _has_methods(cls, needs)]
+    drivers: list[tuple[str, type]] = list(REGISTRY)  # mypy takes no narrower class for hashable
+    return [name for name, cls in drivers if _has_methods(cls, needs)]
 
 
 @cache  # the editor asks for each fault, node and driver
