@@ -31,19 +31,10 @@ class Deployment:
             text=True,
         )
 
-    def start(self, *arguments: str) -> "subprocess.Popen[bytes]":
-        with (self.logs / f"{'-'.join(arguments)}.log").open("ab") as log:
-            return subprocess.Popen(
-                [sys.executable, "manage.py", "part", *arguments],
-                cwd=self.version,
-                env=self.environ,
-                stdout=log,
-                stderr=log,
-                start_new_session=True,
-            )
-
-    def run(self, code: str) -> None:
-        """Runs `code` in a process of its own, with the models loaded."""
+    def run(self, code: str) -> str:
+        """What `code` prints in a process of its own, with the models loaded."""
         setup = "import django; django.setup(); "
         environ = {**self.environ, "DJANGO_SETTINGS_MODULE": "chaosboard.settings"}
-        subprocess.run([sys.executable, "-c", setup + code], cwd=self.version, env=environ, check=True)
+        return subprocess.check_output(
+            [sys.executable, "-c", setup + code], cwd=self.version, env=environ, text=True
+        )
