@@ -25,6 +25,7 @@ from typing import Any
 import httpx
 
 from engine import ROOT
+from tests.support.dashboard.parts import check_parts
 from tests.support.harness.deadline import DEADLINE, until
 from tests.support.hosts.bare_machine import NAME, PASSWORD, Machine, steps
 from tests.upgrade import version_before
@@ -286,6 +287,7 @@ def main(upgrade_from: str | None, one_host: bool) -> None:
         if upgrade_from is not None:
             print(board.upgrade(), flush=True)
         if one_host:
+            print(check_parts(first, board.at_first.ready, Client("http://127.0.0.1:8002").ready))
             return
         for step in (
             board.add_host,

@@ -24,7 +24,7 @@ exec "$@"
 SERVERS = f"""
 mkdir -p /etc/ssl/chaosboard
 install -d -o postgres /run/postgresql /var/lib/pg
-su postgres -c "$BIN/initdb -D /var/lib/pg --auth-local=peer --auth-host=scram-sha-256"
+su postgres -c "$BIN/initdb --no-sync -D /var/lib/pg --auth-local=peer --auth-host=scram-sha-256"
 echo "listen_addresses = '*'" >> /var/lib/pg/postgresql.conf
 echo "host all all samenet scram-sha-256" >> /var/lib/pg/pg_hba.conf
 redis-server --requirepass {PASSWORD} --dir /run --daemonize yes
@@ -87,8 +87,10 @@ class Machine(systemd_host.Booted):
         return self.run(f"runuser -u chaosboard -- .venv/bin/python manage.py shell -v0 -c '{code}'")
 
     def unpack(self, source: Path, version: str) -> None:
+        """With the bytecode that is there, which `make install` would take seconds to compile again."""
         to = f"/opt/chaosboard-{version}"
-        files = "git ls-files -z --cached --others --exclude-standard"
+        tracked = "git ls-files -z --cached --others --exclude-standard"
+        files = f"({tracked}; find apps chaosboard engine -name '*.pyc' -print0)"
         self.run(
             f"mkdir {to}; cd {source}; {files} | tar -c --null -T - | tar -x -C {to}; chmod -R go+rX {to}"
         )
