@@ -17,6 +17,7 @@ from tests.promises.running import Pair, interrupt_board, servers
 
 RECORDED = releases.RELEASES[:-1]  # CI runs the board of the last release
 FOLDER = Path(__file__).with_name("states")
+NEVER = "2999-01-01 00:00:00"  # the end of the shared link and the token, or the tests would fail one day
 KEPT = ("answers.json", "faults.json", "state")
 
 
@@ -44,7 +45,9 @@ def record(version: str, folder: Path) -> None:
     for name in ("reserve", "warden.log"):  # the first is large, and the second has paths of this machine
         (state / name).unlink(missing_ok=True)
     with closing(sqlite3.connect(state / "db.sqlite3", isolation_level=None)) as database:
-        database.execute("UPDATE reports_share SET ends_at = '2999-01-01 00:00:00'")
+        database.execute("UPDATE reports_share SET ends_at = ?", [NEVER])
+        if version != releases.RELEASES[0]:  # its tokens get their end from a migration
+            database.execute("UPDATE accounts_token SET expires_at = ?", [NEVER])
         database.execute("VACUUM")
     with tarfile.open(FOLDER / f"{version}.tar.xz", "w:xz") as archive:
         for name in KEPT:
