@@ -34,7 +34,7 @@ class Cause(StrEnum):
     UNREAD = "unread"  # TLS kept it from the calls
 
     # A node does no work.
-    NOT_RUNNING = "not running"  # it has no process
+    NOT_RUNNING = "not running"  # it has no process; remote hosts and plug-ins begin their answer with this value
 
     # A checker has no verdict.
     UNDECIDED = "undecided"  # its time ran out

@@ -5,7 +5,7 @@ from collections.abc import Callable, Set
 
 import psutil
 
-from engine._causes import Cause, Reason
+from engine._causes import Cause
 from engine.host import ports, processes
 from engine.target import Node, split_address
 
@@ -24,9 +24,9 @@ def wait_until(done: Callable[[], object], seconds: float, interval: float = 0.0
     return True
 
 
-def not_running(detail: str = "") -> Reason:
+def not_running(detail: str = "") -> str:
     """The answer of `why_not_running` for a node without a process."""
-    return Reason(f"not running: {detail}" if detail else "not running", Cause.NOT_RUNNING)
+    return f"{Cause.NOT_RUNNING}: {detail}" if detail else Cause.NOT_RUNNING.value
 
 
 def why_not_working(process: processes.Identity) -> str:

@@ -14,7 +14,7 @@ import psutil
 
 from engine import credentials
 from engine import state as files
-from engine._causes import Cause, cause_of
+from engine._causes import Cause
 from engine.drivers import control, selector_of
 from engine.errors import EngineError
 from engine.faults import others
@@ -77,7 +77,7 @@ def exited(state: Path, service: Target) -> list[tuple[Node, Captured]]:
 def is_down(node: Node) -> bool:
     """Whether its driver finds no process. A paused node is not down. Raises EngineError."""
     own = control(node)
-    return own is not None and cause_of(own.why_not_running(node)) is Cause.NOT_RUNNING
+    return own is not None and own.why_not_running(node).startswith(Cause.NOT_RUNNING)
 
 
 def start(node: Node, captured: Captured, patience: float) -> ReadBack:
