@@ -101,7 +101,7 @@ def test_every_page_has_data_and_keeps_nobody_out(dev, pages, looked_at):
     log_in(page, dev)
     for name, address in pages.items():
         status = page.goto(f"{dev.url}{address}").status
-        assert status == (404 if name in NOT_FOUND else 200), address
+        assert status == (404 if name == "nowhere" else 200), address
         problems[address] = serious(page)
         if name not in NOT_FOUND and page.locator(".empty").count():
             problems[address].append("empty: add its data to tests/dev/seed.py")
