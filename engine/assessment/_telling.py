@@ -63,15 +63,15 @@ def sources(
     if not finding.effect:  # the one error that ended a thread did not fail the requests
         logs = [log for log in logs if log.row["count"] > 1 or not _is_of_other_thread(log)]
     if About.TIMEOUT in rule.about:
-        logs = _without_timeouts(logs)
+        logs = _without_timeouts(logs, is_located=any(stack.location for stack in stacks))
     is_own = finding.service == finding.dependency and not observation.has(Trait.FILLS_DISK)
     return [] if is_own else [*stacks, *logs]
 
 
-def _without_timeouts(logs: list[Source]) -> list[Source]:
-    """A timeout that has struck does not explain a missing one. Its frames still show where calls waited."""
+def _without_timeouts(logs: list[Source], *, is_located: bool) -> list[Source]:
+    """A timeout that has struck does not explain a missing one. Without a stack, its frames show where calls waited."""
     kept = [log if pools.says_exhausted(log.quote) else log._replace(quote="") for log in logs]
-    return [log for log in kept if log.quote or log.location]
+    return [log for log in kept if log.quote or (log.location and not is_located)]
 
 
 def _last_words(finding: Finding, exits: list[Json], logs: list[Source]) -> list[Source]:

@@ -53,7 +53,7 @@ def test_a_hang_is_located_where_threads_wait_on_the_socket_and_gets_the_setting
     assert found.cause == "8 of 9 threads waited at shop/prices.py:41, in requests.get."
     assert (found.library, found.missing) == ("requests", "")
     assert "timeout=" in found.fix
-    assert [excerpt.type for excerpt in found.evidence] == ["stack", "stack", "log"]
+    assert [excerpt.type for excerpt in found.evidence] == ["stack", "stack"]
 
 
 @pytest.mark.parametrize("other", [{"new": False}, {"fault": "f1"}, {"service": "worker"}])
