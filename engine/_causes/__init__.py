@@ -33,8 +33,8 @@ class Cause(StrEnum):
     CUT_SHORT = "cut short"  # it ended early, or its measurements did
     UNREAD = "unread"  # TLS kept it from the calls
 
-    # A node does no work.
-    NOT_RUNNING = "not running"  # it has no process; remote hosts and plug-ins begin their answer with this value
+    # A node does no work. Remote hosts and plug-ins begin their answer with this value.
+    NOT_RUNNING = "not running"  # it has no process
 
     # A checker has no verdict.
     UNDECIDED = "undecided"  # its time ran out
