@@ -25,7 +25,7 @@ def update(model: type[Model], fields: Sequence[str], rows: Iterable[Row]) -> No
     """Sets `fields` of stored rows. Each of `rows` has their values, and then the primary key."""
     (key,) = _columns(model, ["pk"])
     values = ", ".join(f"{column} = %s" for column in _columns(model, fields))
-    statement = f"UPDATE {_table(model)} SET {values} WHERE {key} = %s"  # noqa: S608
+    statement = f"UPDATE {_table(model)} SET {values} WHERE {key} = %s"  # noqa: S608 - only names from the model
     _write(model, [*fields, "pk"], statement, rows)
 
 
@@ -33,7 +33,7 @@ def upsert(model: type[Model], unique: Sequence[str], fields: Sequence[str], row
     """Stores rows, or sets their `fields` where one with the same `unique` fields is stored. Each has the values of both."""
     columns, changed = _columns(model, [*unique, *fields]), _columns(model, fields)
     places, names = ", ".join(["%s"] * len(columns)), ", ".join(columns)
-    insert = f"INSERT INTO {_table(model)} ({names}) VALUES ({places})"  # noqa: S608
+    insert = f"INSERT INTO {_table(model)} ({names}) VALUES ({places})"  # noqa: S608 - only names from the model
     values = ", ".join(f"{column} = EXCLUDED.{column}" for column in changed)
     conflict = f"ON CONFLICT ({', '.join(_columns(model, unique))}) DO UPDATE SET {values}"
     _write(model, [*unique, *fields], f"{insert} {conflict}", rows)

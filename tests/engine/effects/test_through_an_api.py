@@ -9,7 +9,7 @@ from engine.lab.cluster import Cluster
 from tests.engine.drivers.test_chaostoolkit import EXTENSION
 from tests.engine.effects.sweep import Sweep
 from tests.support.faults.effect_sweep import on
-from tests.support.kubernetes.fixtures import params, server  # noqa: F401
+from tests.support.kubernetes.fixtures import params, server  # noqa: F401 - fixtures
 
 pytestmark = pytest.mark.systems
 
