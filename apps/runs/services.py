@@ -23,6 +23,7 @@ from apps.runs.transitions import claim, finish
 from apps.targets import guard_rails
 from apps.targets.models import Target
 from engine import state as files
+from engine._causes import aborts
 from engine.ending import StopReason
 from engine.errors import Refused
 from engine.experiment.privileges import of_experiment
@@ -173,7 +174,7 @@ def refuse_while_halted(what: str = "Run") -> None:
 
 def abort(run: Run, by: str) -> bool:
     """Asks the run to end and heal; False where it is over already."""
-    why = StopReason(f"aborted by {by}")
+    why = StopReason(aborts.by_person(by))
     running = Run.objects.filter(pk=run.pk, state=Run.State.RUNNING)
     if transitions.cancel(run.pk, "aborted", not_started(why)) or transitions.ask_to_stop(running, why):
         record(Entry.Action.ABORTED, "run", f"{run.pk}: {run.name}", {"reason": [None, str(why)]})

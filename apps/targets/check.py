@@ -5,11 +5,13 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 
 from engine import drivers, extras, inspection
+from engine._causes import OF_STATUS, Cause, cause_of
 from engine.errors import BadInput, EngineError, Problem
 from engine.inspection.checks import check_entry
 from engine.target import Node, Target
 
-WRONG_ANSWERS = ("status ", "not a", "the connection was closed before the answer")  # of one that runs
+WRONG_ANSWERS = ("status ", "not a", "the connection was closed before the answer")  # unused
+_OF_A_RUNNING_SERVER = (*OF_STATUS, Cause.OTHER_PROTOCOL, Cause.CLOSED)
 
 
 @contextmanager
@@ -153,7 +155,7 @@ def _problem(i: int, look: inspection.NodeSeen) -> Problem:
         why = f"{look.name} has no address. Start it, or select “Allow unreachable nodes”."
     elif look.advice:
         why = f"{look.address} is not responding. {look.advice}"
-    elif answer.startswith(WRONG_ANSWERS):
+    elif cause_of(look.answer) in _OF_A_RUNNING_SERVER:
         why = f"{look.address}: {answer}. Check its address and type."
     else:
         why = f"{look.address} is not responding: {answer}. Start it and try again."

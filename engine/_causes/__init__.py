@@ -3,7 +3,9 @@
 from enum import StrEnum
 from typing import Self
 
-__all__ = ["OF_STATUS", "Cause", "Reason", "cause_of", "reworded", "subject_of"]
+from engine._causes import aborts
+
+__all__ = ["OF_STATUS", "Cause", "Reason", "aborts", "cause_of", "reworded", "subject_of"]
 
 
 class Cause(StrEnum):
@@ -14,6 +16,7 @@ class Cause(StrEnum):
     # A request has failed.
     CLOSED = "closed"  # the server closed the connection before the end of its answer, and did not reset it
     RESET = "reset"
+    OTHER_PROTOCOL = "other protocol"  # the answer can't be read
     STATUS = "status"  # a wrong one below 500
     SERVER_ERROR = "server error"
     UNAVAILABLE = "unavailable"  # status 503

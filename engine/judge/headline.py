@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from engine import text
-from engine._causes import Cause, cause_of, subject_of
+from engine._causes import Cause, aborts, cause_of, subject_of
 from engine.judge import _journey_words, _users
 from engine.judge._passed_headline import passed
 from engine.judge.anomalies import short_name
@@ -92,7 +92,7 @@ def headline(
     if ending != "finished":
         return _early(run, ending, ending_reason)
     if verdict is Verdict.UNKNOWN:
-        return _fitting(_untested(expected, counted)[:1])
+        return _fitting([_untested(expected, counted)])
     return _fitting(*passed(run, met, recovery, operations))
 
 
@@ -237,15 +237,16 @@ def _unknown(judgements: Sequence[Judgement]) -> list[Judgement]:
     return sorted(unknown, key=lambda judgement: judgement.name != "in effect")
 
 
-def _untested(expected: Sequence[Judgement], counted: Sequence[Judgement]) -> list[str]:
-    """What could not be judged, and why; each thing once."""
-    reasons = [judgement.headline for judgement in _unknown(expected)]
-    for check in counted:
-        what = CHECKED.get(check.name, text.capitalize(check.name))
-        if check.verdict is Verdict.UNKNOWN and not any(reason.startswith(what) for reason in reasons):
-            undecided = cause_of(check.headline) is Cause.UNDECIDED
-            reasons.append(f"{what} {'' if undecided else 'not tested: '}{check.headline}")
-    return reasons or ["Nothing was tested"]
+def _untested(expected: Sequence[Judgement], counted: Sequence[Judgement]) -> str:
+    """The first thing that could not be judged, and why."""
+    if unknown := _unknown(expected):
+        return unknown[0].headline
+    check = next((check for check in counted if check.verdict is Verdict.UNKNOWN), None)
+    if check is None:
+        return "Nothing was tested"
+    what = CHECKED.get(check.name, text.capitalize(check.name))
+    is_undecided = cause_of(check.headline) is Cause.UNDECIDED
+    return f"{what} {check.headline}" if is_undecided else f"{what} not tested: {check.headline}"
 
 
 def _early(run: Recording, ending: str, reason: str) -> str:
@@ -257,11 +258,7 @@ def _early(run: Recording, ending: str, reason: str) -> str:
     if ending == "halted":
         who, colon, why = reason.strip().partition(": ")
         return text.shorten(f"{text.capitalize(who)}{colon}{why and f'“{why}”'}", HEADLINE_LENGTH)
-    if cause.startswith("aborted by "):
-        return text.shorten(f"{text.capitalize(cause)} after {_length(run)}", HEADLINE_LENGTH)
-    return text.shorten(
-        f"Aborted after {_length(run)}: {cause.removeprefix('Abort condition: ')}", HEADLINE_LENGTH
-    )
+    return text.shorten(aborts.headline(cause, _length(run)), HEADLINE_LENGTH)
 
 
 def _length(run: Recording) -> str:

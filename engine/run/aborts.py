@@ -1,5 +1,6 @@
 """The abort conditions of an experiment, checked while it runs."""
 
+from engine._causes import aborts
 from engine.run.live_metrics import LiveMetrics
 from engine.text import limit
 
@@ -19,5 +20,5 @@ def why_abort(metrics: LiveMetrics, lasted: float) -> str:
         if not condition.when.broken(values):
             texts = " and ".join(comparison.in_words() for comparison in condition.when.comparisons)
             probe = f"{condition.probe}: " if len(names) > 1 or of_journeys else ""
-            return f"Abort condition: {probe}{texts} for {limit(condition.over, 'duration')}."
+            return aborts.by_condition(f"{probe}{texts} for {limit(condition.over, 'duration')}")
     return ""

@@ -119,14 +119,14 @@ class Reader:
 
     def _headers(self, head: bytes) -> dict[bytes, list[bytes]]:
         if 0 in head:
-            raise Lost("not an HTTP answer: a header contains a null byte")
+            raise _unreadable("a header contains a null byte")
         if b"\n " in head or b"\n\t" in head:
             head = _FOLD.sub(b" ", head)
         headers: dict[bytes, list[bytes]] = {}
         for line in head.split(b"\n")[1:]:
             name, colon, value = line.partition(b":")
             if not colon:
-                raise Lost("not an HTTP answer: a header has no colon")
+                raise _unreadable("a header has no colon")
             if (name := name.lower()) in _READ or name == self._keep:
                 headers.setdefault(name, []).append(value.strip())
         return headers
@@ -154,7 +154,7 @@ class Reader:
             end = data.find(b"\n", at)
             if end < 0:
                 if len(data) - at > MAX_HEAD:
-                    raise Lost("not an HTTP answer: a chunk has no size")
+                    raise _unreadable("a chunk has no size")
                 self._buffer = data[at:]
                 break
             line, at = data[at:end], end + 1
@@ -163,13 +163,13 @@ class Reader:
                     return data[at:]
             elif self._left == 0:
                 if line.strip():
-                    raise Lost("not an HTTP answer: a chunk is longer than its size")
+                    raise _unreadable("a chunk is longer than its size")
                 self._left = None
             elif size := _CHUNK_SIZE.match(line):
                 self._left = int(size[0], 16)
                 self._in_trailer = not self._left
             else:
-                raise Lost("not an HTTP answer: a chunk has no size")
+                raise _unreadable("a chunk has no size")
         return None
 
 
@@ -179,7 +179,7 @@ def _length(headers: Headers) -> int | None:
     for value in headers.get(b"content-length", ()):
         number = _LENGTH.match(value)
         if number is None:
-            raise Lost("not an HTTP answer: Content-Length is not a number")
+            raise _unreadable("Content-Length is not a number")
         length = int(number[1]) if len(number[1]) < 19 else None
     return length
 
@@ -194,4 +194,8 @@ def _other_protocol(data: bytes) -> str:
 
 
 def _not_http(data: bytes) -> Lost:
-    return Lost(_other_protocol(data) or "not an HTTP answer: it has no status line")
+    return Lost(advice) if (advice := _other_protocol(data)) else _unreadable("it has no status line")
+
+
+def _unreadable(why: str) -> Lost:
+    return Lost(Reason(f"not an HTTP answer: {why}", Cause.OTHER_PROTOCOL))

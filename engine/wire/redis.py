@@ -84,7 +84,7 @@ class _Connection(asyncio.Protocol):
                 self._answer(self.pending.popleft(), reply)
         except hiredis.ProtocolError as error:
             alert = data[:2] == b"\x15\x03"  # of TLS
-            self.end(WANTS_TLS if alert else f"not a Redis answer: {error}")
+            self.end(WANTS_TLS if alert else Reason(f"not a Redis answer: {error}", Cause.OTHER_PROTOCOL))
 
     def _answer(self, request: _Request, reply: Any) -> None:
         if request.done.done():

@@ -118,6 +118,20 @@ def test_a_server_of_another_type_is_not_called_silent(server: WebServer):
     assert message.endswith(". Check its address and type.")
 
 
+@pytest.mark.parametrize(
+    ("status", "headers", "answer"),
+    [
+        (500, {}, "status 500"),
+        (200, {"Content-Length": "many"}, "not an HTTP answer: Content-Length is not a number"),
+    ],
+)
+def test_a_server_with_a_wrong_answer_is_not_called_silent(server: WebServer, status, headers, answer):
+    server.status, server.headers = status, headers
+    address = server.url.removeprefix("http://")
+    message = refusal(service({"address": address}, kind="http"))["nodes.0.address"]
+    assert message == f"{address}: {answer}. Check its address and type."
+
+
 def test_an_address_that_does_not_answer_is_stored_when_told_to(silent):
     assert services.save_target(service({"address": silent}), force=True).pk
 
