@@ -9,6 +9,7 @@ import threading
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
+from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
 
@@ -72,6 +73,13 @@ def need(name: str) -> None:
         require(name)
     elif error := _missing(name):
         raise error
+
+
+def _preload(modules: Iterable[str]) -> None:
+    """Imports a client's library before a timeout begins: on busy cores that takes seconds. `need` reports a missing one."""
+    for module in modules:
+        with suppress(ImportError):
+            import_module(module)
 
 
 @contextmanager

@@ -119,6 +119,7 @@ class Dataset(ABC):
 class Client(ABC):
     keeps: ClassVar[frozenset[str]]
     replicas: ClassVar[str] = ""  # why it cannot read from replicas; "" if it can
+    libraries: ClassVar[tuple[str, ...]] = ()  # modules that are imported before the setup's timeout begins
     redelivers: ClassVar[bool] = False  # its queues promise each message at least once, and no order
 
     @abstractmethod

@@ -1,7 +1,7 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, ClassVar
 
 from engine.clients._leadership import Claim
 from engine.clients._sql import LEVELS, SqlClient, isolation_param
@@ -46,6 +46,7 @@ class Mariadb(SqlClient):
     database: str = param(
         "", help="Existing database. Default: that of the service's connection, else test, else the only one."
     )
+    libraries: ClassVar[tuple[str, ...]] = ("asyncmy",)
 
     def dialect(self) -> Dialect:
         return Dialect(

@@ -54,6 +54,7 @@ class Mongodb(Client):
     )
     database: str = param("", help="Database. Default: that of the service's connection, or chaosboard.")
     keeps: ClassVar[frozenset[str]] = EVERYTHING
+    libraries: ClassVar[tuple[str, ...]] = ("pymongo",)
 
     def __post_init__(self) -> None:
         if re.fullmatch(r"-\d+|0+", self.w):
@@ -72,8 +73,6 @@ class Mongodb(Client):
         return ""
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
-        import pymongo  # noqa: F401 - here, so that the first operation does not take its time
-
         return _Dataset(target, use, self._as_in(target.connection.options)._documents(target, use))
 
     def _as_in(self, options: Mapping[str, str]) -> "Mongodb":

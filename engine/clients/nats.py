@@ -34,6 +34,7 @@ class Nats(Client):
 
     replicas_of: int = param(3, help="Number of replicas of the bucket.", least=1, most=5)
     keeps: ClassVar[frozenset[str]] = frozenset({"register", "cas-register", "kv", "set", "counter"})
+    libraries: ClassVar[tuple[str, ...]] = ("nats",)
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
         return _Dataset(target, use, self)

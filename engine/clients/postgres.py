@@ -3,7 +3,7 @@ import os
 import socket
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
+from typing import Any, ClassVar
 
 from engine.clients._leadership import Claim
 from engine.clients._sql import SqlClient
@@ -46,6 +46,7 @@ class Postgres(SqlClient):
     user: str = param("", help="User name. Default: that of the service's connection.")
     password: str = param("", secret=True, help="Password. Default: that of the service's connection.")
     database: str = param("", help="Database. Default: that of the service's connection.")
+    libraries: ClassVar[tuple[str, ...]] = ("psycopg",)
 
     def dialect(self) -> Dialect:
         return Dialect(

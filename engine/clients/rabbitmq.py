@@ -44,6 +44,7 @@ class Rabbitmq(Client):
     keeps: ClassVar[frozenset[str]] = frozenset({"queue"})
     replicas: ClassVar[str] = "only the leader of a queue delivers messages; remove read_from"
     redelivers: ClassVar[bool] = True
+    libraries: ClassVar[tuple[str, ...]] = ("aiormq",)
 
     def why_not_supported(self, use: DataSpec) -> str:
         if self.queue_type == "quorum" and not self.durable:

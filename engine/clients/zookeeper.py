@@ -26,6 +26,7 @@ class Zookeeper(Client):
     """
 
     keeps: ClassVar[frozenset[str]] = frozenset({"register", "cas-register", "kv", "set", "counter"})
+    libraries: ClassVar[tuple[str, ...]] = ("kazoo.client",)
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
         return _Dataset(target, use)

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from engine import extras
 from engine.calls import DataSpec
 from engine.clients import REGISTRY as CLIENTS
 from engine.clients import Client, Dataset
@@ -64,7 +65,9 @@ def client_for(name: str, workload: Workload, kind: str) -> Client:
 def open_for(name: str, workload: Workload, target: Target, prefix: str) -> Dataset:
     """The workload's data on the target, under `prefix`; raises BadInput where no client can keep it."""
     spec: DataSpec = workload.data_spec(prefix)
-    return client_for(name, workload, target.kind).open(reached_by(workload, target), spec)
+    client = client_for(name, workload, target.kind)
+    extras._preload(client.libraries)
+    return client.open(reached_by(workload, target), spec)
 
 
 def reached_by(workload: Workload, target: Target) -> Target:

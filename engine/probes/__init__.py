@@ -119,6 +119,9 @@ class Probe(ABC):
     # As the facts of a kind with these names, for a plug-in that has no kind.
     programs: ClassVar[tuple[str, ...]] = ()
     ports: ClassVar[tuple[int, ...]] = ()
+    libraries: ClassVar[
+        tuple[str, ...]
+    ] = ()  # modules that are imported before the first check's timeout begins
     connects: ClassVar[bool] = True  # to the node's address
     indirect: ClassVar[bool] = False  # it shows that the service runs, not what its users get
     is_kind: ClassVar[bool] = True  # a service can be of this kind, so the probe needs no parameters

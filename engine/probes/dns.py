@@ -2,7 +2,7 @@ import asyncio
 import itertools
 import socket
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, ClassVar, cast
 
 from engine.parameters import param
 from engine.probes import GOOD, Probe, Reading, Session, nodes_param, unanswered
@@ -28,6 +28,7 @@ class Dns(Probe):
         help="Accept any response, or only one that contains the name.",
     )
     nodes: str = nodes_param()
+    libraries: ClassVar[tuple[str, ...]] = ("dns.message",)
 
     def __post_init__(self) -> None:
         if not self.type.isalnum():

@@ -4,7 +4,7 @@ import re
 import ssl
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 
 from engine import extras
 from engine.errors import Refused
@@ -30,6 +30,7 @@ class Grpc(Probe):
 
     service: str = param("", help="gRPC service to check. Default: the whole server.")
     nodes: str = nodes_param()
+    libraries: ClassVar[tuple[str, ...]] = ("grpc",)
 
     def line(self, connection: Connection) -> str:
         return f"Health/Check {self.service}".rstrip()

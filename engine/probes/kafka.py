@@ -61,6 +61,7 @@ class Kafka(Probe):
     nodes: str = nodes_param()
     leads: ClassVar[bool] = True
     needs_quorum: ClassVar[bool] = True
+    libraries: ClassVar[tuple[str, ...]] = ("aiokafka",)
 
     def __post_init__(self) -> None:
         if (self.check == "lag") != bool(self.group):

@@ -44,6 +44,7 @@ class Mariadb(Probe):
     password: str = param("", secret=True, help="Password. Default: that of the service's connection.")
     nodes: str = nodes_param()
     leads: ClassVar[bool] = True
+    libraries: ClassVar[tuple[str, ...]] = ("asyncmy",)
 
     def reach(self) -> Probe:
         return replace(self, check="select")

@@ -30,6 +30,7 @@ class Mongodb(Probe):
     nodes: str = nodes_param()
     leads: ClassVar[bool] = True
     needs_quorum: ClassVar[bool] = True
+    libraries: ClassVar[tuple[str, ...]] = ("bson",)
 
     def reach(self) -> Probe:
         return replace(self, check="hello")
@@ -38,8 +39,6 @@ class Mongodb(Probe):
         return f"update {MARK}" if self.check == "write" else "hello"
 
     def session(self, node: Node) -> Session:
-        import bson  # noqa: F401 - here, so that the first check does not take its time
-
         return _Session(self.check, Client(node.host, node.port, node.connection), identity(node.own_address))
 
 

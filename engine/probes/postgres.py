@@ -55,6 +55,7 @@ class Postgres(Probe):
     connections: int = param(16, help="Open connections per node.", least=1, most=256)
     nodes: str = nodes_param()
     leads: ClassVar[bool] = True
+    libraries: ClassVar[tuple[str, ...]] = ("psycopg",)
 
     def reach(self) -> Probe:
         return replace(self, check="select")

@@ -46,6 +46,7 @@ class Rabbitmq(Probe):
     )
     leads: ClassVar[bool] = True
     needs_quorum: ClassVar[bool] = True
+    libraries: ClassVar[tuple[str, ...]] = ("aiormq",)
 
     def reach(self) -> Probe:
         return replace(self, check="connect")

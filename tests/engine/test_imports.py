@@ -19,6 +19,27 @@ from engine.target import Node, Target
 
 assert runner._still_unreachable(Target("web", (Node("one", sys.argv[1]),), "tcp"), 60, None, end=0)
 """
+FIRST_CHECKS = """
+import asyncio, sys
+from engine import inspection, probes
+from engine.probes._checks.node_checks import CheckedSession
+from engine.target import Node
+
+def libraries():
+    return {name.partition(".")[0] for name, module in sys.modules.items() if "-packages/" in str(module)}
+
+async def look(session, look=CheckedSession.look):
+    before = libraries()
+    reading = await look(session)
+    print(*sorted(libraries() - before))
+    return reading
+
+CheckedSession.look = look
+for name, probe in probes.REGISTRY:
+    if probe.is_kind and probe.connects:
+        print(name, end=" ")
+        asyncio.run(inspection.checks.ask(probe().reach(), Node("one", sys.argv[1]), 60))
+"""
 
 
 @pytest.fixture
@@ -62,6 +83,14 @@ def test_a_process_beside_a_run_loads_only_what_it_uses(imported, module, unused
 def test_a_run_that_waits_for_a_node_loads_neither_all_faults_nor_discovery(imported):
     modules = imported("-c", STARTING_NODE, f"127.0.0.1:{ports.choose(1)[0]}")
     assert not modules & {"engine.faults.latency", *DISCOVERY}
+
+
+def test_the_timeout_of_a_first_check_includes_no_import_of_a_library():
+    command = [sys.executable, "-c", FIRST_CHECKS, f"127.0.0.1:{ports.choose(1)[0]}"]
+    lines = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
+    late = {name: libraries for name, *libraries in map(str.split, lines)}
+    assert {"postgres", "mariadb", "grpc"} <= late.keys()
+    assert {name: libraries for name, libraries in late.items() if libraries} == {}
 
 
 def test_inspection_still_offers_the_names_that_it_loads_late():

@@ -50,7 +50,9 @@ class CheckedSession(Session):
         """Raises EngineError where a password or a certificate is missing."""
         if self._node.portless and self._probe.needs_port:
             raise Refused(f"{self._node.name} has no port to check.", f"Use the probe {WORKER}.")
-        self.session = self.session or self._probe.session(self._node)
+        if not self.session:
+            self.session = self._probe.session(self._node)
+            extras._preload(self._probe.libraries)
         return self.session
 
     async def look(self) -> Reading:
