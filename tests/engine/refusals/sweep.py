@@ -8,7 +8,6 @@ import asyncio
 import json
 import re
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, suppress
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -67,10 +66,8 @@ def sweep(kind: str, server: Server, folder: Path, monkeypatch: pytest.MonkeyPat
         (whole_early,), (whole_late,) = cases("first", whole), cases("later", whole)
         for case in (*early, whole_early):
             case.scene.refuse()
-        with ThreadPoolExecutor() as pool:
-            refused = pool.submit(whole_early.run, lambda: None)
-            asyncio.run(_in_this_process(early, late))
-            result = refused.result()
+        result = whole_early.run(lambda: None)  # alone, or the other cases would use up the time of its setup
+        asyncio.run(_in_this_process(early, late))
         assert result.headline.startswith("Not started"), result.headline
         assert (result.started, result.faults) == (False, ())
         assert re.search(whole_early.scene.words, result.ending_reason), result.ending_reason
