@@ -12,7 +12,7 @@ BOARD := $(VENV)/.board
 WHOLE := $(VENV)/.whole
 TOOLS := $(VENV)/.tools
 
-.PHONY: demo up dev redis browser check test test-systems lint _types _rules coverage audit bench torture upgrade docs pictures vendor install clean
+.PHONY: demo up dev redis browser check test test-systems lint _style _types _rules _quick coverage audit bench torture upgrade docs pictures vendor install clean
 
 demo: $(BOARD)
 	@exec $(BIN)/python -m chaosboard.supervisor --demo
@@ -33,8 +33,8 @@ browser:
 	@[ ! -e /etc/debian_version ] || .ci/package libatomic1 /usr/lib/$$(uname -m)-linux-gnu/libatomic.so.1 Playwright
 
 # The answer in a minute: the lint, and the tests of what changed that start no process. See tests/support/harness/quick.py.
-check: lint
-	@BIN=$(BIN) .ci/test quick
+check: _style
+	@$(MAKE) -s -j3 --output-sync _types _rules _quick
 
 # The tests that need no root and no server but Redis.
 test: $(TOOLS) $(if $(FAST),,browser)
@@ -50,16 +50,21 @@ test-systems: $(TOOLS) browser
 	@.ci/npm tests/clients
 	@BIN=$(BIN) PHASE=$(PHASE) .ci/test systems $(TESTS)
 
-lint: $(TOOLS)
+lint: _style
+	@$(MAKE) -s -j2 _types _rules
+
+_style: $(TOOLS)
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
-	@$(MAKE) -s -j2 _types _rules
 
 _types:
 	@BIN=$(BIN) .ci/types
 
 _rules:
 	@BIN=$(BIN) .ci/test rules
+
+_quick:
+	@BIN=$(BIN) .ci/test quick
 
 # The lines that the tests run, also in the processes that they start. OF="test test-systems" measures all tests.
 coverage: OF := test

@@ -162,6 +162,7 @@ def test_another_team_sees_no_change(experiment):
         assert week() == _changes.Changes([], 0, 0, 0)
 
 
+@pytest.mark.slow
 def test_fewer_than_1_in_50_steady_experiments_is_called_worse_after_four_weeks():
     dice, target, now = Random(1), factories.target(), timezone.now()
     draws = [*RECOVERY_TIMES.values()] * 17
