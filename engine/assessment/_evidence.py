@@ -43,6 +43,8 @@ def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
         return replace(finding, evidence=tuple(responses))
     stacks = _stacks(observation, finding.service)
     telling = _telling.sources(finding, observation, exits, stacks)
+    if About.EXIT in rule.about:
+        telling = list(map(_logged.in_command, telling))
     source = next((each for each in telling if each.location), telling[0] if telling else None)
     logs = [each for each in telling if each.type == "log"]
     sources = sorted([*stacks, *logs], key=lambda each: each is not source)

@@ -60,6 +60,13 @@ def source(type: str, row: Json) -> Source:
     return Source(type, row, read(row["text"], row.get("root") or "", row.get("own", ())))
 
 
+def in_command(log: Source) -> Source:
+    """For a crash without a frame of the application: the framework that its command starts has let the error escape."""
+    if log.location or not (command := log.row.get("command")):
+        return log
+    return log._replace(trace=source(log.type, log.row | {"own": [command, *log.row.get("own", ())]}).trace)
+
+
 def logs(observation: Observation, service: str) -> list[Source]:
     """Tracebacks come first, then errors, and of equal ones the most frequent."""
     return sorted(

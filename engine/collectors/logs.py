@@ -1,7 +1,7 @@
 import math
 import time
 from bisect import bisect
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import ClassVar
 
@@ -57,7 +57,7 @@ class Logs(Collector):
             if "text" in data:
                 examples[pattern] = {
                     key: data[key]
-                    for key in ("level", "pattern", "text", "root", "own", "source", "code")
+                    for key in ("level", "pattern", "text", "root", "own", "command", "source", "code")
                     if key in data
                 }
             last_at = at + data.get("span", 0.0)
@@ -83,6 +83,16 @@ def _why_not_read(watched: WatchedNode, claims: files.Claims) -> str:
     if len(claims.files) >= MAX_NODES:
         return f"A run reads the logs of {MAX_NODES} nodes at most. Set `logs: false` for other services."
     return ""
+
+
+def _tracebacks(messages: Iterable[Message], language: str) -> Iterator[Message]:
+    """Of a shared file. The line before a traceback is left out, since the other service may have written it."""
+    for message in messages:
+        trace = _frames.read(message.text) if message.is_trace else None
+        if trace and trace.language == language:
+            start = message.text.find("Traceback (most" if language == "python" else trace.error)
+            text = message.text[max(start, 0) :]
+            yield message._replace(text=text, gist=text)
 
 
 @dataclass
@@ -155,6 +165,8 @@ class _NodeLog:
 
     def _count(self, source: str, messages: Iterable[Message], pace: reading.Pacer | None) -> None:
         injections = sorted(self._watched.injections())
+        if language := self._logs.only_language(source):
+            messages = _tracebacks(messages, language)
         for message in messages:
             if pace:
                 pace()
@@ -168,6 +180,8 @@ class _NodeLog:
                 example: Json = {name: self._patterns.example(cleaned(text)) for name, text in parts.items()}
                 if example:
                     example["own"] = self._own() if message.is_trace else []
+                if example and message.is_trace and self._logs.command:
+                    example["command"] = self._logs.command
                 if example and message.is_trace and pattern.is_new:
                     trace = _frames.read(example["text"], example["root"], example["own"])
                     example |= _code_lines.around(trace, self._logs.sources, self._watched.mask)

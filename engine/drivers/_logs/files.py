@@ -1,4 +1,7 @@
-"""The log files of one node. A file that several nodes write to is read for one of them, or for none."""
+"""The log files of one node. A file that several nodes write to is read for one of them, or for none.
+
+Services in different languages may share a file: each then gets the tracebacks of its own language.
+"""
 
 import os
 import time
@@ -33,6 +36,8 @@ class LogFiles:
         self.service = service
         self.problem = ""
         self.has_read = False
+        self.runtimes: dict[int, str] = {}  # the language of each process, the main one first; "" if unknown
+        self.shared: set[str] = set()  # the paths of which only the tracebacks in its language are its own
         self._claims = claims
         self._tails: dict[Key, Tail] = {}
         self._pids: set[int] = set()  # that had one of the files open
@@ -42,6 +47,10 @@ class LogFiles:
         self._is_started = False
         self._history = 0  # bytes
         claims.files.append(self)
+
+    @property
+    def language(self) -> str:
+        return next(filter(None, self.runtimes.values()), "")
 
     def add_output(self, path: str, link: str, family: Sequence[int]) -> None:
         if self._add(path, link, is_new=False):
@@ -99,6 +108,9 @@ class LogFiles:
             sharing = [files for files in self._claims.files if files._has(tail)]
             if other := self._other_writer(tail, sharing):
                 self.problem = f"{other} also writes to {tail.path}. Give each service its own log file."
+                if not self._history and self._is_only_reader_in_language(tail, sharing):
+                    self.shared.add(tail.path)
+                    yield from tail.read()
                 continue
             if self._history:
                 yield from tail.read_end(self._history)
@@ -115,10 +127,24 @@ class LogFiles:
 
     def _other_writer(self, tail: Tail, sharing: Sequence["LogFiles"]) -> str:
         names = [files.service for files in sharing if files.service != self.service]
-        if tail.path not in self._named:
-            strangers = self._strangers.get(tail.path, {})
-            names += [name for pid, name in strangers.items() if not any(pid in f._pids for f in sharing)]
-        return names[0] if names else ""
+        return next(iter([*names, *self._unknown_writers(tail, sharing)]), "")
+
+    def _unknown_writers(self, tail: Tail, sharing: Sequence["LogFiles"]) -> list[str]:
+        """The names of the processes that belong to no node of the run."""
+        strangers = {} if tail.path in self._named else self._strangers.get(tail.path, {})
+        return [name for pid, name in strangers.items() if not any(pid in files._pids for files in sharing)]
+
+    def _is_only_reader_in_language(self, tail: Tail, sharing: Sequence["LogFiles"]) -> bool:
+        """A writer of an unknown language may pass on the output of any program."""
+        if self._unknown_writers(tail, sharing) or not all(files.language for files in sharing):
+            return False
+        peers = [files for files in sharing if files.service == self.service]
+        own = {pid for files in peers for pid in files.runtimes}
+        others = [files for files in sharing if files.service != self.service]
+        children = {
+            language for files in others for pid, language in files.runtimes.items() if pid not in own
+        }
+        return peers[0] is self and self.language not in children | {files.language for files in others}
 
     def close(self) -> None:
         for tail in self._tails.values():

@@ -49,6 +49,7 @@ class NodeLogs:
         self.node = node  # the caller keeps it current
         self.root = ""  # the node's working directory
         self.own: set[str] = set()  # the application's own packages
+        self.command = ""  # the package of the framework that its command starts
         self.folders: set[str] = set()  # in which its own code lies
         self.sources: sources.Sources | None = None
         self._named, self._learn, self._problem = service.log_files, learn, ""
@@ -90,6 +91,10 @@ class NodeLogs:
             yield from chunks
         yield from self._files.read()
 
+    def only_language(self, source: str) -> str:
+        """The language whose tracebacks alone are the node's, if another service writes to that file too."""
+        return self._files.language if source in self._files.shared else ""
+
     def close(self) -> None:
         self._files.close()
         if self._stream:
@@ -110,6 +115,7 @@ class NodeLogs:
     def _add_packages(self, pids: list[int]) -> None:
         if not self.sources:
             self.own = self.own.union(*map(own_code.packages, pids[:MAX_PROGRAMS]))
+            self.command = next(filter(None, map(own_code.command_package, pids[:MAX_PROGRAMS])), "")
         self.sources = sources.of_processes(pids[:MAX_PROGRAMS]) or self.sources
         self.folders.update(self.sources.folders if self.sources else ())
 
@@ -140,6 +146,7 @@ class NodeLogs:
                 self._learn({name: value for name, value in of_pm2.items() if isinstance(value, str)})
         if is_new:
             self._add_packages(family)
+            self._files.runtimes = {pid: own_code.runtime(pid) for pid in family[:MAX_PROCESSES]}
             found += [log for pid in family[:MAX_PROGRAMS] for log in slow_log.of_master(pid)]
         self._pids = family[:MAX_PROCESSES]
         for path, link in (*found, *outputs.of_family(self._pids)):

@@ -52,6 +52,24 @@ def packages(pid: int) -> list[str]:
     return sorted(name for name in found if not name.startswith(parents))[:MAX_PACKAGES]
 
 
+def runtime(pid: int) -> str:
+    """The language of its tracebacks: python, java, node or ruby. "" for any other program."""
+    with suppress(*UNREADABLE):
+        name = Process(pid).runtime
+        return "python" if name in ("pypy", "uwsgi") else name
+    return ""
+
+
+def command_package(pid: int) -> str:
+    """The known framework that a Python command starts, as `rq worker` starts rq. `packages` leaves it out."""
+    with suppress(*UNREADABLE):
+        process = Process(pid)
+        if process.runtime in ("python", "pypy"):
+            programs = _python_programs(process, " ".join(process.words).split())
+            return next(filter(known.PYTHON.servers.match, programs), "")
+    return ""
+
+
 class Process:
     """Its paths are those that the process sees. Raises UNREADABLE."""
 
@@ -161,18 +179,23 @@ def _python(process: Process) -> Iterator[str]:
     yield from named
     if not process.runtime:
         return
+    programs = _python_programs(process, words, named)
+    own = [name for name in programs if name not in sys.stdlib_module_names and not known.PYTHON.has(name)]
+    yield from own
+    if not own and not named and not process.has_project(".py"):
+        yield ANY_PACKAGE
+
+
+def _python_programs(process: Process, words: Sequence[str], modules: Sequence[str] = ()) -> list[str]:
+    """The packages that the command starts, and those that its `modules` only start."""
     script = "" if "-c" in words[:2] else process.script
     programs = [word for flag, word in pairwise(words) if flag == "-m" and word == script]
     programs += re.findall(r"-packages/(\w+)", script) or process.imports(script, _PYTHON_IMPORT)
     if script == words[0]:
         programs.append(script)
-    for name in named:
+    for name in modules:
         programs += process.imports(f"{name}.py", _PYTHON_IMPORT)
-    programs = [name for name in (each.partition(".")[0] for each in programs) if name.isidentifier()]
-    own = [name for name in programs if name not in sys.stdlib_module_names and not known.PYTHON.has(name)]
-    yield from own
-    if not own and not named and not process.has_project(".py"):
-        yield ANY_PACKAGE
+    return [name for name in (each.partition(".")[0] for each in programs) if name.isidentifier()]
 
 
 def _node(process: Process) -> Iterator[str]:

@@ -179,3 +179,14 @@ def test_a_shutdown_is_explained_by_the_old_process_and_not_by_the_new_one() -> 
     runs = [tried(plan, "api", {"api": taken}, number) for number in "12"]
     runs = [changed(run, measurements=run.result.measurements | {"logs": logs}) for run in runs]
     assert quotes(report(plan, runs).defects[0]) == [f"api logged “{closed}”.", closed]
+
+
+def test_a_crash_without_own_frames_lies_in_the_package_that_the_command_starts():
+    frames = ("rq/worker.py", 639, "dequeue"), ("redis/connection.py", 389, "connect")
+    lines = [f'  File "{PACKAGES}/{file}", line {line}, in {name}' for file, line, name in frames]
+    log = "\n".join(["Traceback (most recent call last):", *lines, REFUSED])
+    crash = finding(CACHE, logged(log, command="rq"), CRASHES)
+    assert (crash.kind, crash.location) == ("crash", "rq/worker.py:639")
+    assert crash.key == finding(CACHE, logged(log), CRASHES).key
+    assert finding(CACHE, often(log, command="rq")).location is None  # a library may log what it has handled
+    assert finding(CACHE, logged(IN_REDIS, command="flask"), CRASHES).location == "app.py:17"

@@ -161,6 +161,44 @@ def test_a_file_of_two_services_is_blamed_on_neither(start: Start, log: Path, is
         )
 
 
+@pytest.mark.systems
+def test_each_traceback_in_a_shared_file_belongs_to_the_service_of_its_language(
+    start: Start, log: Path
+) -> None:
+    script = "require('net').createServer().listen(0); console.log('up'); process.stdin.on('data', () => { "
+    script += "console.error(new Error('of the proxy')); console.log('done') }).on('end', process.exit)"
+    hub, pipe = start(), subprocess.PIPE
+    with (
+        log.open("a") as errors,
+        App(["node", "-e", script], stdin=pipe, stdout=pipe, stderr=errors, text=True) as proxy,
+    ):
+        proxy.stdout.readline()
+        with collecting(hub.service("hub"), proxy.service("proxy")) as collected:
+            append(log, "ERROR of either")
+            hub.do(r"exec('try: 1 / 0\nexcept Exception: __import__(\'traceback\').print_exc()')")
+            proxy.do("")
+            collected.rows()
+    texts = {each["service"]: each["data"]["text"] for each in collected.entries if "text" in each["data"]}
+    assert sum("text" in each["data"] for each in collected.entries) == 2
+    assert texts["hub"].startswith("Traceback")
+    assert texts["hub"].endswith("ZeroDivisionError: division by zero")
+    assert texts["proxy"].startswith("Error: of the proxy\n")
+
+
+def test_a_traceback_records_the_framework_that_the_command_starts(log: Path) -> None:
+    launcher = log.with_name("rq")
+    launcher.write_text("import sys\nprint(flush=True)\nsys.stdin.read()\nfrom rq.cli import main\n")
+    pipe = subprocess.PIPE
+    with (
+        log.open("a") as errors,
+        App([sys.executable, launcher], stdin=pipe, stdout=pipe, stderr=errors) as worker,
+    ):
+        worker.stdout.readline()
+        with collecting(worker.service()) as collected:
+            append(log, "Traceback (most recent call last):", '  File "a.py", line 1, in f', "OSError: reset")
+            assert [row["command"] for row in collected.rows()] == ["rq"]
+
+
 def test_a_file_of_two_nodes_counts_once(start: Start, log: Path) -> None:
     nodes = [{"driver": {"process": {"pid": start(name).pid}}} for name in "ab"]
     with collecting(Target.from_dict({"name": "web", "nodes": nodes})) as collected:
