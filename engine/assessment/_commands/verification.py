@@ -6,6 +6,7 @@ from engine.assessment import _key_suffixes, baseline, rules
 from engine.assessment.plan_parts import DEFECTS, FINDINGS, PART, TIPPING_POINT, Options
 from engine.assessment.result import Finding, Report
 from engine.errors import BadInput, Problem, suggest
+from engine.judge._call_table import traced_calls
 from engine.verdict import Verdict
 
 
@@ -46,4 +47,24 @@ def concluded(finding: Finding, report: Report) -> Report:
         return replace(
             report, verdict=Verdict.UNKNOWN, headline=f"{finding.key} was neither found nor ruled out"
         )
-    return replace(report, verdict=Verdict.VIOLATED, headline=f"{finding.key} is not fixed")
+    headline = f"{finding.key} is not fixed"
+    if passed := len(passing(finding, report)):
+        headline += f", but {passed:,} of its {len(finding.shown_by):,} faults no longer {'shows' if passed == 1 else 'show'} it"
+    return replace(report, verdict=Verdict.VIOLATED, headline=headline)
+
+
+def passing(finding: Finding, report: Report) -> list[str]:
+    """The faults on single calls that showed the finding, and now have a sound result."""
+    sound = {
+        row.entry(each.fault)
+        for row in report.calls
+        for each in row.results
+        if each.level == traced_calls.SOUND and row.dependency == finding.dependency
+    }
+    unsound = {
+        row.entry(each.fault)
+        for row in report.calls
+        for each in row.results
+        if each.level != traced_calls.SOUND
+    }
+    return [entry for entry in finding.shown_by if entry in sound - unsound]

@@ -184,6 +184,14 @@ def test_a_verification_needs_the_cells_of_the_finding_or_the_whole_table(later,
     assert verification.concluded(found, report(PLAN, [traced_run(PLAN, **later)])).verdict is verdict
 
 
+def test_a_verification_says_which_faults_no_longer_show_the_finding():
+    cut = "POST /charges", "response-cut"
+    (found,) = report(PLAN, [traced_run(PLAN, {LOST: [TWICE] * 3, cut: [TWICE] * 3})]).findings
+    later = verification.concluded(found, report(PLAN, [traced_run(PLAN, {cut: [TWICE] * 3})]))
+    assert later.headline == f"{found.key} is not fixed, but 1 of its 2 faults no longer shows it"
+    assert verification.passing(found, later) == ["order: POST /charges: response-lost"]
+
+
 def test_a_verification_plans_only_the_calls_that_showed_the_finding():
     found = report(PLAN, [traced_run(PLAN, {("INSERT INTO orders", "server-error"): [TWICE] * 3})]).findings[
         0
