@@ -60,3 +60,54 @@ def test_django_keeps_its_colors_around_escaped_text(monkeypatch: pytest.MonkeyP
             shown += chunk
     assert shown.decode().startswith("\x1b[31mCommandError")
     assert SHOWN in shown.decode()
+
+
+SLOW_COMMAND = """
+import sys
+from engine import _terminal
+from engine._terminal import status
+
+_terminal.protect()
+status.MAX_SILENCE = status.INTERVAL = 0.05
+with status.Status("Planning") as line:
+    sys.stdin.readline()
+    line.begin("Fault active: pause \x1b[31mdb")
+    sys.stdin.readline()
+    print("a finding", flush=True)
+"""
+
+
+def status_lines(reader: int, writer: int) -> bytes:
+    """Lets the command go on whenever it has told its activity."""
+    environ, shown = {**os.environ, "TERM": "xterm"}, b""
+    with (
+        subprocess.Popen(
+            [sys.executable, "-c", SLOW_COMMAND],
+            cwd=ROOT,
+            env=environ,
+            stdin=subprocess.PIPE,
+            stdout=writer,
+            stderr=writer,
+        ) as command,
+        open(reader, "rb", buffering=0) as screen,
+    ):
+        os.close(writer)
+        for awaited in (b"Planning (", b"db ("):
+            while awaited not in shown:
+                shown += screen.read(4096) or pytest.fail(f"The command ended after {shown!r}")
+            os.write(command.stdin.fileno(), b"\n")
+        with suppress(OSError):  # Linux ends a terminal with EIO
+            while chunk := screen.read(4096):
+                shown += chunk
+    return shown
+
+
+def test_a_log_gets_a_line_after_each_silence() -> None:
+    lines = [line.strip().partition(" (")[0] for line in status_lines(*os.pipe()).decode().splitlines()]
+    assert list(dict.fromkeys(lines)) == ["Planning", "Fault active: pause \\u001b[31mdb", "a finding"]
+
+
+def test_on_a_terminal_other_output_replaces_the_status() -> None:
+    shown = status_lines(*pty.openpty()).decode()
+    assert [line.rpartition("\r\x1b[K")[2] for line in shown.split("\r\n")] == ["a finding", ""]
+    assert "\x1b[31m" not in shown

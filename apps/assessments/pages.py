@@ -57,6 +57,7 @@ def progress(assessment: Assessment) -> dict[str, object]:
         "assessment": assessment,
         "steps": [row for row in steps if row.runs or not pages_plan.is_tipping(row.step)],
         "run": run,
+        "activity": run and _page.activity.activity(run),
         "left": _page.estimate(assessment),
         "seen": blake2b(orjson.dumps(state), digest_size=8).hexdigest(),
     }

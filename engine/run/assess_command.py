@@ -13,12 +13,14 @@ from typing import Any
 
 from engine import _terminal, text, units
 from engine import state as files
+from engine._terminal import status as status_line
 from engine.assessment import Options, Plan, Step, Try, baseline, course, formats, planning, reporting
-from engine.assessment._commands import sarif, verification
+from engine.assessment._commands import live_progress, sarif, verification
 from engine.assessment.plan_parts import FINDINGS
 from engine.assessment.plan_scope import Scope
 from engine.assessment.result import Finding, Report
 from engine.errors import BadInput, EngineError, Problem, Refused
+from engine.events import Event
 from engine.host._processes import host_snapshot
 from engine.inspection._dependencies import call_learning, call_traffic
 from engine.judge.result import Result, not_started
@@ -26,7 +28,6 @@ from engine.run.assess_aborts import refuse_unknown_journeys
 from engine.run.assess_arguments import add_arguments as add_arguments
 from engine.run.assess_file import Described, Journal, prepared, start_commands
 from engine.run.assess_progress import (
-    print_crashes,
     print_outcome,
     print_short_plan,
     print_start,
@@ -36,11 +37,13 @@ from engine.run.assess_progress import (
 from engine.run.assess_progress import print_plan as print_plan
 from engine.run.run_command import perform, service_of
 from engine.undo._restarts import exited_nodes
+from engine.verdict import Verdict
 
 CHECK_PAUSE = 5.0  # seconds between two checks of a broken application
 FINISHED = (
     "note: Nothing is left to resume, so this is the earlier result. Leave out --resume to assess again."
 )
+_OF_PLAN = ("--only", "--quick", "--tipping-point", "--restart")  # a stored plan has them already
 OUTPUTS = {"json": formats.as_json, "junit": formats.junit, "markdown": formats.markdown}
 
 
@@ -105,6 +108,8 @@ def conclude_verification(finding: Finding, report: Report, arguments: Any) -> i
     """As `conclude`. The exit status is 0 if the finding is fixed, 1 if it is not, and 2 if the runs can't tell."""
     report = verification.concluded(finding, report)
     _write(report, arguments)
+    if report.verdict is Verdict.VIOLATED and (passing := verification.passing(finding, report)):
+        print("\nThese faults showed it before, and pass now", *(f"  {line}" for line in passing), sep="\n")
     _print(replace(report, kinds=()), arguments)
     return report.verdict.exit_status
 
@@ -116,7 +121,9 @@ def _print(report: Report, arguments: Any) -> None:
 def print_ending(arguments: Any, *, is_done: bool) -> None:
     """Says how to go on, or how to see the rest without another run."""
     if not is_done:
-        print("The assessment is not finished. Add --resume to continue it.", file=sys.stderr)
+        given = [flag for flag in _OF_PLAN if getattr(arguments, flag[2:].replace("-", "_"), None)]
+        without = f", and leave out {text.join(given)}" if given else ""
+        print(f"The assessment is not finished. Add --resume to continue it{without}.", file=sys.stderr)
     elif not is_verbose(arguments):
         state = getattr(arguments, "state", None)
         words = [arguments.file, *(["--state", state] if state and state != files.root() else [])]
@@ -150,12 +157,13 @@ def assess(arguments: Any) -> int:
         verified = verification.finding_of(key, old or _latest(state, file))
         options = replace(verification.options_for(verified), restart=options.restart)
     if arguments.dry_run:
-        with prepared(described.services, links_only=True):
+        with status_line.Status(live_progress.PLANNING), prepared(described.services, links_only=True):
             print_plan(_plan(described, options, is_dry=True))
         return 0
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # as when a build is canceled
     with (
         closing(Journal(state, file, apart=bool(key))) as journal,
+        status_line.Status("Starting the services") as line,
         prepared(described.services, links_only=False),
     ):
         if arguments.resume:
@@ -168,11 +176,13 @@ def assess(arguments: Any) -> int:
                     f"Resuming the assessment of {plan.entry} after {text.count(len(journal.tries), 'run')}"
                 )
         else:
+            line.begin(live_progress.PLANNING)
             journal.begin(plan := _plan(described, options, writes=not files.halted(state)))
             (print_plan if verbose else print_short_plan)(plan)
-        is_done = False
+        is_done, live = False, live_progress.LiveProgress(plan, line, old)
         with suppress(KeyboardInterrupt):
-            is_done = _drive(plan, journal, described, state, wait, verbose)
+            is_done = _drive(plan, journal, described, state, wait, verbose, live)
+        line.begin("Finishing")
         for service in described.services if is_done else ():
             exited_nodes.forget(state, service)
     if key:
@@ -207,7 +217,13 @@ def _plan(described: Described, options: Options, *, is_dry: bool = False, write
 
 
 def _drive(
-    plan: Plan, journal: Journal, described: Described, state: Path, wait: float, verbose: bool
+    plan: Plan,
+    journal: Journal,
+    described: Described,
+    state: Path,
+    wait: float,
+    verbose: bool,
+    live: live_progress.LiveProgress,
 ) -> bool:
     """Whether the assessment came to its end. It stops with any run that is stopped, and after `wait` in vain."""
     waiting_since = None
@@ -215,6 +231,7 @@ def _drive(
         if halt := files.halted(state):
             print(text.capitalize(str(halt)))
             return False
+        live.before_run(journal.tries, is_waiting=action.kind == course.WAIT)
         if action.kind != course.WAIT:
             waiting_since = None
             print_start(plan, journal.tries, action.step, action.text, verbose=verbose)
@@ -229,11 +246,11 @@ def _drive(
         if _terminal.is_closed():
             return False
         began = time.monotonic()
-        one = _run(action.step, described, state, verbose)
+        one = _run(action.step, described, state, verbose, live)
         journal.add(replace(one, took=round(time.monotonic() - began, 1)))
         if action.kind != course.WAIT:
             print_outcome(action.step, one, verbose=verbose)
-            print_crashes(plan, one)
+        live.after_run(journal.tries)
         if one.result.ending in ("aborted", "halted"):
             return False
     if action.text:
@@ -241,17 +258,24 @@ def _drive(
     return True
 
 
-def _run(step: Step, described: Described, state: Path, verbose: bool = True) -> Try:
+def _run(
+    step: Step, described: Described, state: Path, verbose: bool, live: live_progress.LiveProgress
+) -> Try:
     """A step that is refused before it has a run, as for a missing node, counts as not started."""
     definition = described.experiment(step)
     if definition.exited == "start":
         known = tuple(exited_nodes.with_known_nodes(state, service) for service in definition.targets)
         definition = replace(definition, targets=known)
+    print_faults = printing_faults(step, verbose=verbose)
+
+    def listen(events: list[Event]) -> None:
+        print_faults(events)
+        for event in events:
+            live.follow(event.kind, event.data)
+
     try:
         start_commands(described.services)
-        result, directory = perform(
-            definition, service_of(definition), state, printing_faults(step, verbose=verbose)
-        )
+        result, directory = perform(definition, service_of(definition), state, listen)
     except EngineError as error:
         return Try(
             step.key, "", Result(headline=not_started(str(error)), ending_reason=str(error), started=False)

@@ -4,14 +4,12 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from engine import text
-from engine.assessment import Plan, Step, Try, _wording, course, reading
+from engine.assessment import Plan, Step, Try, _wording, course
 from engine.assessment._commands import estimates
 from engine.assessment.course_record import Record
-from engine.assessment.observations import observations
 from engine.assessment.plan_parts import CALLS, CHECK
 from engine.assessment.question_answers import answers, stays_broken
 from engine.assessment.questions import named
-from engine.assessment.rules import About
 from engine.events import Event
 from engine.faults._links import open_connections
 from engine.judge.journey_result import UNAFFECTED
@@ -123,13 +121,6 @@ def print_outcome(step: Step, one: Try, *, verbose: bool = True) -> None:
     if stays_broken(result):
         said.append(result.headline)
     print(*(f"{'':>12}{line}" for line in said), sep="\n", flush=True)
-
-
-def print_crashes(plan: Plan, one: Try) -> None:
-    """A crash needs no further run to be certain if its service stayed down, so it does not wait for the report."""
-    for finding in reading.read(observations(plan, [one])).findings:
-        if finding.is_about(About.EXIT):
-            print(f"{'':>12}{finding.kind} ({finding.severity}): {finding.text}", flush=True)
 
 
 def _impacts(step: Step, one: Try, question: str) -> str:

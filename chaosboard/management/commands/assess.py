@@ -14,15 +14,16 @@ from django.core.management.base import CommandParser
 from django.db import DatabaseError
 
 from apps import _links
-from apps.assessments import course, findings, services
+from apps.assessments import _page, course, findings, services
 from apps.assessments.models import Assessment, Finding
 from apps.live import presence
 from apps.live.answers import BROKER_ERRORS
 from apps.runs.approvals import ApprovalNeeded
 from apps.targets.models import Target
 from chaosboard.management.verdicts import VerdictCommand
+from engine._terminal import status as status_line
 from engine.assessment import Plan
-from engine.assessment._commands import verification
+from engine.assessment._commands import live_progress, verification
 from engine.assessment.result import Finding as Found
 from engine.assessment.result import Report
 from engine.crash import BAD_INPUT
@@ -70,14 +71,16 @@ def _assess(arguments: Namespace) -> int:
     if verified:
         options = replace(verification.options_for(verified), restart=options.restart)
     if arguments.dry_run:
-        assess_progress.print_plan(services.preview(target, options, by=by))
+        with status_line.Status(live_progress.PLANNING):
+            assess_progress.print_plan(services.preview(target, options, by=by))
         return 0
     if arguments.resume:
         assessment = _resumed(target, by, arguments.confirm)
     else:
-        assessment = services.begin(
-            target, options, by=by, trigger="command", confirmation=arguments.confirm, finding=row
-        )
+        with status_line.Status(live_progress.PLANNING):
+            assessment = services.begin(
+                target, options, by=by, trigger="command", confirmation=arguments.confirm, finding=row
+            )
         (assess_progress.print_plan if verbose else assess_progress.print_short_plan)(
             services.plan_of(assessment)
         )
@@ -86,7 +89,9 @@ def _assess(arguments: Namespace) -> int:
     print(f"Assessment {assessment.pk}: {_links.absolute(assessment.get_absolute_url())}", flush=True)
     if assessment.active and not _has_worker():
         print(f"warning: {NO_WORKER}", file=sys.stderr)
-    _follow_to_end(assessment, by, wait, verbose)
+    with status_line.Status("Waiting for the first run") as line:
+        live = live_progress.LiveProgress(Plan.from_dict(assessment.plan), line, old)
+        _follow_to_end(assessment, by, wait, _Progress(assessment, verbose, live))
     if verified:
         return assess_command.conclude_verification(verified, services.report_of(assessment), arguments)
     status = assess_command.conclude(services.report_of(assessment), arguments, old)
@@ -127,12 +132,12 @@ def _resumed(target: Target, by: str, confirmation: str) -> Assessment:
     return assessment
 
 
-def _follow_to_end(assessment: Assessment, by: str, wait: float, verbose: bool) -> None:
+def _follow_to_end(assessment: Assessment, by: str, wait: float, progress: "_Progress") -> None:
     """Ctrl-C and SIGTERM, as when a build is canceled, stop the assessment."""
     before, why = signal.signal(signal.SIGTERM, signal.default_int_handler), ""
     try:
         with suppress(KeyboardInterrupt):
-            why = _follow(assessment, wait, verbose)
+            why = _follow(assessment, wait, progress)
     finally:
         signal.signal(signal.SIGTERM, before)
     with suppress(Refused):  # it has ended
@@ -142,9 +147,8 @@ def _follow_to_end(assessment: Assessment, by: str, wait: float, verbose: bool) 
         print(assessment.reason)
 
 
-def _follow(assessment: Assessment, wait: float, verbose: bool) -> str:
+def _follow(assessment: Assessment, wait: float, progress: "_Progress") -> str:
     """Prints the progress until the assessment ends, or returns why it is to be stopped."""
-    progress = _Progress(assessment, verbose)
     worked_at = served_at = monotonic()
     while True:
         was = assessment.state
@@ -174,7 +178,8 @@ def _has_worker() -> bool:
 class _Progress:
     """Prints the start and the outcome of each run once."""
 
-    def __init__(self, assessment: Assessment, verbose: bool) -> None:
+    def __init__(self, assessment: Assessment, verbose: bool, live: live_progress.LiveProgress) -> None:
+        self._live = live
         self._assessment, self._plan, self._verbose = assessment, Plan.from_dict(assessment.plan), verbose
         self._ended = set(assessment.attempts.filter(read=True).values_list("run", flat=True))
         self._begun = set(self._ended)
@@ -183,17 +188,20 @@ class _Progress:
         attempts = self._assessment.attempts.exclude(run__in=self._ended)
         for run, key, is_read in attempts.values_list("run", "step", "read"):
             if run in self._begun and not is_read:
+                self._follow_run()
                 continue
             step, tries = self._plan.step(key), course.tries_of(self._assessment)
             if run not in self._begun:
-                assess_progress.print_start(
-                    self._plan,
-                    [one for one in tries if int(one.run) < run],
-                    step,
-                    f"run {run}",
-                    verbose=self._verbose,
-                )
+                earlier = [one for one in tries if int(one.run) < run]
+                assess_progress.print_start(self._plan, earlier, step, f"run {run}", verbose=self._verbose)
+                self._live.before_run(earlier, is_waiting=self._assessment.state == State.WAITING)
                 self._begun.add(run)
             for one in (one for one in tries if is_read and int(one.run) == run):
                 assess_progress.print_outcome(step, one, verbose=self._verbose)
+                self._live.after_run([each for each in tries if int(each.run) <= run])
                 self._ended.add(run)
+
+    def _follow_run(self) -> None:
+        run = services.current_run(self._assessment)
+        if event := run and _page.activity.latest_event(run):
+            self._live.follow(event["kind"], event["data"])

@@ -1,5 +1,6 @@
 """A report in words. The page, the PDF, the terminal and the exports all take theirs from here."""
 
+from engine.assessment._wording.activity import STARTING, activity
 from engine.assessment._wording.calls import call_lines, call_title, columns_of
 from engine.assessment._wording.cells import Label, defects_of, label
 from engine.assessment._wording.excerpts import distinct
@@ -9,6 +10,6 @@ from engine.assessment._wording.measurements import of_calls, of_data, of_recove
 from engine.assessment._wording.plan_warnings import warnings_of
 
 __all__ = [
-    "Gaps", "Label", "by_remedy", "call_lines", "call_title", "columns_of", "defects_of", "distinct", "gap_lines",
-    "label", "of_calls", "of_data", "of_recovery", "place", "ranged", "summary", "warnings_of",
+    "STARTING", "Gaps", "Label", "activity", "by_remedy", "call_lines", "call_title", "columns_of", "defects_of",
+    "distinct", "gap_lines", "label", "of_calls", "of_data", "of_recovery", "place", "ranged", "summary", "warnings_of",
 ]  # fmt: skip

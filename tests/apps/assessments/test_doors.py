@@ -118,6 +118,9 @@ def test_the_command_has_the_exit_statuses_of_a_file(status_of: Any, tmp_path: P
     assert json.loads(sarif.read_text())["runs"][0]["results"][0]["ruleId"] == "hard-dependency"
     assert json.loads(out.read_text())["findings"][0]["kind"] == "hard-dependency"
     said = capsys.readouterr().out
+    assert (
+        said.index("Suspected hard-dependency") < said.index("Found hard-dependency") < said.index("Defects")
+    )
     assert ("marked optional" in said, "down: browse failed" in said) == (True, False)
     assert status_of(HARD, "shop", "--only", STEP, "--baseline", out, "--verbose") == 0
     assert "down: browse failed" in capsys.readouterr().out

@@ -83,6 +83,29 @@ def test_an_open_page_gets_the_progress_until_more_has_changed(admin_client, ent
     assert b"hx-get" not in whole.content
 
 
+def test_the_progress_says_what_the_run_does_now(admin_client, entry) -> None:
+    assessment = services.begin(entry, Options(only=(CACHE,)), by="ada")
+    run, shown = services.current_run(assessment), []
+    fault = {"id": "f0", "line": "hang <calls> to cache"}
+    for n, (kind, data) in enumerate(
+        [
+            ("phase", {"phase": "baseline"}),
+            ("fault", {**fault, "state": "planned"}),
+            ("fault", {**fault, "state": "active"}),
+            ("note", {"text": "of no interest"}),
+            ("fault", {**fault, "state": "clean"}),
+        ],
+        1,
+    ):
+        run.events.create(n=n, at=n, kind=kind, data=data)
+        shown += re.findall('id="activity">(.*?)<', admin_client.get(assessment.get_absolute_url()).text)
+    assert shown == [
+        *["Measuring without a fault"] * 2,
+        *["Fault active: hang &lt;calls&gt; to cache"] * 2,
+        "Waiting for the application to recover",
+    ]
+
+
 def test_it_is_stopped_and_resumed_on_its_page(admin_client, entry) -> None:
     page = services.begin(entry, by="ada").get_absolute_url()
     assert b"Stopped by admin" in admin_client.post(f"{page}stop/", follow=True).content

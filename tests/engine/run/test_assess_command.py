@@ -1,6 +1,7 @@
 """`python -m engine assess`: its input, its exit status, and how it stops and resumes."""
 
 import json
+import re
 import signal
 from collections.abc import Iterator
 from dataclasses import replace
@@ -11,6 +12,7 @@ from typing import Any
 import pytest
 
 from engine.__main__ import main
+from engine._terminal.status import Status
 from engine.assessment import Step, Try, planning, tipping
 from engine.assessment.plan_parts import CHECK
 from engine.drivers.process import Process
@@ -23,7 +25,7 @@ from engine.target import Target
 from tests.engine.assessment.test_course import CACHE, DB, REFUSED, STUCK, driven, small_plan
 from tests.support.harness.patience import bear_stalls
 from tests.support.records.applications import planned
-from tests.support.records.assessed import BOTH, Taken
+from tests.support.records.assessed import BOTH, Taken, tried
 from tests.support.runs.wardens import end_warden
 
 SIMULATED = {"name": "sim", "kind": "memory", "nodes": [{"address": "127.0.0.1:1", "driver": {"memory": {}}}]}
@@ -200,11 +202,53 @@ def test_the_output_is_short_and_its_last_line_prints_the_rest_without_a_run(
     short = capsys.readouterr().out
     assert [line[:5] for line in short.splitlines() if line.startswith(("[", " " * 8))] == [
         "[1/2]",
-        *["[2/2]"] * 2,
+        *["[2/2]", "     "] * 2,
     ]
     assert ("marked optional" in short, "Matrix" in short) == (True, False)
     assert main(short.splitlines()[-1].partition(": chaosboard ")[2].split()) == 1
     assert "Matrix" in capsys.readouterr().out
+
+
+def told(capsys: pytest.CaptureFixture[str]) -> list[str]:
+    """The beginnings of the steps, and of the lines about findings between them."""
+    lines = capsys.readouterr().out.partition("\n\n")[2].partition("\n\n")[0].splitlines()
+    return [line[:5] if line.startswith("[") else re.split("[:.] ", line.strip())[0] for line in lines]
+
+
+def test_a_defect_is_printed_after_its_run_and_again_when_it_is_confirmed(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    tries = driven(small_plan(), {f"{CACHE}#down": Taken(failing=BOTH)})[1]
+    replay(monkeypatch, tries * 2)
+    assess("--json", "a.json")
+    assert told(capsys) == [
+        "[1/2]",
+        "[2/2]",
+        "Suspected hard-dependency",
+        "[2/2]",
+        "Found hard-dependency (high)",
+    ]
+    assess("--baseline", "a.json")
+    assert told(capsys)[-1] == "Found hard-dependency (known, high)"
+
+
+def test_a_suspicion_that_later_runs_refute_is_withdrawn(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    plan, again = small_plan(), f"{CACHE}#down"
+    first = driven(plan, {again: Taken(failing=BOTH)})[1][:2]
+    replay(monkeypatch, [*first, *(tried(plan, again, {}, number) for number in "78")])
+    assert assess() == 0
+    assert told(capsys)[2:] == ["Suspected hard-dependency", "[2/2]", "[2/2]", "Withdrawn"]
+
+
+def test_the_advice_to_resume_names_the_options_that_it_refuses(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    first = driven(small_plan(), {})[1][0]
+    replay(monkeypatch, [replace(first, result=replace(first.result, ending="aborted"))])
+    assess("--restart", "--quick")
+    assert "Add --resume to continue it, and leave out --quick and --restart." in capsys.readouterr().err
 
 
 def test_the_short_plan_says_what_it_kills_and_changes(capsys: pytest.CaptureFixture[str]) -> None:
@@ -245,6 +289,8 @@ def test_the_wait_for_a_restart_ends_with_the_finding(
 @pytest.mark.systems
 def test_the_only_node_is_killed_and_rolled_back(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     bear_stalls(monkeypatch.setattr)
+    activities = []
+    monkeypatch.setattr(Status, "begin", lambda _, doing: activities.append(doing.partition(":")[0]))
     try:
         status = assess("--json", "out.json")
     finally:
@@ -253,5 +299,6 @@ def test_the_only_node_is_killed_and_rolled_back(folder: Path, monkeypatch: pyte
     results = [json.loads(file.read_text())["result"] for file in folder.glob("assessments/*/try-*.json")]
     faults = {(fault["name"], fault["state"]) for result in results for fault in result["faults"]}
     assert faults == {("kill", "clean")}
+    assert {"Planning", "Measuring without a fault", "Fault active", "Analyzing the run"} <= {*activities}
     assert status == {"held": 0, "violated": 1, "unknown": 2}[report["verdict"]]
     assert {finding["kind"] for finding in report["findings"]} <= {"single-point"}

@@ -1,0 +1,48 @@
+"""Tells what a long command is doing, so that it is never silent for long."""
+
+import shutil
+import sys
+import threading
+import time
+from typing import Self
+
+from engine import _terminal
+
+MAX_SILENCE = 8.0  # seconds
+INTERVAL = 1.0  # seconds between two looks at the clock
+
+
+class Status:
+    """Writes to standard error. A terminal gets one line that other output replaces, and a log a line after each silence."""
+
+    def __init__(self, doing: str) -> None:
+        self.remark = ""  # follows the activity and its duration
+        self._doing, self._since = doing, time.monotonic()
+        self._printed_at = self._since
+        self._ended = threading.Event()
+        self._thread = threading.Thread(target=self._run, name="status", daemon=True)
+
+    def __enter__(self) -> Self:
+        self._thread.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._ended.set()
+        self._thread.join()
+        _terminal.erase_last_line()
+
+    def begin(self, doing: str) -> None:
+        """An empty text changes nothing."""
+        if doing and doing != self._doing:
+            self._doing, self._since = doing, time.monotonic()
+
+    def _run(self) -> None:
+        while not self._ended.wait(INTERVAL):
+            now = time.monotonic()
+            line = " · ".join(filter(None, [f"{self._doing} ({now - self._since:.0f} s)", self.remark]))
+            if _terminal.can_erase():
+                _terminal.write_erasable(line[: shutil.get_terminal_size().columns - 1])
+            elif now - max(self._printed_at, _terminal.written_at()) >= MAX_SILENCE:
+                self._printed_at = now
+                sys.stderr.write(f"{'':>12}{line}\n")
+                sys.stderr.flush()

@@ -1,0 +1,38 @@
+"""What a terminal shows between the steps of an assessment: what is tried now, how much is done, and new defects."""
+
+from collections.abc import Sequence
+
+from engine import text
+from engine._terminal import status
+from engine.assessment import Plan, Try, _wording, course
+from engine.assessment._commands.new_findings import NewFindings
+from engine.assessment.result import Report
+from engine.json_object import Json
+
+PLANNING = "Planning: checking the services and watching their calls"
+WAITING = "Waiting until the application works again"
+
+
+class LiveProgress:
+    """`old` is the baseline."""
+
+    def __init__(self, plan: Plan, line: status.Status, old: Report | None = None) -> None:
+        self._plan, self._line, self._findings = plan, line, NewFindings(plan, old)
+        self._is_waiting = False
+
+    def before_run(self, tries: Sequence[Try], *, is_waiting: bool) -> None:
+        """While a person restarts the application, its checks are one long wait."""
+        states = course.progress(self._plan, tries).values()
+        done = sum(state != course.OPEN for state in states)
+        self._line.remark = f"{done} of {text.count(len(states), 'step')} done"
+        self._line.begin(WAITING if is_waiting else _wording.STARTING)
+        self._is_waiting = is_waiting
+
+    def follow(self, kind: str, data: Json) -> None:
+        """Takes an event of the run."""
+        if not self._is_waiting:
+            self._line.begin(_wording.activity(kind, data))
+
+    def after_run(self, tries: Sequence[Try]) -> None:
+        for line in self._findings.after(tries):
+            print(f"{'':>12}{line}", flush=True)

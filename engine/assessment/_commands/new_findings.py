@@ -1,0 +1,53 @@
+"""Tells the defects of an assessment while it runs."""
+
+from collections.abc import Sequence
+
+from engine.assessment import Plan, Try, _key_suffixes, baseline, reporting
+from engine.assessment._markup import one_line
+from engine.assessment.result import Finding, Report
+
+
+class NewFindings:
+    """Tells each defect once, and again when a later run confirms or withdraws it. Risks wait for the report."""
+
+    def __init__(self, plan: Plan, old: Report | None = None) -> None:
+        self._plan, self._old = plan, old
+        self._told: list[Finding] = []
+        self._confirmed: list[Finding] = []
+
+    def after(self, tries: Sequence[Try]) -> list[str]:
+        """Returns a line for each change since the last call."""
+        report = reporting.report(self._plan, tries)
+        report = baseline.compared(report, self._old) if self._old else report
+        suspected = [finding for finding in report.unconfirmed if not finding.is_risk]
+        present = [*report.defects, *suspected]
+        lines = [
+            *(_gone(finding, present) for finding in _missing(self._told, present)),
+            *map(_found, _missing(report.defects, self._confirmed)),
+            *map(_suspected, _missing(suspected, self._told)),
+        ]
+        self._told, self._confirmed = present, report.defects
+        return [one_line(line) for line in lines]
+
+
+def _missing(findings: Sequence[Finding], among: Sequence[Finding]) -> list[Finding]:
+    """A later traceback may make the key of a crash more exact."""
+    return [
+        one for one in findings if not any(_key_suffixes.may_be_same(one.key, other.key) for other in among)
+    ]
+
+
+def _suspected(finding: Finding) -> str:
+    return f"Suspected {finding.kind}: {finding.text} It counts once a second run confirms it."
+
+
+def _found(finding: Finding) -> str:
+    state = f"known, {finding.severity}" if finding.new is False else finding.severity
+    at = f" At {finding.location}." if finding.location else ""
+    return f"Found {finding.kind} ({state}): {finding.text}{at}"
+
+
+def _gone(finding: Finding, present: Sequence[Finding]) -> str:
+    cause = next((other for other in present if finding.key in other.covers), None)
+    why = f"{cause.kind} {cause.place} explains it" if cause else "Later runs did not confirm it"
+    return f"Withdrawn: {finding.kind} {finding.place}. {why}."
