@@ -138,6 +138,18 @@ def without_later_kinds(report, written):
     return report | {"kinds": [row for row in report["kinds"] if row["kind"] in known], "cleared": cleared}
 
 
+def with_recovery_of_linked_run(written, state):
+    """0.3.0 gave a cell the longest recovery time of all runs, whichever of them it linked to."""
+    tries = (json.loads(file.read_text()) for file in state.glob("assessments/*/try-*.json"))
+    results = {one["run"]: one["result"] for one in tries}
+    for cell in written["matrix"]:
+        if cell.get("recovery_time"):
+            (journey,) = results[cell["run"]]["journeys"]
+            (fault,) = journey["faults"]
+            cell["recovery_time"] = fault["time_to_recover_from_injected"]
+    return written
+
+
 def test_the_command_resumes_an_assessment_and_reads_its_baseline(
     release: Path, shop_file: Path, tmp_path: Path
 ) -> None:
@@ -147,7 +159,7 @@ def test_the_command_resumes_an_assessment_and_reads_its_baseline(
     report = old.read_text()
     for earlier, present in REWORDED.items():
         report = report.replace(earlier, present)
-    written = json.loads(report)
+    written = with_recovery_of_linked_run(json.loads(report), state)
     assert [finding["key"] for finding in written["findings"]] == [KEY]
 
     python(ROOT, environment(ROOT, state), *assess, "--resume", "--json", new, status=1)
