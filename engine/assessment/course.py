@@ -225,6 +225,8 @@ def left_out(plan: Plan, tries: Sequence[Try]) -> list[NotTested]:
         remedy = f"Restart {text.join(repair.services)} and resume the assessment{option}."
         broken = "An earlier fault has left the application broken.", remedy, ""
         usual = broken if repair.services else (repair.text, *usual[1:])
+    elif repair and repair.kind == DONE:
+        usual = "The application failed before any fault.", "Fix that, and assess again.", ""
     elif plan.time_limit and _is_out_of_time(plan, record, _upcoming(plan, record)):
         usual = OUT_OF_TIME, _quick.REMEDY, CONTINUE
     return [

@@ -78,7 +78,8 @@ def print_start(plan: Plan, tries: Sequence[Try], step: Step, why: str, *, verbo
     wholes = [other.whole for other in plan.steps]
     number = f"[{wholes.index(step.whole) + 1}/{len(wholes)}] " if step.whole in wholes else ""
     notes = "; ".join(filter(None, [why.rstrip("."), number and f"{time_left(plan, tries, step)} left"]))
-    print(f"{number}{step.title}{notes and f' ({notes})'}", flush=True)
+    title = f"Restarting {step.service}" if course._is_restart(step) else step.title
+    print(f"{number}{title}{notes and f' ({notes})'}", flush=True)
 
 
 def print_wait(plan: Plan, why: str, *, may_restart: bool = True) -> None:
@@ -109,7 +110,7 @@ def _is_worth_a_line(note: Event, step: Step) -> bool:
 
 def print_outcome(step: Step, one: Try, *, verbose: bool = True) -> None:
     result = one.result
-    if result.started and not verbose:
+    if not verbose and (result.started or step.key == CHECK):  # the next line says what a failed check means
         return
     if not result.started or not step.questions:
         print(f"{'':>12}{result.ending_reason or result.headline}", flush=True)

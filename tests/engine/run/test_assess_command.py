@@ -302,3 +302,14 @@ def test_the_only_node_is_killed_and_rolled_back(folder: Path, monkeypatch: pyte
     assert {"Planning", "Measuring without a fault", "Fault active", "Analyzing the run"} <= {*activities}
     assert status == {"held": 0, "violated": 1, "unknown": 2}[report["verdict"]]
     assert {finding["kind"] for finding in report["findings"]} <= {"single-point"}
+
+
+def test_an_application_that_never_worked_is_told_once_and_not_as_one_to_resume(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    replay(monkeypatch, [Try(key, "", REFUSED) for key in (small_plan().steps[0].key, CHECK, CHECK)])
+    assert assess() == 2
+    said = capsys.readouterr().out
+    assert said.count(REFUSED.ending_reason) == 2  # at its step, and in the conclusion
+    assert "The application failed before any fault. Fix that, and assess again." in said
+    assert "Resume" not in said
