@@ -67,6 +67,14 @@ def start(log: Path) -> Iterator[Start]:
         app.communicate()
 
 
+def launched(log: Path, *command: object) -> App:
+    """Waits for its first line. This process closes the log, or it would count as another writer."""
+    with log.open("a") as errors:
+        app = App(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, text=True)
+    app.stdout.readline()
+    return app
+
+
 def append(file: Path, *lines: str, encoding: str = "utf-8") -> None:
     with file.open("a", encoding=encoding) as opened:
         opened.writelines(f"{line}\n" for line in lines)
@@ -167,17 +175,15 @@ def test_each_traceback_in_a_shared_file_belongs_to_the_service_of_its_language(
 ) -> None:
     script = "require('net').createServer().listen(0); console.log('up'); process.stdin.on('data', () => { "
     script += "console.error(new Error('of the proxy')); console.log('done') }).on('end', process.exit)"
-    hub, pipe = start(), subprocess.PIPE
+    hub = start()
     with (
-        log.open("a") as errors,
-        App(["node", "-e", script], stdin=pipe, stdout=pipe, stderr=errors, text=True) as proxy,
+        launched(log, "node", "-e", script) as proxy,
+        collecting(hub.service("hub"), proxy.service("proxy")) as collected,
     ):
-        proxy.stdout.readline()
-        with collecting(hub.service("hub"), proxy.service("proxy")) as collected:
-            append(log, "ERROR of either")
-            hub.do(r"exec('try: 1 / 0\nexcept Exception: __import__(\'traceback\').print_exc()')")
-            proxy.do("")
-            collected.rows()
+        append(log, "ERROR of either")
+        hub.do(r"exec('try: 1 / 0\nexcept Exception: __import__(\'traceback\').print_exc()')")
+        proxy.do("")
+        collected.rows()
     texts = {each["service"]: each["data"]["text"] for each in collected.entries if "text" in each["data"]}
     assert sum("text" in each["data"] for each in collected.entries) == 2
     assert texts["hub"].startswith("Traceback")
@@ -188,15 +194,9 @@ def test_each_traceback_in_a_shared_file_belongs_to_the_service_of_its_language(
 def test_a_traceback_records_the_framework_that_the_command_starts(log: Path) -> None:
     launcher = log.with_name("rq")
     launcher.write_text("import sys\nprint(flush=True)\nsys.stdin.read()\nfrom rq.cli import main\n")
-    pipe = subprocess.PIPE
-    with (
-        log.open("a") as errors,
-        App([sys.executable, launcher], stdin=pipe, stdout=pipe, stderr=errors) as worker,
-    ):
-        worker.stdout.readline()
-        with collecting(worker.service()) as collected:
-            append(log, "Traceback (most recent call last):", '  File "a.py", line 1, in f', "OSError: reset")
-            assert [row["command"] for row in collected.rows()] == ["rq"]
+    with launched(log, sys.executable, launcher) as worker, collecting(worker.service()) as collected:
+        append(log, "Traceback (most recent call last):", '  File "a.py", line 1, in f', "OSError: reset")
+        assert [row["command"] for row in collected.rows()] == ["rq"]
 
 
 def test_a_file_of_two_nodes_counts_once(start: Start, log: Path) -> None:
