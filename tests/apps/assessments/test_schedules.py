@@ -41,6 +41,11 @@ def test_a_change_of_an_assessment_is_a_new_or_a_fixed_finding(shop: Target) -> 
     assert told == [("violated", "1 new finding"), ("held", "1 fixed finding")]
 
 
+def test_a_schedule_of_an_unknown_service_is_refused(shop: Target) -> None:
+    with pytest.raises(BadInput, match="Unknown service"):
+        schedules.save_schedule({**HOURLY, "service": "shopp"}, by="ada")
+
+
 def test_the_api_and_the_form_schedule_an_assessment(shop: Target, admin_client: Client) -> None:
     made = admin_client.post("/api/v1/schedules", HOURLY, content_type="application/json").json()
     assert (made["experiment"], made["service"], made["assesses"]["only"]) == (

@@ -105,6 +105,19 @@ def test_what_is_no_address_is_refused_even_by_force(address):
     assert "is not an address" in refusal(service({"address": address}), force=True)["nodes.0.address"]
 
 
+@pytest.mark.parametrize(
+    ("parts", "words"),
+    [
+        ({"look_every": "often"}, "'often' is not between 1s and 1h"),
+        ({"optional": "db"}, "must be a list of names of services"),
+        ({"connection": {"path": "health"}}, "it begins with /"),
+        ({"entry": "shop\x07:80"}, "Contains an invalid character"),
+    ],
+)
+def test_a_wrong_value_is_refused_with_the_right_form(parts, words):
+    assert words in " ".join(refusal(service({"address": "127.0.0.1:1"}, **parts), force=True).values())
+
+
 def test_an_address_that_does_not_answer_is_refused_in_words(silent):
     assert refusal(service({"address": silent}))["nodes.0.address"] == (
         f"{silent} is not responding: connection refused. Start it and try again."

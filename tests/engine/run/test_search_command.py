@@ -38,6 +38,16 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
+def test_a_search_ends_when_nothing_is_left_to_try(folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (folder / "one.json").write_text(
+        json.dumps({**DOCUMENT, "faults": [{"for": "500ms", "kill": {"nodes": "n1"}}]})
+    )
+    assert (
+        main(["search", str(folder / "one.json"), "--seed", "2", "--tries", "9", "--state", str(folder)]) == 0
+    )
+    assert 1 <= capsys.readouterr().out.count("PASSED") < 9
+
+
 def test_the_faults_that_only_fail_together_are_found_and_saved(
     folder: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -48,7 +48,7 @@ def test_lists_are_opened_also_in_json() -> None:
     inner = {"kind": "DeploymentList", "items": [{key: till[key] for key in ("metadata", "spec")}]}
     items = [inner, yaml.safe_load(service("till", "{port: 80}"))]
     text = json.dumps({"kind": "List", "items": items, "note": "🛒"}, indent="\t")
-    assert read(text) == ("till.default.svc:80", {})
+    assert read(text) == read(json.dumps(items)) == ("till.default.svc:80", {})
 
 
 @pytest.mark.parametrize(
