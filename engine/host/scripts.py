@@ -32,7 +32,7 @@ def has_moved_on(pid: int, since: int) -> bool:
     with contextlib.suppress(Unreachable):
         children = [processes.identity(child) for child in processes.children(pid)]
         living = [child for child in children if processes.status(child) != "gone"]
-        if living and all(child["started"] <= since for child in children):
+        if living and all(child["started"] < since for child in children):
             script = _script(pid)
             return bool(script) and not _MAY_REPEAT.search(_MERE_WAIT.sub("", _COMMENT.sub("", script)))
     return False

@@ -77,4 +77,5 @@ def _program(pid: int) -> str:
 
 def _may_loop(pid: int) -> bool:
     is_shell = scripts.SHELL.fullmatch(psutil.Process(pid).name())
-    return bool(is_shell) and not scripts.has_moved_on(pid, processes.ticks())
+    next_tick = processes.ticks() + 1
+    return bool(is_shell) and not scripts.has_moved_on(pid, next_tick)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from engine.host import ports, processes, successors
+from engine.host import ports, processes, scripts, successors
 from tests.support.faults.injections import injected, one_process
 from tests.support.faults.injections import state as state
 from tests.support.harness.deadline import until
@@ -54,6 +54,13 @@ def test_a_script_without_a_loop_is_not_waited_for(
     monkeypatch.setattr(successors, "RESTART_TIMEOUT", 60.0)
     port, _ = start(shell, script)
     assert injected(state, one_process(port), "one", "kill").roll_back().own_wait < 30
+
+
+def test_a_command_of_the_same_clock_tick_may_have_followed_the_kill(start: Start) -> None:
+    _, shell = start("sh", "$S &\nsleep 600\ntrue\n")
+    until(lambda: len(processes.children(shell)) == 2)
+    tick = max(processes.identity(child)["started"] for child in processes.children(shell))
+    assert [scripts.has_moved_on(shell, since) for since in (tick, tick + 1)] == [False, True]
 
 
 def test_a_wait_in_vain_is_reported(start: Start, state: Path, monkeypatch: pytest.MonkeyPatch) -> None:
