@@ -181,7 +181,7 @@ def test_each_traceback_in_a_shared_file_belongs_to_the_service_of_its_language(
         collecting(hub.service("hub"), proxy.service("proxy")) as collected,
     ):
         append(log, "ERROR of either")
-        hub.do(r"exec('try: 1 / 0\nexcept Exception: __import__(\'traceback\').print_exc()')")
+        hub.do("import threading; job = threading.Thread(target=lambda: 1 / 0); job.start(); job.join()")
         proxy.do("")
         collected.rows()
     texts = {each["service"]: each["data"]["text"] for each in collected.entries if "text" in each["data"]}
