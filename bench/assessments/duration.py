@@ -1,51 +1,143 @@
-"""How long a sound service with five dependencies takes: `python -m bench.duration [quick] [full]`.
+"""How long an assessment takes: `python -m bench.duration [three] [shop] [eleven] [quick] [full] [peer]`. Needs root.
 
-The service is the API of the lab's shop. It calls PostgreSQL, a Redis cache, Redis under Sentinel and two HTTP services.
-It must have no defect, within 3 minutes with --quick and within 10 without. With KEEP=1, the files stay.
+three   A service with three dependencies, two of them without a timeout.
+shop    The sound API of the lab's shop. It calls PostgreSQL, a Redis cache, Redis under Sentinel and two HTTP services.
+eleven  Eleven services with 15 calls, 13 of them without a timeout.
+
+It prints the seconds until the first defect and until the end, and where they went. `full` is the default, and `quick`
+adds --quick. With `peer`, the last release assesses a second copy of each application at the same time.
+With KEEP=DIR, the files stay there.
 """
 
+import json
 import os
 import shutil
 import subprocess
 import sys
 import tempfile
 import time
+from collections import Counter
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractContextManager, ExitStack
+from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
-from engine import document
-from tests.engine.twins import shops
+from bench.assessments import _duration_applications as applications
+from bench.assessments import _seconds
+from engine import ROOT
+from tests.promises import releases
 from tests.support.network.proxies import end_proxies
 from tests.support.runs.wardens import end_warden
 
-LIMITS = {"quick": 180.0, "full": 600.0}  # seconds
+QUICK = 180.0  # seconds
+FORMS = ("quick", "full")
 
 
-def is_in_time(file: Path, form: str) -> bool:
-    options = ["--restart", "--fail-on", "defects", *(["--quick"] if form == "quick" else [])]
-    began = time.monotonic()
-    status = subprocess.run([sys.executable, "-m", "engine", "assess", str(file), *options]).returncode
-    took = time.monotonic() - began
-    print(f"{form}: {took:.0f} s (limit {LIMITS[form]:.0f} s), exit status {status}", flush=True)
-    return status == 0 and took <= LIMITS[form]
+class Goal(NamedTuple):
+    """Seconds."""
+
+    start: Callable[[Path], AbstractContextManager[Path]]
+    whole: float
+    first_defect: float | None = None
+    without_timeout: int = 0  # calls
+
+
+GOALS = {
+    "three": Goal(partial(applications.of_services, applications.THREE), 180, 60, 2),
+    "shop": Goal(applications.shop, 240),
+    "eleven": Goal(partial(applications.of_services, applications.ELEVEN), 720, 90, 13),
+}
+
+
+class Measured(NamedTuple):
+    first_defect: float | None
+    whole: float
+    defects: list[str]  # keys
+    spent: Counter[str]
+
+    def meets(self, goal: Goal, form: str) -> bool:
+        is_right = sum(key.startswith("no-timeout:") for key in self.defects) == goal.without_timeout
+        if goal.first_defect is None:
+            is_right = not self.defects
+        elif (self.first_defect or self.whole) > goal.first_defect:
+            return False
+        return is_right and self.whole <= (QUICK if form == "quick" else goal.whole)
+
+
+def assess(file: Path, form: str, code: Path) -> Measured:
+    state, result = file.with_name("state"), file.with_name("result.json")
+    command = [sys.executable, "-m", "engine", "assess", str(file), "--restart", "--json", str(result)]
+    command += ["--quick"] if form == "quick" else []
+    environ = releases.environment(code, state, CHAOSBOARD_DISCOVERY_PORTS="1", PYTHONUNBUFFERED="1")
+    began, first = time.monotonic(), None
+    with (
+        file.with_name("output.txt").open("w", buffering=1) as output,
+        subprocess.Popen(
+            command, cwd=code, env=environ, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+        ) as process,
+    ):
+        for line in process.stdout or ():
+            output.write(f"{time.monotonic() - began:6.1f} {line}")
+            if first is None and line.strip().startswith(("Found ", "Defects")):
+                first = time.monotonic() - began
+    whole = time.monotonic() - began
+    defects = [each["key"] for each in json.loads(result.read_text())["findings"] if each["class"] == "defect"]
+    return Measured(first, whole, defects, _seconds.by_cause(next(state.glob("assessments/*")), whole))
+
+
+def measure(name: str, form: str, versions: dict[str, Path], parent: Path) -> dict[str, Measured]:
+    """Starts all copies of the application before any assessment, so that the versions share the same cores."""
+    with ExitStack() as stack:
+        files = []
+        for number in range(len(versions)):
+            (folder := parent / f"{name}-{form}-{number}").mkdir()
+            for end in (end_proxies, end_warden):
+                stack.callback(end, folder / "state")
+            os.environ["CHAOSBOARD_STATE"] = str(folder / "state")
+            files.append(stack.enter_context(GOALS[name].start(folder)))
+        with ThreadPoolExecutor() as pool:
+            jobs = [pool.submit(assess, f, form, code) for f, code in zip(files, versions.values(), strict=True)]
+        return {version: job.result() for version, job in zip(versions, jobs, strict=True)}
+
+
+def table(measured: dict[str, Measured]) -> str:
+    columns = measured.values()
+    rows = [
+        ["seconds", *measured],
+        ["---"] * (len(measured) + 1),
+        ["until the first defect", *(f"{m.first_defect:.0f}" if m.first_defect else "" for m in columns)],
+        ["whole", *(f"{m.whole:.0f}" for m in columns)],
+        *([cause, *(f"{m.spent[cause]:.0f}" for m in columns)] for cause in _seconds.CAUSES),
+    ]
+    return "\n".join(f"| {' | '.join(row)} |" for row in rows)
 
 
 def main(words: list[str]) -> int:
-    folder = Path(tempfile.mkdtemp(prefix="duration-"))
-    folder.chmod(0o711)
-    os.environ["CHAOSBOARD_STATE"] = str(folder / "state")
+    if unknown := set(words) - {*GOALS, *FORMS, "peer"}:
+        sys.exit(f"Unknown word {min(unknown)}.\n\n{__doc__}")
+    names = [name for name in GOALS if name in words] or [*GOALS]
+    forms = [form for form in FORMS if form in words] or ["full"]
+    parent = Path(tempfile.mkdtemp(prefix="duration-", dir=os.environ.get("KEEP"))).resolve()
+    parent.chmod(0o711)
+    measured: dict[str, Measured] = {}
+    is_met = True
     try:
-        with shops.started(shops.SHOP, folder, 0, weak=[]) as shop:
-            services = [service for service in shop.documents() if service["kind"] != "worker"]
-            (file := folder / "shop.yaml").write_text(
-                document.dump({"target": "shop api", "targets": services})
-            )
-            results = [is_in_time(file, form) for form in LIMITS if form in (words or LIMITS)]
+        versions = {"this version": ROOT}
+        if "peer" in words:
+            versions[releases.RELEASES[-1]] = releases.unpack(releases.RELEASES[-1], parent)
+        for name, form in ((name, form) for name in names for form in forms):
+            results = measure(name, form, versions, parent)
+            is_met &= results["this version"].meets(GOALS[name], form)
+            for version, result in results.items():
+                measured[title := f"{name}, {form}, {version}"] = result
+                print(f"{title}: {result.whole:.0f} s, defects: {result.defects}", flush=True)
     finally:
-        end_warden(folder / "state")
-        end_proxies(folder / "state")
         if not os.environ.get("KEEP"):
-            shutil.rmtree(folder)
-    return int(not all(results))
+            shutil.rmtree(parent)
+    print(f"\n{table(measured)}")
+    return int(not is_met)
 
 
 if __name__ == "__main__":
