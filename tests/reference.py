@@ -50,11 +50,7 @@ def _kinds() -> list[str]:
 
 
 def _questions() -> list[str]:
-    return [
-        f"## {name}\n\n{inspect.getdoc(question)}"
-        + " A quick assessment asks it if time allows." * bool(question.quick)
-        for name, question in questions.in_order().items()
-    ]
+    return [f"## {name}\n\n{inspect.getdoc(question)}" for name, question in questions.in_order().items()]
 
 
 def _lab() -> list[str]:

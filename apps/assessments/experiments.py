@@ -10,7 +10,7 @@ from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
 from apps.targets.services import remembered
 from engine.assessment import Step
-from engine.assessment.plan_parts import EACH_CALL
+from engine.assessment.plan_parts import OF_ALL_ARROWS
 from engine.document import dump
 from engine.experiment import Experiment as Definition
 
@@ -20,13 +20,15 @@ MAX_NAME = 190  # characters, which leaves room for a number
 def of_step(assessment: Assessment, step: Step, by: str) -> Experiment:
     """Each assessment of the entry service uses the same one for this step. Raises BadInput."""
     with remembered(
-        [service["name"] for service in assessment.plan["services"]] if step.key == EACH_CALL else ()
+        [service["name"] for service in assessment.plan["services"]] if step.key in OF_ALL_ARROWS else ()
     ):
         definition, target = check(step.document)
     with as_team_of(target):  # whose members read this name in its runs
         involved = sorted(assessment.involved, key=lambda service: service["key"] != target.pk)
         title = veiled.shown(step.document["name"], involved)
-    asked = f": {', '.join(step.questions.values())}" if step.questions and step.key != EACH_CALL else ""
+    asked = (
+        f": {', '.join(step.questions.values())}" if step.questions and step.key not in OF_ALL_ARROWS else ""
+    )
     origin = f"{ASSESSED}{assessment.target_id}/{hashlib.sha256(step.key.encode()).hexdigest()[:16]}"
     return _stored(target, origin, f"{title}{asked}", definition, by)
 

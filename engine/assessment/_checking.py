@@ -43,9 +43,14 @@ def check_all(history: History) -> list[Checked]:
 
 
 def last_runs(checks: list[Checked]) -> list[Checked]:
-    """Keeps the last run of each question, with all of its faults and pulses."""
-    runs = {checked.observation.again: checked.observation.run for checked in checks}
-    return [checked for checked in checks if checked.observation.run == runs[checked.observation.again]]
+    """Keeps the last run of each question, with all of its faults and pulses, and the runs that it continues."""
+    runs: dict[tuple[str, ...], set[str]] = {}
+    for observation in (checked.observation for checked in checks):
+        if observation.part and observation.part.arrow.continues:
+            runs.setdefault(observation.subject, set()).add(observation.run)
+        else:
+            runs[observation.subject] = {observation.run}
+    return [checked for checked in checks if checked.observation.run in runs[checked.observation.subject]]
 
 
 def check(observation: Observation, history: History, *kinds: str) -> Checked:
@@ -128,6 +133,9 @@ def _outcomes(kind: str, observation: Observation, history: History) -> list[Out
         return []
     if observation.traits & LIFECYCLE and not observation.traits & rule.provoked_by:
         return []
+    is_held = observation.has(Trait.HOLDS_ONE_CALL)
+    if is_held and not rule.about & (About.TIMEOUT | About.EXIT):
+        return []
     returned = rule.check(observation, history)
     outcomes = [returned] if isinstance(returned, Outcome) else list(returned or ())
     if not all(isinstance(outcome, Outcome) for outcome in outcomes):
@@ -135,6 +143,8 @@ def _outcomes(kind: str, observation: Observation, history: History) -> list[Out
     if rule.category == RECOVERY and About.EXIT not in rule.about and (doubt := observation.recovery_doubt):
         unsure = NotMeasured(f"Recovery: {doubt}", "Assess again on a less busy host.", is_inconclusive=True)
         outcomes = [unsure if isinstance(each, Found) and not each.effect else each for each in outcomes]
+    if is_held:  # one call rules nothing out
+        return [outcome for outcome in outcomes if isinstance(outcome, Found)]
     if observation.fault.ended_by_restart:  # the rest of the fault might have shown the weakness
         return [outcome for outcome in outcomes if not isinstance(outcome, Clear)]
     return outcomes

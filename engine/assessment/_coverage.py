@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from engine import text
+from engine.assessment import kinds
 from engine.assessment._checking import Checked
 from engine.assessment.observations import Observation
 from engine.assessment.plan_parts import Plan
@@ -14,20 +15,30 @@ from engine.assessment.rules import DATA, REGISTRY, About, Rule
 QUICK, SELECTED = "Not covered by this quick assessment", "Not covered by the selected faults"
 
 
-def states(reading: Reading, latest: Sequence[Checked], plan: Plan) -> tuple[KindState, ...]:
-    """`latest` are the checks of the last run of each question."""
+def states(
+    reading: Reading, latest: Sequence[Checked], plan: Plan, *, has_waiting: bool = False
+) -> tuple[KindState, ...]:
+    """`latest` are the checks of the last run of each question. `has_waiting`: some faults wait for a timeout."""
     answered = {(checked.observation.step.whole, checked.observation.question) for checked in latest}
     steps = (plan.full or plan).steps if plan.full or plan.time_limit else ()
     left_out = {
         named(name).traits for step in steps for name in step.asked if (step.whole, name) not in answered
     }
     why = QUICK if plan.time_limit else SELECTED
-    every = (_state(kind, reading, latest, left_out, why) for kind in REGISTRY.names())
+    every = (
+        _state(kind, reading, latest, left_out, why, has_waiting=has_waiting) for kind in REGISTRY.names()
+    )
     return tuple(sorted(every, key=lambda each: (FOUND, CLEAR, NOT_TESTED).index(each.state)))
 
 
 def _state(
-    kind: str, reading: Reading, latest: Sequence[Checked], left_out: set[Trait], why: str
+    kind: str,
+    reading: Reading,
+    latest: Sequence[Checked],
+    left_out: set[Trait],
+    why: str,
+    *,
+    has_waiting: bool,
 ) -> KindState:
     rule = REGISTRY.get(kind)()
     if any(finding.kind == kind for finding in reading.findings):
@@ -48,6 +59,8 @@ def _state(
         is_answered = finding.is_about(About.TIMEOUT) and finding.dependency in answered
         if not is_answered and any(key.partition(":")[0] == kind for key in finding.covers):
             return KindState(kind, NOT_TESTED, f"Hidden by {finding.kind}")
+    if has_waiting and own and not answered:
+        return KindState(kind, NOT_TESTED, f"Hidden by {kinds.NO_TIMEOUT}")
     if covered := [(o, each) for o, each in own if (each.calls if o.part else rule.is_tested_by(o))]:
         return KindState(kind, CLEAR, scope=_scope(rule, covered))
     may_be_left_out = any(not rule.provoked_by or traits & rule.provoked_by for traits in left_out)

@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from engine import text, units
+from engine.assessment._call_question import steps as each_call
 from engine.assessment._growth import slowed_request
 from engine.assessment._slowing import has_load, slowed
 from engine.assessment.plan_parts import CHECK, Plan, Step, Try
@@ -76,7 +77,12 @@ class Pacing:
 
     def paced(self, step: Step) -> Step:
         """Returns the step as it must run now."""
-        step = self.plan.step(step.key)
+        if not any(fault.get(each_call.FAULT, {}).get("continues") for fault in step.document["faults"]):
+            step = self.plan.step(step.key)
+        else:  # the plan has the whole step, and its faults don't depend on the rate
+            step = replace(
+                step, document={**self.plan.step(step.key).document, "faults": step.document["faults"]}
+            )
         pace = {
             "max_rate": self.max_rate and units.show(self.max_rate, "rate"),
             "measure": bool(self.slowed or not self._has_begun) and "surge" not in step.document,

@@ -2,10 +2,11 @@
 
 import math
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from engine import text
-from engine.assessment import _broken, _quick, reading
+from engine.assessment import _blind_checks, _broken, _order, _quick, reading
 from engine.assessment._stopped import first_stop
 from engine.assessment.course_record import Record, has_begun
 from engine.assessment.observations import observations
@@ -19,7 +20,7 @@ RUN, WAIT, DONE = "run", "wait", "done"
 OPEN, SKIPPED = "open", "skipped"  # with DONE, the states of a step
 ENDINGS = ("finished", "failed")  # of a run that nothing has stopped
 OUT_OF_TIME = "The quick assessment ran out of time."
-PREFLIGHT = 3.0  # seconds of a run that its duration leaves out
+PREFLIGHT = 2.0  # seconds of a run that its duration leaves out
 FIRST_CHECKS = 2  # of an application that has not worked yet
 
 
@@ -54,7 +55,8 @@ def next_action(plan: Plan, tries: Sequence[Try]) -> Action:
     if action.step is None:
         return action
     why = pacing.sentence if pacing.has_changed and action.kind == RUN else action.text
-    return replace(action, step=_after_backlog(pacing.paced(action.step), record), text=why)
+    step = _blind_checks.without_wait(plan, pacing.paced(action.step), record.runs)
+    return replace(action, step=_after_backlog(step, record), text=why)
 
 
 def _after_backlog(step: Step, record: Record) -> Step:
@@ -96,13 +98,14 @@ def _stuck(record: Record) -> list[str]:
 
 def _upcoming(plan: Plan, record: Record) -> Action:
     """Repeats come after all other faults, since one of these often shows the same."""
-    for step in plan.steps:
-        if not is_search(step) and (part := record.open_part(step)):
+    for step, among in _order.turns(plan.steps, record.timeouts):
+        if part := record.open_part(step, among):
             failure = record.of(part, next(iter(part.questions.values()))).failures[-1:]
             return Action(RUN, part, f"Again. {failure[0]}" if failure else "")
     for key in reading.doubted(plan, record.tries):
-        if record.may_repeat(step := plan.step(key)) and not record.breaks(step):
-            return Action(RUN, step, "Again, to confirm a surprising result.")
+        with suppress(KeyError):  # a quick plan may lack the hang that confirms a held call
+            if record.may_repeat(step := plan.step(key)) and not record.breaks(step):
+                return Action(RUN, step, "Again, to confirm a surprising result.")
     return Action(RUN, load) if (load := _next_load(plan, record)) else Action(DONE)
 
 

@@ -1,17 +1,20 @@
 """How often each question of a plan was asked, and whether asking it again can help."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import cached_property
 from itertools import pairwise, takewhile, zip_longest
 from typing import NamedTuple
 
 from engine._causes import Cause, cause_of
 from engine.assessment import paths
+from engine.assessment._call_question import continuing
 from engine.assessment._call_question import steps as each_call
 from engine.assessment._pace import RAISE_LIMIT, Pacing
 from engine.assessment._stopped import first_stop
-from engine.assessment.plan_parts import CHECK, Plan, Step, Try
+from engine.assessment._timeouts import known
+from engine.assessment.plan_parts import CHECK, OF_ALL_ARROWS, Plan, Step, Try
 from engine.assessment.question_answers import answers, left_exited, stays_broken
 from engine.assessment.questions import Trait, named
 from engine.judge.result import Result
@@ -63,6 +66,7 @@ class Record:
     """Tries of steps that the plan lacks are left out."""
 
     def __init__(self, plan: Plan, tries: Sequence[Try]) -> None:
+        self._plan = plan
         self.tries: list[Try] = []
         self.runs: list[tuple[Step, Result]] = []
         self.pacing = Pacing(plan, tries)
@@ -82,7 +86,7 @@ class Record:
             self._count(step, result, was_broken=worked is False)
             worked = worked and not left_exited(result)
             # After a failed single call and a restart, the other questions may still show more.
-            may_break = step.questions and not each_call.is_step(step)
+            may_break = step.questions and step.key not in OF_ALL_ARROWS
             is_stuck = stays_broken(result) and not worked
             # The second case: resetting connections before the baseline was enough to break the application.
             is_stopped = worked is False and (first_stop(result) or (was_checked and not result.started))
@@ -95,6 +99,11 @@ class Record:
             was_checked = step.key == CHECK and has_begun(result)
         for step, question in each_call.replaced(plan, self.tries):
             self.of(step, question).is_answered = True
+
+    @cached_property
+    def timeouts(self) -> known.Timeouts:
+        steps = (step for step, _ in self.runs)
+        return known.Timeouts(self._plan, list(zip(steps, self.tries, strict=True)))
 
     def of(self, step: Step, question: str) -> Asked:
         return self._asked.setdefault((step.whole, question), Asked())
@@ -112,13 +121,25 @@ class Record:
             elif result.ending == "finished" or (result.ending == "failed" and (given or not was_broken)):
                 asked.failures.append(given.get(question) or result.ending_reason or result.headline)
 
-    def open_part(self, step: Step) -> Step | None:
-        """The part of the step to run next; None where nothing more is to be asked."""
-        questions = [q for q in step.asked if self._is_open(step, q) and not self._would_break(step, q)]
+    def open_part(self, step: Step, among: Collection[str] = ()) -> Step | None:
+        """The part of the step to run next, or of these questions; None where nothing more is to be asked."""
+        if each_call.is_step(step) and self.of(step, step.asked[0]).is_answered:
+            return self._rest_of_calls(step)
+        questions = [
+            question
+            for question in step.asked
+            if question in (among or step.asked) and self._is_open(step, question)
+            if not (self._would_break(step, question) or self.timeouts.waits(step, question))
+        ]
         if not questions:
             return None
         is_alone = any(len(self.of(step, question).failures) >= ALONE_AFTER for question in questions)
         return step.only(questions[:1] if is_alone else questions)
+
+    def _rest_of_calls(self, step: Step) -> Step | None:
+        tables = [result for own, result in self.runs if own.key == step.key and result.ending == "finished"]
+        may_go_on = self._may_ask(step, step.asked[0])
+        return continuing.rest(step, tables, may_restart=self._plan.restarts) if may_go_on else None
 
     def _is_open(self, step: Step, question: str) -> bool:
         """A fault that hit no call gets one more run if others did: an open circuit breaker may have been the cause."""
@@ -133,7 +154,8 @@ class Record:
 
     def _is_settled(self, step: Step, question: str) -> bool:
         asked = self.of(step, question)
-        return asked.is_answered or any(cause_of(why) in _MISSED for why in asked.failures[-1:])
+        has_missed = any(cause_of(why) in _MISSED for why in asked.failures[-1:])
+        return asked.is_answered or has_missed or self.timeouts.waits(step, question)
 
     def may_repeat(self, step: Step) -> bool:
         return all(self._may_ask(step, question) for question in step.asked)
@@ -173,6 +195,8 @@ class Record:
                 f"{self.failed_starts[service]} So no further fault ends a node of {service}.",
                 "Check how the node starts, or set its restart_command. Then assess again.",
             )
+        if self.timeouts.waits(step, question):
+            return known.WAITS
         if failures := self.of(step, question).failures:
             if (cause := cause_of(failures[-1])) is Cause.NO_EFFECT:
                 return failures[-1], self._remedy_for_no_call(step)

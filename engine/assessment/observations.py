@@ -10,7 +10,8 @@ from typing import NamedTuple
 from engine import units
 from engine.assessment import _pace, paths, questions
 from engine.assessment._call_question import observed
-from engine.assessment.plan_parts import CHECK, Plan, Step, Try
+from engine.assessment._timeouts import observed as held_calls
+from engine.assessment.plan_parts import CHECK, HANGING, HELD_CALLS, PART, Plan, Step, Try
 from engine.assessment.question_answers import answers, left_exited
 from engine.assessment.questions import Trait
 from engine.experiment.until import Until
@@ -102,8 +103,15 @@ class Observation:
 
     @cached_property
     def again(self) -> str:
-        """The key of the step that asks only this question."""
+        """The key of the step that asks only this question. For one held call, that is the hang of its arrow."""
+        if self.has(Trait.HOLDS_ONE_CALL):
+            return f"{self.step.key}{PART}{HANGING}"
         return self.step.only([self.question]).key
+
+    @property
+    def subject(self) -> tuple[str, ...]:
+        """What a later run must have in common with this one to replace it."""
+        return (self.again, self.step.service, self.dependency) if self.part else (self.again,)
 
     @property
     def dependency(self) -> str:
@@ -252,6 +260,8 @@ class Observation:
         """Whether the journey failed until the rollback, and not only until a breaker opened or a failover ended."""
         if self.hit_nothing or self.has(Trait.BREAKS_CONNECTIONS):  # the dependency itself was of use
             return False
+        if self.has(Trait.HOLDS_ONE_CALL):  # its only pass has waited to the end
+            return journey.under.impact == FAILED
         late = self.end - LAST_PART * self._hit_for
         return (
             journey.under.impact == FAILED
@@ -287,6 +297,9 @@ def _of_run(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
     if result.traced_arrows:
         yield from _of_table(plan, step, tried) if not any(spoiled.values()) else ()
         return
+    if step.key == HELD_CALLS:
+        yield from _of_held_calls(plan, step, tried) if not any(spoiled.values()) else ()
+        return
     last = {step.question(fault.id): fault for fault in result.faults}
     for fault in sorted(result.faults, key=lambda fault: fault.injected_at):
         question = step.question(fault.id)
@@ -312,6 +325,17 @@ def _of_table(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
         )
         own = replace(step, service=caller, dependency=dependency, callers=(caller,))
         yield Observation(plan, own, tried.run, result, fault, tuple(journeys), part=part)
+
+
+def _of_held_calls(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
+    for call, result in held_calls.parts(plan, step, tried.result):
+        caller, dependency = call.arrow
+        own = replace(
+            step, key=f"{caller} -> {dependency}", service=caller, dependency=dependency, callers=(caller,)
+        )
+        yield Observation(
+            plan, own, tried.run, result, call.fault, tuple(_journeys(step, result, call.fault))
+        )
 
 
 def _journeys(step: Step, result: Result, fault: Fault) -> Iterator[Seen]:
@@ -371,4 +395,4 @@ def latest_of(every: Sequence[Observation]) -> list[Observation]:
     usual = [
         seen for seen in every if not questions.is_search(seen.step) and not (seen.part and seen.part.shown)
     ]
-    return list({(seen.again, seen.part and seen.part.arrow.fault): seen for seen in usual}.values())
+    return list({seen.subject: seen for seen in usual}.values())

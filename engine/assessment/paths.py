@@ -2,7 +2,7 @@
 
 from collections import deque
 
-from engine.assessment.plan_parts import EACH_CALL, Plan, Service
+from engine.assessment.plan_parts import OF_ALL_ARROWS, Plan, Service
 
 Call = tuple[str, str]  # the caller and its dependency
 
@@ -16,7 +16,10 @@ def calls(plan: Plan) -> list[Call]:
     """Every arrow of the map, and those that only a step names."""
     declared = [(s.name, name) for s in plan.services for name in (*s.depends_on, *s.optional)]
     named = [
-        (caller, step.dependency) for step in plan.steps if step.key != EACH_CALL for caller in step.callers
+        (caller, step.dependency)
+        for step in plan.steps
+        if step.key not in OF_ALL_ARROWS
+        for caller in step.callers
     ]
     return list(dict.fromkeys([*declared, *named]))
 

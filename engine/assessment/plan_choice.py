@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from engine.assessment._call_question import steps as each_call
+from engine.assessment._timeouts import steps as held_calls
 from engine.assessment.plan_parts import PART, NotTested, Plan, Step
 from engine.assessment.questions import REGISTRY, Trait, named
 from engine.errors import BadInput, Problem, suggest
@@ -36,6 +37,8 @@ def chosen(
         return {q for whole in wholes for q in whole.questions.values() if q in (questions or REGISTRY)}
 
     def part_of(step: Step) -> Step | None:
+        if held_calls.is_step(step) and services and step not in parts:  # it would hit other services too
+            return None
         if (
             each_call.is_step(step)
             and services

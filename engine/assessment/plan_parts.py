@@ -21,6 +21,8 @@ PART = "#"  # in the key of a part of a step, before its questions
 ALL_CALLS = "all -> "  # begins the key of a step that asks about calls at the dependency's own nodes
 CHECK = "(check)"  # the key of the step that tells whether the application works
 CALLS, EACH_CALL = "calls", "(calls)"  # the question that fails each call, and the key of its step
+HELD_CALLS = "(timeouts)"  # the key of the step that holds one call of each arrow
+OF_ALL_ARROWS = (EACH_CALL, HELD_CALLS)
 # What a page can offer for a fault that was not tested
 CONTINUE, JOURNEY, DRIVER, DEPENDENCY, SETTINGS = "continue", "journey", "driver", "dependency", "settings"
 MEMORY_LOST = "Data that is only in their memory is lost."

@@ -3,17 +3,20 @@
 import math
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import replace
 from enum import IntEnum, auto
 
 from engine.assessment import _quick, _seen_calls, plan_choice, questions
 from engine.assessment._call_question import steps as each_call
 from engine.assessment._commands import estimates
+from engine.assessment._timeouts import steps as held_calls
 from engine.assessment.plan_parts import (
     ALL_CALLS,
     CHECK,
     DEPENDENCY,
     EACH_CALL,
+    HELD_CALLS,
     JOURNEY,
     FullPlan,
     NotTested,
@@ -50,7 +53,7 @@ from engine.wire import diagnosis
 from engine.wire.words import without_secrets
 
 Allow = Callable[[Json], object]
-START_AND_END = 7.0  # seconds of a run before its baseline and after its recovery
+START_AND_END = 2.5  # seconds of a run before its baseline and after its recovery
 ALONE = 4  # times as long may single calls be tried, if a person has selected that question
 
 
@@ -82,6 +85,8 @@ def plan(
         planner.add_nodes_of(service)
     for name in filter(_fails_single_calls, questions.in_order()):
         planner.add_each_call(name)
+    for name in filter(_holds_one_call, questions.in_order()):
+        planner.add_held_calls(name)
     steps = sorted(planner.steps, key=lambda step: _stage(step, scope))
     steps += [
         step for search in questions.searches() for step in search.steps(steps, scope.journeys, options)
@@ -148,7 +153,9 @@ def _lacking(scope: Scope, *, has_calls: bool) -> list[NotTested]:
 class _Stage(IntEnum):
     """The order of the steps. A caller that never reconnects to a store ends the assessment, so stores come late."""
 
+    HELD_CALLS = auto()  # most applications lack a timeout
     EACH_CALL = auto()  # it is quick, and spares later steps their lost responses
+    RESTARTS_OF_APPLICATION = auto()
     CALLS_TO_APPLICATION = auto()
     NODES_OF_APPLICATION = auto()
     NODES_OF_CLUSTER = auto()  # only a failover shows lost writes
@@ -163,11 +170,15 @@ class _Stage(IntEnum):
 def _stage(step: Step, scope: Scope) -> _Stage:
     dependency, question = scope.known[step.dependency], questions.named(step.asked[0])
     is_application = dependency.kind in (*SPEAKS_HTTP, WORKER)
+    if step.key == HELD_CALLS:
+        return _Stage.HELD_CALLS
     if step.key == EACH_CALL:
         return _Stage.EACH_CALL
     if question.of_nodes:
         if question.own_step:
             return _Stage.NODES_ASKED_ALONE
+        if any(Trait.DEPLOYS in questions.named(name).traits for name in step.asked):
+            return _Stage.RESTARTS_OF_APPLICATION
         if is_application:
             return _Stage.NODES_OF_APPLICATION
         return _Stage.NODES_OF_CLUSTER if shape_of(dependency) == CLUSTER else _Stage.NODES_OF_STORE
@@ -188,6 +199,10 @@ def _loses_responses(question: str) -> bool:
 
 def _fails_single_calls(question: str) -> bool:
     return Trait.ONE_CALL in questions.named(question).traits
+
+
+def _holds_one_call(question: str) -> bool:
+    return Trait.HOLDS_ONE_CALL in questions.named(question).traits
 
 
 def _failovers(services: Sequence[Target], *, live: bool) -> dict[str, failover.Failover]:
@@ -231,7 +246,9 @@ class _Planner:
         refused: dict[str, dict[str, EngineError]] = {}  # by question and caller
         for caller in self._scope.callers_of(dependency):
             asked = {}
-            for question in (name for name in self._of_calls if not _fails_single_calls(name)):
+            for question in self._of_calls:
+                if _fails_single_calls(question) or _holds_one_call(question):
+                    continue
                 try:
                     asked[question] = self._scenario(question, dependency, caller)
                 except EngineError as error:
@@ -316,6 +333,29 @@ class _Planner:
             self.steps.append(step)
         except EngineError as error:
             self.not_tested.append(_why(entry.name, entry.name, question, error))
+
+    def add_held_calls(self, question: str) -> None:
+        """Callers nearer to the user come first. `hanging` tests what is left out here, so that is no gap.
+
+        A store's client may never reconnect after a timeout. This run could not tell which one, so it needs restarts.
+        """
+        scope, ways, entry = self._scope, list[Asking](), self._scope.entry
+        for caller in scope.services:
+            called = [s for s in scope.services if s.kind != WORKER and caller in scope.callers_of(s)]
+            # All calls to a store may share one connection, behind which no pass would reach the next arrow.
+            for dependency in sorted(called, key=lambda service: service.kind != "http"):
+                with suppress(EngineError):
+                    if dependency.kind in SPEAKS_HTTP or self._options.restart:
+                        own = self._scenario(question, dependency, caller)
+                        ways += [way._replace(service=caller.name) for way in own]
+        if len(ways) < held_calls.MIN_ARROWS:
+            return
+        callers = list(dict.fromkeys(way.service for way in ways))
+        self._add(HELD_CALLS, "Timeouts of all calls", entry, entry, {question: ways}, callers)
+        step = held_calls.staggered(self.steps.pop(), scope.rate, START_AND_END + scope.baseline)
+        with suppress(EngineError):
+            self._allow(step.document)
+            self.steps.append(step)
 
     def add_nodes_of(self, service: Target) -> None:
         callers, asked = [caller.name for caller in self._scope.callers_of(service)], {}

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from engine import text
 from engine._causes import Cause, Reason
 from engine.assessment._stopped import first_stop, left_waiting
-from engine.assessment.plan_parts import Step
+from engine.assessment.plan_parts import HELD_CALLS, Step
 from engine.judge._traffic import host_bans
 from engine.judge.journey_result import UNTESTED
 from engine.judge.result import Fault, Result
@@ -26,8 +26,11 @@ def answers(step: Step, result: Result) -> dict[str, str]:
         if question := step.question(fault.id):
             faults.setdefault(question, []).append(fault)
     if result.traced_arrows and result.ending == "finished":  # the table lists its own gaps
-        is_part = len(result.traced_arrows) < len(step.questions) and not result.traced_arrows[0].stopped
+        first = result.traced_arrows[0]
+        is_part = len(result.traced_arrows) < len(step.questions) and not (first.stopped or first.continues)
         return dict.fromkeys(faults, "The run had only a selection of the calls." if is_part else "")
+    if step.key == HELD_CALLS and result.ending == "finished":  # `hanging` asks what it leaves open
+        return dict.fromkeys(faults, "")
     return {question: _why_spoiled(pulses, result) for question, pulses in faults.items()}
 
 

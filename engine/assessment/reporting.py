@@ -17,8 +17,11 @@ from engine.assessment import (
     reading,
     rules,
 )
+from engine.assessment._call_question import continuing
 from engine.assessment._call_question import steps as each_call
-from engine.assessment.plan_parts import CONTINUE, NotTested, Plan, Try
+from engine.assessment._timeouts import known
+from engine.assessment._timeouts import steps as held_calls
+from engine.assessment.plan_parts import CONTINUE, OF_ALL_ARROWS, NotTested, Plan, Try
 from engine.assessment.result import Report
 from engine.verdict import Verdict
 
@@ -31,6 +34,12 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
     replaced = list(each_call.replaced(plan, tries))
     answered |= {step.whole for step, _ in replaced if len(step.asked) == 1}
     needless = [NotTested(step.service, step.dependency, question, "") for step, question in replaced]
+    for step in filter(
+        held_calls.is_step, plan.steps
+    ):  # a sound application leaves it without an observation
+        if any(one.step == step.key and one.result.ending == "finished" for one in tries):
+            answered.add(step.key)
+            needless.append(NotTested(step.service, step.dependency, step.asked[0], ""))
     lasting = [found for found in findings if rules.named(found.kind).category == rules.RECOVERY]
     breaking = {seen.dependency for seen in every if any(seen.run in found.runs for found in lasting)}
     pacing = _pace.Pacing(plan, tries)
@@ -42,12 +51,18 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
         *gaps.of_measurements(plan, every),
         *(gap for search in questions.searches() for gap in search.not_tested(pacing.plan, pacing.tries)),
     ]
-    traced = [seen for seen in every if seen.part][-1:]
+    has_waiting = any((gap.reason, gap.remedy) == known.WAITS for gap in left_out)
+    with_table = {seen.run for seen in every if seen.part}
+    table = continuing.table(
+        [one.result for one in tries if one.run in with_table and one.result.traced_arrows]
+    )
     latest = _checking.last_runs(_checking.check_all(every))
     is_undecided = any(found.dependency not in breaking for found in unconfirmed) or any(
         gap.is_inconclusive for checked in latest for gap in checked.gaps
     )
-    is_complete = bool(every) and not is_undecided and course.is_complete(plan, tries, answered, breaking)
+    is_complete = (
+        bool(answered or every) and not is_undecided and course.is_complete(plan, tries, answered, breaking)
+    )
     return concluded(
         Report(
             plan.entry,
@@ -63,10 +78,10 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
             pace=pacing.sentence,
             max_rate=pacing.max_rate,
             check_interval=pacing.check_interval,
-            kinds=_coverage.states(read, latest, plan),
+            kinds=_coverage.states(read, latest, plan, has_waiting=has_waiting),
             fail_on=plan.fail_on,
             cleared=tuple(dict.fromkeys(cleared for checked in latest for cleared in checked.cleared)),
-            calls=tuple(row.public() for seen in traced for row in seen.result.traced_calls),
+            calls=tuple(row.public() for row in table),
         )
     )
 
@@ -76,7 +91,7 @@ def _misses_all_calls(plan: Plan) -> bool:
     impossible = (gap for gap in plan.not_tested if gap not in plan.unlisted and gap.action != CONTINUE)
     has_calls = any(gap.service != gap.dependency for gap in impossible)
     return has_calls and all(
-        step.dependency == plan.entry and not each_call.is_step(step) for step in plan.steps
+        step.dependency == plan.entry and step.key not in OF_ALL_ARROWS for step in plan.steps
     )
 
 

@@ -24,7 +24,7 @@ class FailCall(_LinkFault):
 
     title = "Fail one call"
     wording = Wording(of_calls="failing one by one")
-    private_parameters = ("only",)  # a verification lists the calls of all its services
+    private_parameters = ("only", "skip")  # a verification lists the calls of all its services
     breaks: ClassVar[Part] = "Requests"
     measures: ClassVar[str] = "requests hit"
 
@@ -39,13 +39,17 @@ class FailCall(_LinkFault):
     only: list[str] = param(
         [], unit="paths", help="With each: repeat only these entries of a finding's shown_by."
     )
+    skip: list[str] = param(
+        [], unit="paths", help="With each: leave out these entries, written as in shown_by."
+    )
+    continues: bool = param(False, help="With each: an earlier run has tried the entries of skip.")
 
     def __post_init__(self) -> None:
         super().__post_init__()
         if self.each and (self.call or not self.to):
             raise ValueError("each tries all calls to one service. Set `to`, and remove `call`.")
-        if self.only and not self.each:
-            raise ValueError("only narrows `each`. Set each: true, or name one `call`.")
+        if given := [name for name in ("only", "skip", "continues") if vars(self)[name] and not self.each]:
+            raise ValueError(f"{given[0]} narrows `each`. Set each: true, or name one `call`.")
 
     @property
     def takes_over(self) -> bool:

@@ -24,16 +24,26 @@ class Hang(_LinkFault):
         help="With connect, new connections get no answer either, which tests connect timeouts.",
         choices=("read", "connect"),
     )
+    first_only: bool = param(
+        False, help="Hold only the first connection with a call, and let all others pass."
+    )
 
     asks: ClassVar[str] = "hanging"
     silences: ClassVar[bool] = True
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        if self.first_only and self.at == "connect":
+            raise ValueError("first_only holds one call, and not attempts to connect. Remove it, or `at`.")
 
     def question(self, duration: float) -> str:
         return "unreachable" if self.at == "connect" else self.asks
 
     def line(self, nodes: Sequence[str]) -> str:
+        if self.first_only:
+            return f"let one call {self.whom(nodes)} hang"
         what = "calls and attempts to connect" if self.at == "connect" else "calls"
         return f"let {what} {self.whom(nodes)} hang"
 
     def how(self) -> LinkDisturbance:
-        return {"hang": self.at}
+        return {"hang": self.at, "first_only": True} if self.first_only else {"hang": self.at}

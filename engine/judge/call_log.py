@@ -156,6 +156,10 @@ def hangs_at(fault: Fault) -> str:
     return fault.how().get("hang", "") if isinstance(fault, link_faults._LinkFault) and fault.to else ""
 
 
+def holds_one_call(fault: Fault) -> bool:
+    return bool(hangs_at(fault)) and vars(fault).get("first_only", False)
+
+
 def met(calls: Calls, start: int, end: int, fault: Fault) -> Calls:
     """The calls that met a fault. A hang also holds those that are under way when it begins."""
     since = start - IN_FLIGHT if hangs_at(fault) else start

@@ -29,13 +29,25 @@ def expectations(
     operations: Operations | None,
     ending: str,
     checks: Sequence[Judgement] = (),
+    waited: float = 0.0,
 ) -> list[Judgement]:
-    """`recoveries` are those of each probe from each fault; `raw` and `judged` are readings by probe."""
+    """`recoveries` are those of each probe from each fault; `raw` and `judged` are readings by probe.
+
+    `waited` are the seconds for which the run waited for a recovery; by default its timeout.
+    """
     expect = experiment.expect
     judgements = []
     if experiment.faults:
         limit = experiment.recovery.timeout if expect.recover_within is None else expect.recover_within
-        judgements.append(_recovers(experiment, recoveries, limit, finished=ending == "finished"))
+        judgements.append(
+            _recovers(
+                experiment,
+                recoveries,
+                limit,
+                waited or experiment.recovery.timeout,
+                finished=ending == "finished",
+            )
+        )
     if expect.recover_after_rollback is not None:
         judgements.append(_recovers_after_rollback(recoveries, expect.recover_after_rollback, ending))
     if expect.detect_within is not None:
@@ -68,7 +80,7 @@ def _by_checker(
 
 
 def _recovers(
-    experiment: Experiment, recoveries: Sequence[Recovery], limit: float, *, finished: bool
+    experiment: Experiment, recoveries: Sequence[Recovery], limit: float, waited: float, *, finished: bool
 ) -> Judgement:
     longest = "" if limit == math.inf else text.limit(limit, "duration")
 
@@ -86,8 +98,8 @@ def _recovers(
     if len(times) < len(broken):
         if not finished:
             return judgement(Verdict.UNKNOWN, "Recovery not tested: the run ended before it", "not measured")
-        waited = text.limit(experiment.recovery.timeout, "duration")
-        return judgement(Verdict.VIOLATED, f"Not recovered within {waited}", NOT_RECOVERED)
+        headline = f"Not recovered within {text.limit(waited, 'duration')}"
+        return judgement(Verdict.VIOLATED, headline, NOT_RECOVERED)
     took, uncertainty = max(times) / 1e9, max(recovery.uncertainty for recovery in broken) / 1e9
     measured = f"{text.seconds(took)} ± {text.seconds(uncertainty)}"
     if took <= limit:

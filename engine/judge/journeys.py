@@ -64,7 +64,10 @@ def _limits(run: Recording, i: int, recoveries: Sequence[Recovery], ending: str)
     state = run.journeys[i]
     name, expect = state.name, expect_of_journey(run.experiment, state)
     raw, in_time = {name: run.readings[name]}, {name: run.judged[name]}
-    for judgement in expectations(judged_by(run.experiment, expect), recoveries, raw, in_time, None, ending):
+    own = judged_by(run.experiment, expect)
+    for judgement in expectations(
+        own, recoveries, raw, in_time, None, ending, waited=run.waited_for_recovery
+    ):
         at = failed_request(run, i) if judgement.measured == NOT_RECOVERED else ""
         yield replace(judgement, headline=f"{judgement.headline} on {at}") if at else judgement
     yield from limits_of_journey(run, state, expect)

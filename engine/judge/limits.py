@@ -66,6 +66,7 @@ def limits(
             operations,
             ending,
             checks,
+            run.waited_for_recovery,
         )
         of_service += limits_during_faults(run, service, expect)
         if not service:

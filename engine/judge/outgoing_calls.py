@@ -13,7 +13,7 @@ from engine.experiment import Expect, Step
 from engine.experiment._timeouts import patient_faults
 from engine.judge import call_log
 from engine.judge._canceled_calls import OUTLASTS, Requests, canceled
-from engine.judge._traffic import dead_connections, later_calls
+from engine.judge._traffic import dead_connections, held_calls, later_calls
 from engine.judge.call_log import CallLog, Calls, Metered, begun, calls_of
 from engine.judge.call_result import CallsOfJourney, CallsUnderFault
 from engine.judge.expectations import not_tested
@@ -22,6 +22,7 @@ from engine.judge.recording import Recording
 from engine.judge.result import Fault
 from engine.proxy.meter import Outcome
 from engine.samples import LineTail, Samples
+from engine.target import WORKER, split_address
 from engine.verdict import Judgement, Verdict
 
 PER_PASS, GIVES_UP = "calls per pass", "gives up"
@@ -55,7 +56,33 @@ def judged(run: Recording) -> tuple[list[CallsUnderFault], list[Judgement]]:
         judgements.append(_few_calls(measured, expect))
     if expect.gives_up_within is not None:
         judgements.append(_gives_up([figures for figures, _ in measured], expect.gives_up_within))
-    return [figures for figures, _ in measured], judgements
+    return _with_held_calls(run, log, [figures for figures, _ in measured]), judgements
+
+
+def _with_held_calls(run: Recording, log: CallLog, measured: list[CallsUnderFault]) -> list[CallsUnderFault]:
+    """Adds to each hang of one call which journey has waited for it. None waits for a worker."""
+    workers = {service.name for service in (run.target, *run.watched) if service.kind == WORKER}
+    held, ports = [], {}
+    for fault in run.faults:
+        step = _step(run, fault)
+        if step and (to := step.fault.destination) and call_log.holds_one_call(step.fault):
+            ports[fault.id] = tuple(sorted({split_address(address)[1] for address in to.addresses}))
+            start, end = _period(run, fault)
+            met = call_log.met(calls_of(log.between(fault.service, to.name)), start, end, step.fault)
+            call = held_calls.longest(fault.id, met, start, end)
+            held += [call] if call and (fault.service or run.target.name) not in workers else []
+    intervals = [int(state.every * NS) for state in run.journeys]
+    journeys = held_calls.waiting_journeys(held, run.all_passes, intervals) if intervals else {}
+    names = {fault: run.journeys[i].name for fault, i in journeys.items()}
+    return [
+        replace(each, waiting_journey=names.get(each.fault, ""), ports=ports.get(each.fault, ()))
+        for each in measured
+    ]
+
+
+def _period(run: Recording, fault: Fault) -> tuple[int, int]:
+    over = fault.healing_at or fault.healed_at  # the warden's rollback has no beginning
+    return run.ns(fault.injected_at), run.end if over is None else run.ns(over)
 
 
 def _destination(run: Recording, fault: Fault) -> str:
@@ -71,8 +98,7 @@ def _step(run: Recording, fault: Fault) -> Step | None:
 
 
 def _measure(run: Recording, log: CallLog, fault: Fault, to: str) -> tuple[CallsUnderFault, _Load | None]:
-    over = fault.healing_at or fault.healed_at  # the warden's rollback has no beginning
-    start, end = run.ns(fault.injected_at), run.end if over is None else run.ns(over)
+    start, end = _period(run, fault)
     meters, passes = log.between(fault.service, to), run.all_passes
     calls = calls_of(meters)
     figures = CallsUnderFault(

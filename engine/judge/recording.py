@@ -260,6 +260,17 @@ class Recording:
         return any(event.kind == "fact" and event.data["name"] == "recovered" for event in self.events)
 
     @cached_property
+    def waited_for_recovery(self) -> float:
+        """Seconds. A run does not use its whole timeout for a node that nothing will start."""
+        is_cut = any(event.kind == "fact" and event.data["name"] == "left_down" for event in self.events)
+        waited = (self.end - self.last_rollback) // 10**9
+        return (
+            min(max(1, waited), self.experiment.recovery.timeout)
+            if is_cut
+            else self.experiment.recovery.timeout
+        )
+
+    @cached_property
     def first_injection(self) -> int:
         """The end of the baseline, also in a run without faults."""
         later = (self.ns(phase.start) for phase in self.phases if phase.name == "recovery")

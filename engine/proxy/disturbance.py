@@ -58,7 +58,8 @@ def toxics(mark: str, how: Mapping[str, Any], until: float, protocol: str = "tcp
         if type in options
     ]
     if at := options.pop("hang", None):
-        toxics.append(_toxic(mark, "hang", "downstream", {"connect": at == "connect"}, until))
+        attributes = {"connect": at == "connect", "first_only": options.pop("first_only", False)}
+        toxics.append(_toxic(mark, "hang", "downstream", attributes, until))
     for type, stream in (("half_open", "downstream"), ("disconnect", "upstream")):
         if options.pop(type, None):
             toxics.append(_toxic(mark, type, stream, {}, until))

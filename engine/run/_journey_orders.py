@@ -26,6 +26,7 @@ class JourneyOrder(TypedDict, total=False):
     paused: bool  # whether passes that are due are left out
     rate_factor: float  # multiplies the rate of each journey
     each_call: SweepOrder
+    stop_sweep: str  # why no further call can be tried
     rolled_back: int  # the run is over; when its last fault ended, or 0
     redelivery: float  # with `rolled_back`, as in `Recovery`
     hurry: Literal[True]  # the run ends early, so wait only briefly for passes and effects

@@ -16,6 +16,7 @@ from engine.experiment import Experiment, destinations
 from engine.experiment._timeouts import patient_faults
 from engine.experiment.plan import times
 from engine.faults import Selection
+from engine.judge.call_log import holds_one_call
 from engine.judge.result import lateness
 from engine.run._comeback import Comeback
 from engine.run._failed_starts import FailedStarts
@@ -120,7 +121,8 @@ class Injector:
         for window in self.windows:
             if window.state == "active" and window.step.fault.silences:
                 callee = window.step.destination if window.step.fault.destination else self._service(window)
-                if callee is None or callee.name != service:
+                is_of_other = holds_one_call(window.step.fault) and self._service(window).name != service
+                if (callee is None or callee.name != service) and not is_of_other:
                     ids.append(window.id)
         return ids
 

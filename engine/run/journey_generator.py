@@ -132,6 +132,8 @@ class JourneyGenerator:
                 track.follow_effects()
         elif "each_call" in message:
             self._sweeping = self._loop.create_task(self._sweep_step(message["each_call"]))
+        elif "stop_sweep" in message and self._sweep:
+            self._sweep.stop(message["stop_sweep"])
         elif "rate_factor" in message:
             self._rate_factor = message["rate_factor"]
             self._schedule()

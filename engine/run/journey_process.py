@@ -99,6 +99,10 @@ class JourneyProcess:
             _tell(self._child, {"each_call": order})
             self._child.wait_for("through", seconds, meanwhile)
 
+    def stop_sweep(self, reason: str) -> None:
+        if self._child:
+            _tell(self._child, {"stop_sweep": reason})
+
     def _patience(self, passes: int) -> float:
         """Seconds that the passes and the readings of the effects can take."""
         within = max((e.patience for journey in self._journeys for e in journey.effects), default=0.0)

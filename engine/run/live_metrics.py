@@ -211,9 +211,10 @@ class LiveMetrics:
         """The time (monotonic ns) until which all checks are answered and read; a busy machine may be late with that."""
         self.read()
         if self._complete_before:
-            # The steps of an assessment follow each other, so their preflight needs no warm-up.
-            is_early = self._next is None and self.experiment.recovery.after_each
-            return min(now_ns() - (0 if is_early else self.lag), self._complete_before)
+            # With `after_each`, every fault would pay for the lag.
+            return min(
+                now_ns() - (0 if self.experiment.recovery.after_each else self.lag), self._complete_before
+            )
         return now_ns() - self.slack
 
     def has_measured(self, over: float, since: int) -> bool:

@@ -32,7 +32,7 @@ class Reporter:
 
     def phase(self, name: str, text: str, **data: Any) -> None:
         """Returns when the listeners know that the phase began."""
-        self.emit("phase", phase=name, text=text, **data)
+        self.emit("phase", data.get("ns"), phase=name, text=text, **data)
         self.log.flush()
 
     def failed_start(self, start: FailedStart) -> None:

@@ -23,6 +23,7 @@ from engine.probes import Probe
 from engine.run import _exited_nodes, _host_watch, _own_resets, refusals, unused_addresses
 from engine.run._call_sweep.conducting import Conductor
 from engine.run._idle import Idle
+from engine.run._left_down import LeftDown
 from engine.run._pace_watch import PaceWatch
 from engine.run.aborts import why_abort
 from engine.run.balance_watch import why_not_readable
@@ -43,10 +44,11 @@ from engine.run.shared_links import SharedLinks
 from engine.run.summary import summary
 from engine.run.until_watch import UntilWatch
 from engine.run.versions import in_words, versions
+from engine.run.window import FaultWindow
 from engine.target import WORKER, Node, Target
 from engine.target.clients import refuse_forbidden
 from engine.target.local_paths import anchored
-from engine.text import capitalize, count, seconds
+from engine.text import capitalize, count, join, seconds
 from engine.undo import foreign, warden
 from engine.undo._restarts import exited_nodes
 
@@ -214,7 +216,8 @@ class _Run:
         self.injector = Injector(experiment, target, state, run_id, self.report.fault, permit_fault)
         self.injector.services = self.services
         self.injector.failed_starts.report = self.report.failed_start
-        self.conductor = Conductor(experiment, (target, *named), directory, self.report)
+        self.left_down = LeftDown(experiment, self.services, lambda: self.injector.windows)
+        self.conductor = Conductor(experiment, (target, *named), directory, self.report, self.left_down)
         documents = [experiment.to_document(), *(service.to_dict() for service in named)]
         self.nodes = NodeWatch(
             self.services,
@@ -331,6 +334,7 @@ class _Run:
                 self.report.emit(
                     "note", level="warn", text=f"Can't read the statistics of {service.name}: {why}"
                 )
+        self.left_down.find_supervisors()
         self.wait_until_steady()
         self.injector.note_leaders()
 
@@ -405,7 +409,9 @@ class _Run:
             time.sleep(EMIT_INTERVAL)
 
     def baseline(self) -> None:
-        began = self.report.started = now_ns()
+        """The steps of an assessment follow each other, so the steady end of their preflight counts for it."""
+        measured = MIN_STEADY if self.experiment.exited and self.experiment.recovery.after_each else 0.0
+        began = self.report.started = now_ns() - int(min(measured, self.experiment.baseline / 2) * 1e9)
         self.metrics.begin(began)
         anchor = self.report.anchor
         wall = anchor.wall_ns + began - anchor.monotonic_ns
@@ -480,7 +486,7 @@ class _Run:
             for window in self.injector.may_end_early():
                 if window.id not in watches:
                     watches[window.id] = UntilWatch(window, self.metrics, self.directory)
-                if watches[window.id].holds():
+                if watches[window.id].holds() or self._has_crashed_caller(window):
                     self.injector.reach_until(window)
             # While no fault is about to change, only the next events are due.
             time.sleep(EMIT_INTERVAL if self.injector.calm_for(EMIT_INTERVAL) else TICK_INTERVAL)
@@ -489,6 +495,10 @@ class _Run:
         idle.pause(on=False)
         self.journeys.be_patient(on=False)
         self.rolled_back = now_ns()
+
+    def _has_crashed_caller(self, window: FaultWindow) -> bool:
+        caller = window.step.service or self.target.name
+        return bool(window.step.fault.destination) and caller in self.left_down.services()
 
     def recovery(self) -> None:
         """Waits until the target was steady for long enough, or the time is up: that is judged, not an error."""
@@ -503,6 +513,9 @@ class _Run:
         # The analysis says whether the gaps in the checks leave the recovery open.
         what = "No recovery seen" if self.metrics.has_stalled(self.rolled_back) else "Not recovered"
         text = f"{what} within {seconds(self.interventions.recovery_timeout)}"
+        if gone := self.left_down.services():
+            text = f"Nothing has started {join(gone)} again"
+            self.report.emit("fact", name="left_down", value=gone, text=text)
         self.report.emit(
             "note", level="warn", text=f"{text}: {count(left, 'fault')} left out" if left else text
         )
@@ -520,10 +533,18 @@ class _Run:
                 back_at = back_at or (now_ns() if is_back else 0)
                 if is_back and self.injector.stays_up and is_measured and not self._drains(back_at):
                     return True
+                if self._is_hopeless(stable, begin):
+                    return False
                 time.sleep(EMIT_INTERVAL)  # until more checks have ended
             return is_back
         finally:
             self.interventions.recovering = False
+
+    def _is_hopeless(self, over: float, since: int) -> bool:
+        """Whether a node stays down, and no other service may still be recovering."""
+        if not self.left_down.services() or not self.metrics.has_measured(over, since):
+            return False
+        return self.left_down.breaks_journeys() or not self.metrics.journeys.unsteady(over)
 
     def _drains(self, back_at: int) -> bool:
         """Passes that still queue would time out under the next fault, which then proves nothing."""
@@ -604,6 +625,7 @@ class _Run:
 
     def _report_turns(self) -> None:
         for turn in self.nodes.turns():
+            self.left_down.note(turn)
             level = "info" if turn.node in self.injector.nodes_hit_in(turn.service) else "warn"
             which = {"node": turn.node, "service": turn.service}
             life = {} if turn.running is None else {"running": turn.running}

@@ -21,6 +21,7 @@ class LinkDisturbance(TypedDict, total=False):
     direction: str  # both (the default), to-node or from-node
     cut: bool  # holds all data back, and loses none; datagrams are lost
     hang: str  # read: holds responses back, but not those of logins; connect: also ignores handshakes
+    first_only: bool  # a hang holds only the first connection with a call
     half_open: bool  # connections that are open now pass no packet any more
     disconnect: bool  # connections that are open now are reset
     fail_lookups: bool  # of the destination of outgoing calls; only the kernel can

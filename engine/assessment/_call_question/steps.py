@@ -39,6 +39,11 @@ def narrowed(step: Step, services: Collection[str], entries: Sequence[str] = ())
         for fault in step.document["faults"]
         if not services or {*arrow_of(step, fault)} & {*services}
     ]
+    return with_faults(step, faults)
+
+
+def with_faults(step: Step, faults: list[Json]) -> Step | None:
+    """Returns None without any."""
     share = (len(faults) + 2) / (len(step.questions) + 2)
     part = replace(
         step,

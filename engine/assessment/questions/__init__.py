@@ -57,6 +57,7 @@ class Trait(Flag):
     LOCKS = auto()  # only writes wait
     FILLS_DISK = auto()  # the service's own files can't grow
     MOVES = auto()  # the dependency has a new address
+    HOLDS_ONE_CALL = auto()  # of each arrow, in one step for all callers. It shows only waits and crashes
 
 
 # These faults break the caller on purpose, so only the rules that they provoke judge them.
@@ -182,7 +183,7 @@ class Question:
         ""  # why it is not tested if its fault finds nothing to hit; "" if that is an answer
     )
     order: ClassVar[int] = 1000  # within a step, the mildest first
-    quick: ClassVar[int] = 0  # its rank in a quick assessment, 1 for the most telling; 0 leaves it out
+    quick: ClassVar[int] = 0  # unused; questions of an earlier release set it
     of_nodes: ClassVar[bool] = False  # asked once for each service, and not for each of its callers
     own_step: ClassVar[str] = (
         ""  # the title of a late step for each caller or service, in which it is asked alone

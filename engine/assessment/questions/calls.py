@@ -13,16 +13,18 @@ class Calls(Question):
 
     It replaces `lost-response` for the calls that are the same in each pass.
 
-    First tries get 40 s, or 160 s with `--only calls`, and writes come first. It needs a journey, and a caller on
-    chaosboard's host. Health checks pause meanwhile, so abort conditions get no checks.
+    First tries get 40 s, or 160 s with `--only calls`. It needs a journey, and a caller on chaosboard's host.
+    Health checks pause meanwhile, so abort conditions get no checks.
+
+    Calls with the same request, dependency and write before them are a class. Each class gets one fault first,
+    beginning with commits and writes. If that shows a problem, the rest of the class is next.
 
     It traces up to ten passes, until three in a row make the same calls. Of a loop of equal calls, it tries the first
-    and the last. Passes run at up to three times the journey's `rate`.
+    and the last. Each pass follows the last at once, unless a 429 came or the load was lowered.
     """
 
     circumstance = "when a call to {dependency} failed"
     order = 5
-    quick = 1
     traits = Trait.ONE_CALL
 
     def scenarios(self, subject: Subject) -> list[Scenario]:

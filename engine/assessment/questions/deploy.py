@@ -27,7 +27,6 @@ class Deploy(Question):
 
     circumstance = "when {dependency} was restarted gracefully"
     order = 85  # after the kills, whose lost jobs would else be counted for it
-    quick = 3
     of_nodes = True
     traits = Trait.DEPLOYS
 

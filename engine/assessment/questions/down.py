@@ -23,7 +23,6 @@ class Down(Question):
 
     circumstance = "while {dependency} was down"
     order = 40
-    quick = 1
     traits = Trait.UNAVAILABLE | Trait.REFUSES
 
     def scenarios(self, subject: Subject) -> list[Scenario]:

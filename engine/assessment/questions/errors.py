@@ -10,7 +10,6 @@ class Errors(Question):
 
     circumstance = "while {dependency} answered with errors"
     order = 20
-    quick = 6
     traits = Trait.UNAVAILABLE | Trait.BRIEF
 
     def scenarios(self, subject: Subject) -> list[Scenario]:

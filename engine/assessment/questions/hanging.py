@@ -9,7 +9,6 @@ class Hanging(Question):
 
     circumstance = "while {dependency} hung"
     order = 30
-    quick = 2
     traits = Trait.WAITS | Trait.UNAVAILABLE | Trait.SILENT
 
     def scenarios(self, subject: Subject) -> list[Scenario]:

@@ -15,7 +15,6 @@ class IdleReset(Question):
 
     circumstance = "after {dependency} dropped idle connections"
     order = 45  # after `down`, which has emptied the pools that `hanging` filled
-    quick = 4
     traits = Trait.BREAKS_CONNECTIONS
 
     def scenarios(self, subject: Subject) -> list[Scenario]:

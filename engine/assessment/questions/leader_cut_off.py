@@ -25,7 +25,6 @@ class LeaderCutOff(Question):
 
     circumstance = "when the leader of {dependency} was cut off from its replicas and killed"
     order = 85
-    quick = 7
     of_nodes = True
     traits = LeaderKilled.traits | Trait.STOPS_REPLICATION
 

@@ -13,7 +13,6 @@ class LostResponse(Question):
 
     circumstance = "while responses of {dependency} were lost"
     order = 50
-    quick = 5
     traits = Trait.WAITS | Trait.LOSES_RESPONSES
 
     def scenarios(self, subject: Subject) -> list[Scenario]:

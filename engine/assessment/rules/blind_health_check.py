@@ -3,6 +3,7 @@ from collections.abc import Iterator
 
 from engine import text
 from engine.assessment import paths
+from engine.assessment._blind_checks import PROOF
 from engine.assessment.observations import Observation, Seen, probes_of
 from engine.assessment.questions import REFUSING, Trait
 from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome, Rule
@@ -89,7 +90,8 @@ def _found(observation: Observation, journeys: list[Seen]) -> Found:
         f"{page} of {service} stayed healthy for {text.seconds(observation.duration)} "
         f"{observation.circumstance}, although {failures(journeys)} failed"
     )
-    return Found(service, sentence, journeys, is_risk=True, directness=observation.has(Trait.REFUSES))
+    directness = observation.has(Trait.REFUSES) + 2 * (observation.duration >= PROOF)
+    return Found(service, sentence, journeys, is_risk=True, directness=directness)
 
 
 def _had_time_to_notice(observation: Observation) -> bool:

@@ -10,6 +10,7 @@ from engine.collectors._stacks.preloaded import UNDER_EXEC
 from engine.collectors._stacks.sampling import LOG_ERRORS, Frames, Sample, Stack
 from engine.json_object import Json
 
+MAX_PEERS = 16  # of one stack
 STALLED = 10.0  # seconds without a wakeup
 _WAITS_FOR_WORK = re.compile(
     r"(threading|queue|sched|selectors|socketserver|asyncio|subprocess)\..*|Object\.wait|LockSupport\..*"
@@ -51,6 +52,8 @@ class Hang:
                 "own": stack.own,
             }
             row |= {"awaited": True} if stack.is_awaited else {}
+            peers = sorted({wait.peer for wait in stack.threads.values() if wait.peer})
+            row |= {"peers": peers[:MAX_PEERS]} if len(peers) > 1 else {}
             rows.append((sample.at, row | ({"peer": peer} if (peer := _peer(stack)) else {})))
         return sorted(rows, key=lambda row: (not row[1]["new"], "peer" not in row[1], -row[1]["count"]))
 

@@ -25,6 +25,7 @@ class ArrowState(TypedDict):
     is_narrowed: bool  # only the entries of `only` are tried
     stopped: str  # why the tries ended early, as a sentence
     is_out_of_time: NotRequired[bool]  # that was the reason
+    continues: NotRequired[bool]  # an earlier run has tried the faults that it skips
 
 
 class Call(TypedDict):
@@ -41,6 +42,7 @@ class Call(TypedDict):
     pass_took: float
     faults: list[str]  # that are to be tried
     unread: NotRequired[str]  # `encrypted` or `compressed`
+    group: NotRequired[int]  # the id of the first call of its class
 
 
 class Reply(TypedDict):

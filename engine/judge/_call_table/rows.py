@@ -51,6 +51,7 @@ def judged(
             a["is_narrowed"],
             a["stopped"],
             a.get("is_out_of_time", _stored_sentences.is_out_of_time(a["stopped"])),
+            a.get("continues", False),
         )
         for a in log.arrows.values()
     ]

@@ -91,9 +91,10 @@ class CallArrow(JsonObject):
     dependency: str
     traced: bool = False
     steady: Annotated[bool, "whether each pass made the same calls"] = False
-    narrowed: Annotated[bool, "whether only the entries of `only` were tried"] = False
+    narrowed: Annotated[bool, "whether `only` or `skip` has left out faults"] = False
     stopped: Annotated[str, "why the tries ended early"] = ""
     out_of_time: Annotated[bool, "whether they ended because the time ran out"] = False
+    continues: Annotated[bool, "whether an earlier run has tried the faults that this one skips"] = False
 
     @classmethod
     def from_dict(cls, data: Mapping[str, Any]) -> Self:

@@ -77,7 +77,7 @@ def _measured(run: Recording, result: Result, users: Users, unchecked: bool) -> 
         elif took is not None:
             yield timed(name, words, took, limit)
         elif result.ending == "finished":
-            waited = text.limit(run.experiment.recovery.timeout, "duration")
+            waited = text.limit(run.waited_for_recovery, "duration")
             line = f"Users were still affected {waited} after the rollback"
             yield Judgement(name, Verdict.VIOLATED, line, measured=NOT_RECOVERED)
 

@@ -37,6 +37,11 @@ class Hanging:
         self._packets[key] = packet
         return True
 
+    @property
+    def awaits_call(self) -> bool:
+        """Whether a hang of one call has not found it yet."""
+        return any(each.how.get("first_only") and not each.hits for each in self._active.values())
+
     def take(self) -> list[Packet]:
         """All that it holds, in their order. They still need a verdict."""
         packets, self._packets, self._bytes = self._packets, {}, 0
@@ -48,5 +53,8 @@ def _applies(disturbance: Disturbance, call: Call, segment: Segment, *, leaves: 
         return False
     if leaves:
         return at == "connect" and bool(segment.flags & SYN)
+    if disturbance.how.get("first_only") and call not in disturbance.hung:
+        is_answer = segment.size and call.metered.waiting_since and not call.metered.is_fresh
+        return bool(is_answer) and not disturbance.hits
     logs_in = call.began >= disturbance.began and call.metered.is_fresh
     return not logs_in and bool(segment.size or segment.flags & (FIN | RST))

@@ -17,7 +17,7 @@ from engine.target.disturbances import LinkDisturbance
 
 KEYS = frozenset({
     "answer", "behind", "cut", "delay", "direction", "distribution", "duplicate", "hang", "jitter", "loss", "rate",
-    "reorder", "reset", "disconnect", "fail_lookups", "half_open", "until_lookup",
+    "reorder", "reset", "disconnect", "fail_lookups", "half_open", "until_lookup", "first_only",
 })  # fmt: skip
 _SPARED = {"to-node": False, "from-node": True}  # by direction: whether it spares packets that leave
 

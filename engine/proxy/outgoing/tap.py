@@ -140,7 +140,7 @@ class Tap:
         if segment and leaves and segment.flags & (SYN | ACK) == SYN:
             self._open(packet, segment)
         elif segment and (call := self.calls.all.get(segment.ends if leaves else segment.ends.reversed())):
-            if segment.size and not leaves and call.metered.is_fresh:
+            if segment.size and not leaves and (call.metered.is_fresh or self._hanging.awaits_call):
                 self._read_log(MAX_BACKLOG)  # it may hold the request that this packet answers
             holders = self.half_open, self._hanging
             if not any(holder.holds(call, packet, segment, leaves=leaves) for holder in holders):

@@ -1,7 +1,7 @@
 from typing import ClassVar
 
 from engine.proxy import chain
-from engine.proxy.calls import Calls
+from engine.proxy.calls import BLOCKING, Calls
 from engine.proxy.connection import Connection
 from engine.proxy.flow import Flow
 from engine.proxy.http2 import heads
@@ -9,9 +9,12 @@ from engine.proxy.toxics import Attributes, Stage, cut
 
 
 class Hang(cut.Cut):
-    """Holds what the node sends, from the client's first call on. With `connect`, the link answers no handshake."""
+    """Holds what the node sends, from the client's first call on. With `connect`, the link answers no handshake.
 
-    attributes: ClassVar[Attributes] = {"connect": False}
+    With `first_only`, it holds only the connection that makes the first call.
+    """
+
+    attributes: ClassVar[Attributes] = {"connect": False, "first_only": False}
     protocols: ClassVar[tuple[str, ...]] = ("tcp",)
     streams: ClassVar[tuple[str, ...]] = ("downstream",)
     holds = False
@@ -23,7 +26,7 @@ class Hang(cut.Cut):
         assert isinstance(connection, Connection)
         self.calls = Calls()
         self._watcher: _FirstCall | None = None
-        if connection.begun:
+        if connection.begun and not self.toxic.attributes["first_only"]:
             self.hold()
         else:
             self._watcher = _FirstCall(connection.flows()[0], self)
@@ -64,11 +67,13 @@ class _FirstCall(Stage):
         self._frames = heads.Heads()
 
     def take(self, data: bytes) -> None:
-        if not self._hang.holds and self._is_call(data):
+        if not (self._hang.holds or self.toxic.shared) and self._is_call(data):
+            self.toxic.shared = self.toxic.attributes["first_only"]  # so that all later calls pass
             self._hang.hold()
         self.next.take(data)
 
     def _is_call(self, data: bytes) -> bool:
         if self.flow.connection.http2:
             return any(head.stream for head in self._frames.read(data))
-        return bool(self._hang.calls.sent(data, self.flow.loop.now))
+        calls = self._hang.calls.sent(data, self.flow.loop.now)
+        return any(call is not BLOCKING or not self.toxic.attributes["first_only"] for call in calls)

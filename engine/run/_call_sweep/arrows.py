@@ -26,6 +26,8 @@ class ArrowSpec(TypedDict):
     hides_names: bool  # the service has `logs: false`
     records: list[str]
     only: list[str]
+    skip: list[str]
+    continues: bool
     began: int  # monotonic ns
     ends: int
     planned: float  # seconds
@@ -42,7 +44,7 @@ class Recorder:
 
 class Arrow:
     def __init__(self, spec: ArrowSpec, state: Path) -> None:
-        self.spec = spec
+        self.spec, self.skip = spec, set(spec["skip"])
         self.state: ArrowState = {
             "id": spec["id"],
             "service": spec["service"],
@@ -52,6 +54,7 @@ class Arrow:
             "is_steady": True,
             "is_narrowed": False,
             "stopped": "",
+            "continues": spec["continues"],
         }
         records = filter(None, (undo.record_of(state, id) for id in spec["records"]))
         self._nodes = [(record, *undo.parts(record)[1:]) for record in records]

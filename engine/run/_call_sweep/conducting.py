@@ -11,12 +11,14 @@ from engine.judge._call_table import rows_of, traced_calls
 from engine.run._call_sweep.arrows import ArrowSpec
 from engine.run._idle import Idle
 from engine.run._journey_orders import SweepOrder
+from engine.run._left_down import LeftDown
 from engine.run.injector import Injector
 from engine.run.journey_process import JourneyProcess
 from engine.run.reporter import Reporter
 from engine.run.window import FaultWindow
 from engine.samples import LineTail
 from engine.target import Target
+from engine.text import join
 
 TICK_INTERVAL = 0.02  # seconds
 REPORT_INTERVAL = 1.0  # seconds between two events with the rows that have changed
@@ -27,8 +29,14 @@ class Conductor:
     """`services` are all that the run knows, the target first."""
 
     def __init__(
-        self, experiment: Experiment, services: Sequence[Target], directory: Path, report: Reporter
+        self,
+        experiment: Experiment,
+        services: Sequence[Target],
+        directory: Path,
+        report: Reporter,
+        left_down: LeftDown,
     ) -> None:
+        self._left_down = left_down
         self._experiment, self._services, self._report = experiment, services, report
         self._file, self._log = LineTail(directory / FILE_NAME), CallLog()
         self._reported: dict[int, traced_calls.TracedCall] = {}
@@ -50,6 +58,8 @@ class Conductor:
             journeys.follow_faults(injector.windows)
             self._follow()
             tick()
+            if gone := self._left_down.services():
+                journeys.stop_sweep(f"{join(gone)} had exited.")
 
         def wait(is_done: Callable[[], bool]) -> None:
             while not is_done():
@@ -98,6 +108,8 @@ class Conductor:
             "hides_names": caller.logs is False,
             "records": [record.id for record in window.records],
             "only": list(vars(window.step.fault)["only"]),
+            "skip": list(vars(window.step.fault)["skip"]),
+            "continues": vars(window.step.fault)["continues"],
             "began": window.injected_at or now_ns(),
             "ends": window.ends,
             "planned": (window.ends - (window.injected_at or 0)) / NS,

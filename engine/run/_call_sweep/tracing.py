@@ -39,6 +39,12 @@ class Traced:
     marked: bool = False
     usual: int = 1  # calls of this name in a pass
     is_shared: bool = False  # calls of this name are made both for a journey and without one
+    group: int = -1  # the id of the first call of its class; see `cells`
+    follows_write: bool = False
+
+    @property
+    def may_write(self) -> bool:
+        return self.call["writes"] or not self.call["protocol"]
 
 
 async def watch_idle(arrows: Sequence[Arrow], seconds: float = IDLE) -> dict[Key, list[Exchange]]:
@@ -147,6 +153,8 @@ def _common(
     values, took = _values_of(visitor), median((visit.ended - visit.began) / NS for visit, _ in traces)
     places: Counter[Arrow] = Counter()
     shown: Counter[Key] = Counter()
+    groups: dict[tuple[object, ...], int] = {}
+    last_write = None
     for (key, number), seen in [each for each in common.items() if each[0] in repeats][:MAX_CALLS]:
         (arrow, name), exchange = key, seen[0][1]
         places[arrow] += 1
@@ -165,9 +173,14 @@ def _common(
             median((each["ended"] - each["began"]) / NS for _, each in seen) if is_answered else None
         )
         is_marked = all(each["marked"] for n in range(1, number + 1) for _, each in common[key, n])
-        yield Traced(
-            call, arrow, visitor, name, number - 1, is_marked, max(n for k, n in samples if k == key)
-        )
+        usual = max(n for k, n in samples if k == key)
+        traced = Traced(call, arrow, visitor, name, number - 1, is_marked, usual)
+        request = sum(step.sent <= exchange["began"] for step in seen[0][0].trail.steps or ())
+        group = groups.setdefault((request, arrow, last_write, traced.may_write), call["id"])
+        traced.group = call["group"] = group
+        traced.follows_write = last_write is not None
+        last_write = call["id"] if traced.may_write else last_write
+        yield traced
 
 
 def _call(arrow: Arrow, journey: str, name: str, exchange: Exchange, faults: list[str]) -> Call:

@@ -12,7 +12,7 @@ from engine.proxy import _cuts
 from engine.proxy._call_tracing import ENCRYPTED, Aim
 from engine.run._call_sweep.arrows import Arrow, Recorder, exchanges
 from engine.run._call_sweep.tracing import Key, Traced
-from engine.run._call_sweep.visitor import PATIENCE, POLL_INTERVAL, OutOfTime, Stop, Visit, Visitor
+from engine.run._call_sweep.visitor import PATIENCE, POLL_INTERVAL, Deadline, Stop, Visit, Visitor
 from engine.target.disturbances import RESPONSE_CUT
 
 ISOLATION = 0.35  # seconds, which is longer than the logs are polled
@@ -24,7 +24,7 @@ class Trier:
     """No try goes on beyond `end`."""
 
     def __init__(self, arrows: Sequence[Arrow], recorder: Recorder) -> None:
-        self.end = 0
+        self.end = Deadline()
         self.redelivery = 0.0
         self._arrows, self._recorder = arrows, recorder
         self._ids = count(1)
@@ -166,7 +166,7 @@ class Trier:
         for visitor, own in self._open.items():
             for tried, visit in own:
                 is_refused = tried["again"] and not tried["again"]["acknowledged"] and not tried["broken"]
-                if is_refused and now_ns() < self.end and (await visitor.send(visit)).outcome.acknowledged:
+                if is_refused and not self.end.is_over and (await visitor.send(visit)).outcome.acknowledged:
                     tried["again"], tried["ended"] = visitor.reply(visit, compares=False), now_ns()
                     self._recorder.write("try", tried)
 
@@ -190,7 +190,7 @@ class Trier:
         """Waits for the effects that may still arrive or be reversed. A broken worker would never deliver them."""
         for visitor, own in self._open.items():
             await asyncio.sleep(min(2 * visitor.delay, 2.0))  # for late duplicates
-            while not (is_broken and visitor.delay) and now_ns() < self.end:
+            while not (is_broken and visitor.delay) and not self.end.is_over:
                 await self.read(visitor)
                 if all(tried["is_settled"] for tried, _ in own):
                     break
@@ -210,9 +210,9 @@ class Trier:
             if awaited and tried["outage"] >= PATIENCE:
                 tried["broken"] = "background"
                 break
-            if awaited and now_ns() > self.end:
+            if awaited and self.end.is_over:
                 self._cut_short(tried)
-                raise OutOfTime(
+                raise self.end.error(
                     f"The time ran out while the background calls of {traced.arrow.spec['service']} paused."
                 )
         tried["ended"] = now_ns()

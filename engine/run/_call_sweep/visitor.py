@@ -1,13 +1,13 @@
 """One user who sends the passes of a journey one at a time, and reads their effects. Times are monotonic ns."""
 
 import asyncio
+import math
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
 from engine.clock import NS, now_ns
-from engine.journeys import RATE
 from engine.journeys._answers import LOSSES, Shapes
 from engine.journeys._call_tries import Reply, checks
 from engine.journeys._passes import logins, trails
@@ -19,7 +19,7 @@ from engine.run._track import Track
 from engine.samples import Status
 from engine.wire.http_body import Response
 
-SPEED_UP = 3  # times its rate, for a journey that nobody has slowed down
+AFTER_LIMIT = 3  # times its rate, at which a journey goes on after its first 429
 PATIENCE = 60.0  # seconds after which the application counts as broken
 NEXT_PASS = 5.0  # seconds without an effect, after which a further pass is sent
 POLL_INTERVAL = 0.05  # seconds
@@ -33,6 +33,27 @@ class Stop(Exception):
 
 class OutOfTime(Stop):
     """A longer fault would have tried more calls."""
+
+
+class Deadline:
+    """When the tries end. With a `reason`, that is not for lack of time."""
+
+    def __init__(self) -> None:
+        self._at = math.inf
+        self.reason = ""
+
+    def not_after(self, at: int) -> None:
+        self._at = min(self._at, at)
+
+    def stop(self, reason: str) -> None:
+        self._at, self.reason = 0, reason
+
+    @property
+    def is_over(self) -> bool:
+        return now_ns() >= self._at
+
+    def error(self, out_of_time: str) -> Stop:
+        return Stop(self.reason) if self.reason else OutOfTime(out_of_time)
 
 
 @dataclass
@@ -61,7 +82,7 @@ class Visitor:
         self.blame = ""  # of the latest check of health
         self.failed: Visit | None = None  # the last pass of an application that stayed broken
         self._first: int | None = None  # a pass that all effects have listed
-        self._interval = 1 / self.journey.rate / (1 if is_slowed or self.journey.rate < RATE else SPEED_UP)
+        self._interval = 1 / self.journey.rate if is_slowed else 0.0  # one user overloads no service
         self._next = 0
         self._shapes: dict[int, Shapes] = {}
         self._texts: dict[int, UsualTexts] = {}
@@ -84,6 +105,8 @@ class Visitor:
         self._next = visit.began + int(self._interval * NS)
         visit.outcome = await player.play(visit.mark, player.users[0], visit.trail, progress=visit.progress)
         visit.ended = now_ns()
+        if visit.status == TOO_MANY_REQUESTS:
+            self._interval = max(self._interval, 1 / self.journey.rate / AFTER_LIMIT)
         return visit
 
     def learn(self, visit: Visit) -> None:
@@ -180,7 +203,7 @@ class Visitor:
         return True
 
     async def recover(
-        self, end: int, *, with_effects: bool
+        self, end: Deadline, *, with_effects: bool
     ) -> tuple[float, Literal["", "requests", "effects"]]:
         """Sends passes until one works. Returns the seconds that this took, and what still failed after PATIENCE.
 
@@ -197,7 +220,7 @@ class Visitor:
             if visit.outcome.ok:
                 good.append(visit.number)
                 self._count_entries(visit)
-                if not with_effects or await self._wait_for_effects(good, visit.ended):
+                if not with_effects or await self._wait_for_effects(good, visit.ended, end):
                     return 0.0 if is_first else (visit.began - began) / NS, ""
             elif visit.status == TOO_MANY_REQUESTS:
                 self._interval = min(2 * self._interval, 2 / self.journey.rate)
@@ -211,16 +234,16 @@ class Visitor:
             if (waited := (now_ns() - began) / NS) >= patience and visit.status != TOO_MANY_REQUESTS:
                 self.failed = visit
                 return waited, "effects" if visit.outcome.ok else "requests"
-            if now_ns() >= end or waited >= patience:
+            if end.is_over or waited >= patience:
                 if visit.status == TOO_MANY_REQUESTS:
                     raise Stop(f"A rate limit rejected journey {self.journey.name}.")
-                raise OutOfTime(f"The time ran out for journey {self.journey.name}.")
+                raise end.error(f"The time ran out for journey {self.journey.name}.")
             await asyncio.sleep(pause := min(2 * pause, 1.0))
 
-    async def _wait_for_effects(self, numbers: Sequence[int], since: int) -> bool:
+    async def _wait_for_effects(self, numbers: Sequence[int], since: int, end: Deadline) -> bool:
         pause = 0.0
         while not await self.has_arrived(numbers):
-            if now_ns() > since + max(NEXT_PASS, 3 * self.delay) * NS:
+            if now_ns() > since + max(NEXT_PASS, 3 * self.delay) * NS or end.reason:
                 return False
             await asyncio.sleep(pause := min(pause + POLL_INTERVAL, 0.5))  # nothing announces an effect
         if pause and not self._shapes:  # after the trace, a fault may be what delayed it

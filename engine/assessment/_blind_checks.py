@@ -1,0 +1,46 @@
+"""An outage goes on until a health check notices it. Where the checks have missed one, later outages don't wait."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from engine.assessment import paths
+from engine.assessment.plan_parts import Plan, Step
+from engine.experiment.until import Until
+from engine.json_object import Json
+from engine.judge.journey_result import FAILED
+from engine.judge.result import Result
+
+PROOF = 8.0  # seconds of an outage that no check has noticed
+
+
+def without_wait(plan: Plan, step: Step, runs: Sequence[tuple[Step, Result]]) -> Step:
+    """Keeps the wait where the length itself may show more.
+
+    A fallback needs time to set in. The client of a store may give up, or back off, only after some seconds.
+    """
+    is_of_calls = step.service != step.dependency
+    has_client_state = is_of_calls and paths.service(plan, step.dependency).kind != "http"
+    chain = paths.path(plan, plan.entry, step.service) or []
+    may_fall_back = any(step.dependency in service.optional for service in plan.services)
+    if has_client_state or may_fall_back or paths.first_optional(plan, chain) or not step.questions:
+        return step
+    if not any(_has_missed_outage(result) for _, result in runs):
+        return step
+    return replace(
+        step, document={**step.document, "faults": list(map(_undetected, step.document["faults"]))}
+    )
+
+
+def _has_missed_outage(result: Result) -> bool:
+    long = {f.id for f in result.faults if (f.healing_at or 0.0) - f.injected_at >= PROOF}
+    return any(
+        under.fault in long and under.impact == FAILED and under.probes_stayed_up and not under.timed_out
+        for journey in result.journeys
+        for under in journey.faults
+        if (under.availability or 0.0) < 0.5
+    )
+
+
+def _undetected(fault: Json) -> Json:
+    until = Until.read(fault["until"]) if "until" in fault else Until()
+    return {**fault, "until": replace(until, detected=False).text()} if until.detected else fault

@@ -1,0 +1,79 @@
+"""The faults on single calls, and the order in which they are tried.
+
+Calls are of one class if they have the same request, the same dependency and the same write before them. Code mostly
+handles their errors in one place, so each class gets one fault before any call gets a second.
+"""
+
+from collections.abc import Sequence
+from itertools import zip_longest
+from typing import NamedTuple
+
+from engine.journeys._call_tries import Try, checks, entry_of
+from engine.run._call_sweep.tracing import Traced
+from engine.target.disturbances import REQUEST_LOST, RESPONSE_CUT, RESPONSE_LOST, SERVER_ERROR
+
+ORDER = (RESPONSE_LOST, REQUEST_LOST, SERVER_ERROR, RESPONSE_CUT)  # the most telling first
+
+
+class Cell(NamedTuple):
+    traced: Traced
+    fault: str
+    status: int
+    tries: list[Try]
+
+    @property
+    def entry(self) -> str:
+        call = self.traced.call
+        return entry_of(call["journey"], call["name"], call["number"], self.fault)
+
+    def signs(self, tried: Try) -> set[tuple[object, ...]]:
+        """What makes a try worth repeating. A dropped connection or failing passes may be a crash."""
+        arrow = self.traced.arrow
+        found = checks.problems(
+            tried, self.traced.call, is_optional=arrow.spec["is_optional"], is_final=False
+        )
+        is_down = tried["first"] and (tried["first"]["dropped"] or tried["outage"])
+        return {(arrow, each.kind, each.is_risk) for each in found} | (
+            {(arrow, checks.CRASH)} if is_down else set()
+        )
+
+    @property
+    def agreed(self) -> set[tuple[object, ...]]:
+        return set.intersection(*map(self.signs, self.tries)) if self.tries else set()
+
+    def is_like(self, other: "Cell") -> bool:
+        """Whether both have the same fault on calls of one class."""
+        return (self.traced.group, self.fault) == (other.traced.group, other.fault)
+
+
+def of_calls(calls: Sequence[Traced]) -> list[Cell]:
+    return sorted(
+        (
+            Cell(traced, fault, status, [])
+            for traced in calls
+            for fault in traced.call["faults"]
+            for status in ((503, 429) if (fault, traced.call["protocol"]) == (SERVER_ERROR, "http") else (0,))
+        ),
+        key=_rank,
+    )
+
+
+def in_order(journeys: Sequence[Sequence[Traced]]) -> list[Cell]:
+    """Returns one fault for each class, then the other faults on these calls, then the rest. Journeys take turns."""
+    cells = sorted((cell for row in zip_longest(*map(of_calls, journeys)) for cell in row if cell), key=_rank)
+    firsts: dict[int, Cell] = {}
+    for cell in sorted(cells, key=lambda cell: cell.traced.call["at"]):
+        firsts.setdefault(cell.traced.group, cell)
+    first = sorted(firsts.values(), key=_rank_of_class)
+    others = [cell for cell in cells if cell is not firsts[cell.traced.group]]
+    return [*first, *sorted(others, key=lambda cell: cell.traced is not firsts[cell.traced.group].traced)]
+
+
+def _rank(cell: Cell) -> tuple[bool, int]:
+    return not cell.traced.may_write, ORDER.index(cell.fault)
+
+
+def _rank_of_class(cell: Cell) -> tuple[bool, bool, bool]:
+    """Commits come first, then other writes, then the calls after a write."""
+    traced = cell.traced
+    return not traced.name.startswith("COMMIT"), not traced.may_write, not traced.follows_write
