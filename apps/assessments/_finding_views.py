@@ -37,13 +37,17 @@ def findings(request: HttpRequest) -> HttpResponse:
         if "related" not in asked:
             related = rows.filter(state=state).exclude(_findings.owned_by(service)).count()
             rows = rows.filter(_findings.owned_by(service))
-    counts = dict(rows.order_by().values_list("state").annotate(Count("pk")))
+    counts = dict(
+        rows.order_by().values_list("state").annotate(number=Count(_findings.habit(), distinct=True))
+    )
     back = FindingEvent.objects.filter(finding=OuterRef("pk"), kind=FindingEvent.Kind.BACK)
     order = ("-closed_at",) if state == State.CLOSED else ("is_risk", "-harm")
     rows = rows.filter(state=state).annotate(is_back=Exists(back)).order_by(*order, "pk")
     listing = paging.listing(rows, asked, "target__name", keep=("state", "service", "related", "assignee"))
     context = {
         "listing": listing,
+        "habits": [[pages.Card(row.shown, row) for row in own] for own in _findings.by_habit(listing.rows)],
+        "total": min(listing.total, counts.get(state, 0)),
         "state": state,
         "states": [(value, label, counts.get(value, 0)) for value, label in State.choices],
         "service": service,

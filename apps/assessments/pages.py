@@ -23,6 +23,7 @@ class Card(NamedTuple):
     row: Finding | None
     drawing: Drawing | None = None
     is_explained: bool = False  # an earlier card has the same reason for its missing location
+    calls: Sequence["Card"] = ()  # of its habit, itself first; empty for a single one
 
 
 def cards(assessment: Assessment, charts: int = pages_charts.MAX_CHARTS) -> list[Card]:
@@ -34,6 +35,12 @@ def cards(assessment: Assessment, charts: int = pages_charts.MAX_CHARTS) -> list
         Card(finding, row, drawn.get(finding.key), finding.missing in reasons[:i])
         for i, (finding, row) in enumerate(found)
     ]
+
+
+def by_habit(every: Sequence[Card]) -> list[Card]:
+    """Returns the first card of each habit, with the others in it."""
+    habits = _wording.by_habit(every, lambda card: _wording.habit_of(card.finding))
+    return [own[0]._replace(calls=own) if len(own) > 1 else own[0] for own in habits]
 
 
 def is_open(row: Finding | None) -> bool:
@@ -111,8 +118,8 @@ def context(assessment: Assessment) -> dict[str, object]:
         "target": assessment.target,
         "report": report,
         "untested": plan.not_tested if assessment.active else report.not_tested,
-        "cards": every,
-        "defects": [card for card in every if not card.finding.is_risk],
+        "cards": by_habit(every),
+        "defects": by_habit([card for card in every if not card.finding.is_risk]),
         "risks": [card for card in every if card.finding.is_risk],
         "matrix": pages_matrix.rows(report, fixed),
         "restarted": [step.service for step in plan.repairs if step.warning and not step.only_after],

@@ -33,7 +33,13 @@ class Planned(NamedTuple):
 
 
 def planned(
-    target: Target, options: Options, by: By, *, rehearse: bool = True, preview: bool = False
+    target: Target,
+    options: Options,
+    by: By,
+    *,
+    rehearse: bool = True,
+    preview: bool = False,
+    offers_restarts: bool = False,
 ) -> Planned:
     """Raises BadInput. Where `by` is a name, the present sight says what may be used.
 
@@ -49,7 +55,7 @@ def planned(
     with visibility.seeing(reader):
         calls = seen_calls.of_all(scope.rows)
     with visibility.everything():
-        plan = scope.plan(options, rehearse, calls)
+        plan = scope.plan(options, rehearse, calls, offers_restarts=offers_restarts)
     scope.names += [end.name for call in calls for end in (call.caller, call.called) if end.row]
     text = json.dumps(plan.to_dict(), ensure_ascii=False)
     named = [name for name in scope.names if json.dumps(name, ensure_ascii=False) in text]
@@ -72,7 +78,9 @@ class _Scope:
         self._unlisted = cache(lambda name: rights.problems(self._rows[name].privileges(), ""))
         self.names = [*self._rows, *(other.name for row in rows.values() for other in row.depends_on.all())]
 
-    def plan(self, options: Options, rehearse: bool, calls: Sequence[seen_calls.Call]) -> Plan:
+    def plan(
+        self, options: Options, rehearse: bool, calls: Sequence[seen_calls.Call], *, offers_restarts: bool
+    ) -> Plan:
         rows = self._rows.values()
         services = {service.name: service for service in with_journeys(map(self._described, rows))}
         limits = {row.name: row.environment.max_duration for row in rows if row.environment.max_duration}
@@ -83,6 +91,7 @@ class _Scope:
             allow=self._allow,
             rehearse=rehearse and all(row.site in sites.here() or not row.local for row in rows),
             calls=[call.to_engine() for call in calls if self._belongs(call)],
+            offers_restarts=offers_restarts,
         )
         foreign = [
             NotTested(service.name, other.name, "", f"{other.name} belongs to another team.", ASK)

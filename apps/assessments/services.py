@@ -81,7 +81,7 @@ def prepare(target: Target, options: Options, by: By) -> Planned:
     """Asks the nodes, so it belongs before a transaction. The plan has the restarts that a person may choose later."""
     with host_snapshot.taken():
         _watching.watch(target)
-        return planning.planned(target, replace(options, restart=True), by)
+        return planning.planned(target, options, by, offers_restarts=True)
 
 
 def begin(

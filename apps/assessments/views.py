@@ -49,7 +49,7 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
     options = Options(
         tuple(given.getlist("only")),
         "tipping_point" in given and "quick" not in given,
-        "restart" in given,
+        "restart" in given or (request.method != "POST" and not _may_be_production(target)),
         fail_on=fail_on,
         quick="quick" in given,
     )
@@ -89,6 +89,10 @@ def watch(request: HttpRequest, pk: int) -> HttpResponse:
     target = get_object_or_404(Target.objects.select_related("environment"), pk=pk)
     _watching.watch(target)
     return call_views.part(request, target, has_changed=bool(target.seen_calls.get("calls")))
+
+
+def _may_be_production(target: Target) -> bool:
+    return target.environment.guarded or "prod" in target.environment.name.lower()
 
 
 def _keys(given: QueryDict, field: str) -> tuple[str, ...]:

@@ -16,6 +16,7 @@ from engine.assessment.result import DEFECT, FOUND, RISK, Answer, Cell, Finding,
 from engine.assessment.sign import circumstance, key
 from engine.encoding import encoding_of
 from engine.errors import BadInput, Problem, shape, suggest
+from engine.judge._call_table.traced_calls import TracedCall
 from engine.judge.journey_result import SLOWER, UNAFFECTED
 
 MAX_SIZE = 16 * 2**20  # bytes
@@ -67,7 +68,16 @@ def _report(document: Any) -> Report:
         _text(document, "entry", ""),
         tuple(_finding(*entry) for entry in _entries(document, "findings", "")),
         tuple(_cell(*entry) for entry in _entries(document, "matrix", "")),
+        calls=tuple(_call(*entry) for entry in _entries(document, "calls", "")),
     )
+
+
+def _call(entry: dict[str, Any], place: str) -> TracedCall:
+    journey, service, dependency, call = (
+        _text(entry, name, place) for name in ("journey", "service", "dependency", "call")
+    )
+    number = entry.get("number")
+    return TracedCall(0, journey, service, dependency, call, number if isinstance(number, int) else 1)
 
 
 def _entries(parent: dict[str, Any], name: str, place: str) -> Iterator[tuple[dict[str, Any], str]]:

@@ -14,7 +14,7 @@ from engine.assessment._call_question import steps as each_call
 from engine.assessment._pace import RAISE_LIMIT, Pacing
 from engine.assessment._stopped import first_stop
 from engine.assessment._timeouts import known
-from engine.assessment.plan_parts import CHECK, OF_ALL_ARROWS, Plan, Step, Try
+from engine.assessment.plan_parts import CHECK, HANGING, OF_ALL_ARROWS, Plan, Step, Try
 from engine.assessment.question_answers import answers, left_exited, stays_broken
 from engine.assessment.questions import Trait, named
 from engine.judge.result import Result
@@ -99,6 +99,8 @@ class Record:
             was_checked = step.key == CHECK and has_begun(result)
         for step, question in each_call.replaced(plan, self.tries):
             self.of(step, question).is_answered = True
+        for step in self.timeouts.unchanged(plan) if plan.fallbacks else ():
+            self.of(step, HANGING).is_answered = True
 
     @cached_property
     def timeouts(self) -> known.Timeouts:

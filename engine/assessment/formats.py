@@ -92,7 +92,8 @@ def text(report: Report) -> str:
 def short_text(report: Report) -> str:
     """What to fix and what is unknown, without the evidence, the matrix and the calls."""
     failing = list(filter(report.fails_on, report.findings))
-    explained = ([f for f in failing if not f.is_risk] or failing)[:MAX_EXPLAINED]
+    worst = _wording.habits([f for f in failing if not f.is_risk] or failing)[:MAX_EXPLAINED]
+    explained = [finding for habit in worst for finding in habit]
     clear = () if report.defects else [each for each in report.kinds if each.state == CLEAR]
     lines = [report.pace] if report.pace else []
     lines += [
@@ -138,11 +139,17 @@ def _with_places(reason: str, places: str) -> str:
 
 
 def _in_short(findings: Sequence[Finding], explained: Sequence[Finding]) -> Iterator[str]:
-    for number, finding in enumerate(findings, 1):
-        check = f" · --verify {shlex.quote(finding.key)}" if finding.step else ""
-        at = f"At {finding.location}." if finding.location else ""
-        if finding in explained:
-            yield _title(number, finding) + check
+    for number, habit in enumerate(_wording.habits(findings), 1):
+        finding, at = habit[0], _at(habit[0])
+        if len(habit) > 1:
+            yield _title(number, habit)
+            rows = (f"{each.text} {_at(each)}".rstrip() + _check(each) for each in habit)
+            fixes = {
+                each.library: f"{each.fix_label}: {each.fix}" for each in reversed(habit) if each in explained
+            }
+            yield from (f"     {line}" for line in (*rows, *reversed(fixes.values())))
+        elif finding in explained:
+            yield _title(number, habit) + _check(finding)
             names_location = finding.location and finding.location in finding.cause
             cause = finding.cause if names_location else f"{finding.cause} {at}".strip()
             details = filter(None, [finding.text, cause, f"{finding.fix_label}: {finding.fix}"])
@@ -151,9 +158,21 @@ def _in_short(findings: Sequence[Finding], explained: Sequence[Finding]) -> Iter
             yield f"{number:>3}. {finding.kind} ({_state(finding)}): {finding.text} {at}".rstrip()
 
 
+def _check(finding: Finding) -> str:
+    return f" · --verify {shlex.quote(finding.key)}" if finding.step else ""
+
+
+def _at(finding: Finding) -> str:
+    return f"At {finding.location}." if finding.location else ""
+
+
 def _missing_locations(defects: Sequence[Finding]) -> list[str]:
     """Each reason once, with the numbers of its defects."""
-    groups = words.group_by_text((str(number), f.missing) for number, f in enumerate(defects, 1) if f.missing)
+    numbered = enumerate(_wording.habits(defects), 1)
+    missing = dict.fromkeys(
+        (str(number), f.missing) for number, habit in numbered for f in habit if f.missing
+    )
+    groups = words.group_by_text(missing)
     return [f"  No location for {line}" for line in groups]
 
 
@@ -176,14 +195,23 @@ def _risks(report: Report) -> str:
 
 
 def _numbered(findings: Sequence[Finding]) -> Iterator[str]:
-    for number, finding in enumerate(findings, 1):
-        yield _title(number, finding)
-        shown = replace(finding, evidence=tuple(_wording.distinct(finding.evidence)), missing="")
-        yield from (f"     {line}" for line in _details(shown))
+    for number, habit in enumerate(_wording.habits(findings), 1):
+        yield _title(number, habit)
+        for finding in habit:
+            shown = replace(finding, evidence=tuple(_wording.distinct(finding.evidence)), missing="")
+            first, *details = _details(shown)
+            yield f"     {first}"
+            yield from (f"{'':{5 if len(habit) == 1 else 7}}{line}" for line in details)
 
 
-def _title(number: int, finding: Finding) -> str:
-    return f"{number:>3}. {finding.kind} ({_state(finding)}): {_place(finding.service, finding.dependency)}"
+def _title(number: int, habit: Sequence[Finding]) -> str:
+    return f"{number:>3}. {habit[0].kind} ({_state(habit[0])}): {_place_of(habit)}"
+
+
+def _place_of(habit: Sequence[Finding]) -> str:
+    return _place(
+        habit[0].service, habit[0].dependency if len(habit) == 1 else f"{len(habit):,} dependencies"
+    )
 
 
 def issue(finding: Finding, url: str = "") -> str:
@@ -214,15 +242,19 @@ def issue(finding: Finding, url: str = "") -> str:
 def _findings(findings: Sequence[Finding]) -> list[str]:
     rows = [
         [
-            words.capitalize(_state(f)),
-            f"`{f.kind}`",
-            plain(_place(f.service, f.dependency)),
-            "<br>".join(map(plain, filter(None, [f.text, f.cause]))),
-            with_code(f"{f.library}: {f.fix}") if f.library else plain(f.fix),
+            words.capitalize(_state(habit[0])),
+            f"`{habit[0].kind}`",
+            plain(_place_of(habit)),
+            "<br>".join(plain(line) for f in habit for line in (f.text, f.cause) if line),
+            "<br>".join(reversed({f.library: _fix(f) for f in reversed(habit)}.values())),
         ]
-        for f in findings
+        for habit in _wording.habits(findings)
     ]
     return table(["Severity", "Kind", "Service", "Measurement", "Usual fix"], rows)
+
+
+def _fix(finding: Finding) -> str:
+    return with_code(f"{finding.library}: {finding.fix}") if finding.library else plain(finding.fix)
 
 
 def markdown(report: Report) -> str:

@@ -48,6 +48,17 @@ def active_limit(fault: Json) -> float:
 
 
 @dataclass(frozen=True)
+class Known(JsonObject):
+    """What a baseline has tested. An arrow is written as `web -> db`."""
+
+    arrows: tuple[str, ...] = ()
+    calls: Annotated[dict[str, list[str]], "by arrow, the calls without an open defect"] = field(
+        default_factory=dict
+    )
+    open_steps: Annotated[tuple[str, ...], "the keys that repeat its defects, each with its question"] = ()
+
+
+@dataclass(frozen=True)
 class Options(JsonObject):
     """What a person has chosen, and what guard rails allow."""
 
@@ -58,11 +69,12 @@ class Options(JsonObject):
         default_factory=dict
     )
     fail_on: Annotated[str, "findings, or defects to let risks pass"] = FINDINGS
-    quick: Annotated[bool, "ask only the most telling questions, in about 3 minutes"] = False
+    quick: Annotated[bool, "stop after the first 3 minutes of the plan"] = False
     calls: Annotated[
         tuple[str, ...],
         "try only these entries of a finding's `shown_by`, on the calls of the services in `only`",
     ] = ()
+    known: Annotated[Known | None, "test only what has changed since; null to test all"] = None
 
 
 @dataclass(frozen=True)
@@ -260,6 +272,9 @@ class Plan(JsonObject):
     full: Annotated[FullPlan | None, "null where `quick` and `only` have left nothing out"] = None
     restarts: Annotated[bool, "whether it restarts each service that stays broken, without asking"] = False
     refused_restarts: Annotated[tuple[NotTested, ...], "why `repairs` can have no restart of a caller"] = ()
+    fallbacks: Annotated[
+        tuple[str, ...], "keys of the hangs that run only if no held call shows the timeout"
+    ] = ()
 
     def step(self, key: str) -> Step:
         """The step or the part of a step with this key. Raises KeyError."""

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 from enum import IntEnum, auto
 
-from engine.assessment import _quick, _seen_calls, plan_choice, questions
+from engine.assessment import _changes, _quick, _seen_calls, plan_choice, questions
 from engine.assessment._call_question import steps as each_call
 from engine.assessment._commands import estimates
 from engine.assessment._timeouts import steps as held_calls
@@ -67,11 +67,13 @@ def plan(
     allow: Allow = lambda document: None,
     rehearse: bool = True,
     calls: Sequence[call_learning.Dependency] = (),
+    offers_restarts: bool = False,
 ) -> Plan:
     """The steps for `entry`, among all known `services`. `journeys` are those beside the stored ones.
 
     `allow` may refuse an experiment by an EngineError. `rehearse` also looks at the nodes themselves, and changes
     nothing there. `calls` were seen in traffic. Raises BadInput for a mistake in a journey or in `options.only`.
+    With `offers_restarts`, the plan has all restarts, since a person may ask for one later.
     """
     if options.quick and options.tipping_point:
         raise BadInput(
@@ -80,6 +82,7 @@ def plan(
     sockets = _seen_calls.over_sockets(calls)
     scope = Scope(entry, services, journeys, {name for _, name in sockets})
     planner = _Planner(scope, options, allow, rehearse, sockets)
+    has_restarts = options.restart or offers_restarts
     for service in scope.services:
         planner.add_calls_to(service)
         planner.add_nodes_of(service)
@@ -94,6 +97,8 @@ def plan(
     unlisted = list(_seen_calls.unlisted(calls, scope))
     gaps = [*unlisted, *_lacking(scope, has_calls=bool(unlisted)), *planner.not_tested]
     chosen, not_tested = plan_choice.chosen(steps, gaps, options.only, options.calls)
+    if options.known:
+        chosen, not_tested = _changes.chosen(chosen, not_tested, options.known)
     if options.quick:
         steps, gaps = list(chosen), list(not_tested)
         chosen, not_tested = _quick.chosen(chosen, not_tested)
@@ -119,13 +124,16 @@ def plan(
             for s in scope.services
         ),
         tuple(scope.journeys),
-        tuple(planner.repairs(chosen)),
+        tuple(planner.repairs(chosen, has_restarts=has_restarts)),
         options.fail_on,
         *estimates.bounds(chosen),
         time_limit=_quick.TIME_LIMIT if options.quick else 0.0,
         unlisted=tuple(gap for gap in unlisted if gap in not_tested),
-        full=None if full == chosen else FullPlan(full, tuple(gaps), tuple(planner.repairs(full))),
+        full=None
+        if full == chosen
+        else FullPlan(full, tuple(gaps), tuple(planner.repairs(full, has_restarts=has_restarts))),
         restarts=options.restart,
+        fallbacks=_changes.fallbacks(chosen, options.known) if options.known else (),
         refused_restarts=planner.refused_restarts(chosen),
     )
 
@@ -476,7 +484,7 @@ class _Planner:
             ).with_warning()
         )
 
-    def repairs(self, steps: Sequence[Step]) -> list[Step]:
+    def repairs(self, steps: Sequence[Step], *, has_restarts: bool) -> list[Step]:
         """The check, and where that is allowed a restart of each caller. It needs no more than a running process."""
         scope, name = self._scope, self._scope.entry.name
         callers = self._callers(steps)
@@ -485,10 +493,8 @@ class _Planner:
         starts = [step for step in steps if Trait.STARTS_CALLER in questions.named(step.asked[0]).traits]
         for caller in callers:
             # A step that restarts a caller without its dependency may restart it once more, with it.
-            after = (
-                () if self._options.restart else tuple(s.whole for s in starts if s.service == caller.name)
-            )
-            if (after or self._options.restart) and isinstance(restart := self._restart(caller), Step):
+            after = () if has_restarts else tuple(s.whole for s in starts if s.service == caller.name)
+            if (after or has_restarts) and isinstance(restart := self._restart(caller), Step):
                 found.append(replace(restart, only_after=after))
         return found
 

@@ -21,7 +21,8 @@ from engine.assessment._call_question import continuing
 from engine.assessment._call_question import steps as each_call
 from engine.assessment._timeouts import known
 from engine.assessment._timeouts import steps as held_calls
-from engine.assessment.plan_parts import CONTINUE, OF_ALL_ARROWS, NotTested, Plan, Try
+from engine.assessment.course_record import Record
+from engine.assessment.plan_parts import CONTINUE, HANGING, OF_ALL_ARROWS, NotTested, Plan, Try
 from engine.assessment.result import Report
 from engine.verdict import Verdict
 
@@ -32,6 +33,8 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
     cells = tuple(matrix.cells(plan, every))
     answered = {seen.step.whole for seen in every if not seen.is_hardly_hit}
     replaced = list(each_call.replaced(plan, tries))
+    if plan.fallbacks:
+        replaced += [(step, HANGING) for step in Record(plan, tries).timeouts.unchanged(plan)]
     answered |= {step.whole for step, _ in replaced if len(step.asked) == 1}
     needless = [NotTested(step.service, step.dependency, question, "") for step, question in replaced]
     for step in filter(

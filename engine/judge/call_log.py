@@ -38,6 +38,7 @@ class Line(TypedDict):
     clients: NotRequired[list[str]]
     silences: NotRequired[list[silenced_connections.Silence]]
     service: NotRequired[str]  # of the node; the target if empty
+    ports: NotRequired[list[int]]  # of the destination
 
 
 def unpack(text: str) -> Calls:
@@ -62,6 +63,7 @@ class Metered:
         default_factory=dict
     )  # as last read, by when they began
     service: str = ""  # of the node; the target if empty
+    ports: list[int] = field(default_factory=list)
 
     def calls(self) -> Calls:
         """On our clock. Those that still wait end with the latest reading."""
@@ -113,7 +115,7 @@ class CallLog:
         for line in lines:
             offset = line["at"] - line["now"]
             meter = self.meters.setdefault(line["meter"], Metered(line["node"], line["to"], offset))
-            meter.service = line.get("service", "")
+            meter.service, meter.ports = line.get("service", ""), line.get("ports", [])
             if line["ended"]:
                 meter.ended.append(unpack(line["ended"]))
             if line["opened"]:

@@ -22,7 +22,7 @@ from engine.judge.recording import Recording
 from engine.judge.result import Fault
 from engine.proxy.meter import Outcome
 from engine.samples import LineTail, Samples
-from engine.target import WORKER, split_address
+from engine.target import WORKER
 from engine.verdict import Judgement, Verdict
 
 PER_PASS, GIVES_UP = "calls per pass", "gives up"
@@ -66,9 +66,10 @@ def _with_held_calls(run: Recording, log: CallLog, measured: list[CallsUnderFaul
     for fault in run.faults:
         step = _step(run, fault)
         if step and (to := step.fault.destination) and call_log.holds_one_call(step.fault):
-            ports[fault.id] = tuple(sorted({split_address(address)[1] for address in to.addresses}))
+            meters = log.between(fault.service, to.name)
+            ports[fault.id] = tuple(sorted({port for meter in meters for port in meter.ports}))
             start, end = _period(run, fault)
-            met = call_log.met(calls_of(log.between(fault.service, to.name)), start, end, step.fault)
+            met = call_log.met(calls_of(meters), start, end, step.fault)
             call = held_calls.longest(fault.id, met, start, end)
             held += [call] if call and (fault.service or run.target.name) not in workers else []
     intervals = [int(state.every * NS) for state in run.journeys]

@@ -26,7 +26,12 @@ def add_arguments(parser: Any) -> None:
         choices=("findings", "defects"),
         help="with defects, risks such as a single node pass; default: the file's fail_on, or findings",
     )
-    add("--quick", action="store_true", help="ask only the most telling questions, in about 3 minutes")
+    add("--quick", action="store_true", help="stop after the first 3 minutes of the plan")
+    add(
+        "--changed",
+        action="store_true",
+        help="with --baseline: test only new calls and dependencies, open defects and timeouts",
+    )
     add(
         "--verbose", action="store_true", help="also print each fault, the matrix, the calls and the evidence"
     )

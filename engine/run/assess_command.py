@@ -14,9 +14,20 @@ from typing import Any
 from engine import _terminal, text, units
 from engine import state as files
 from engine._terminal import status as status_line
-from engine.assessment import Options, Plan, Step, Try, baseline, course, formats, planning, reporting
+from engine.assessment import (
+    Options,
+    Plan,
+    Step,
+    Try,
+    _changes,
+    baseline,
+    course,
+    formats,
+    planning,
+    reporting,
+)
 from engine.assessment._commands import live_progress, sarif, verification
-from engine.assessment.plan_parts import FINDINGS
+from engine.assessment.plan_parts import FINDINGS, Known
 from engine.assessment.plan_scope import Scope
 from engine.assessment.result import Finding, Report
 from engine.errors import BadInput, EngineError, Problem, Refused
@@ -43,7 +54,13 @@ CHECK_PAUSE = 5.0  # seconds between two checks of a broken application
 FINISHED = (
     "note: Nothing is left to resume, so this is the earlier result. Leave out --resume to assess again."
 )
-_OF_PLAN = ("--only", "--quick", "--tipping-point", "--restart")  # a stored plan has them already
+_OF_PLAN = (
+    "--only",
+    "--quick",
+    "--tipping-point",
+    "--restart",
+    "--changed",
+)  # a stored plan has them already
 OUTPUTS = {"json": formats.as_json, "junit": formats.junit, "markdown": formats.markdown}
 
 
@@ -72,7 +89,18 @@ def options_of(arguments: Any, fail_on: str = FINDINGS) -> Options:
     ):
         why = "Repeats what showed the finding. Leave out --only, --quick, --resume and --tipping-point."
         raise BadInput([Problem("--verify", why)])
-    return replace(options, fail_on=_fail_on(arguments, fail_on))
+    return replace(options, fail_on=_fail_on(arguments, fail_on), known=_known(arguments, options))
+
+
+def _known(arguments: Any, options: Options) -> Known | None:
+    if not getattr(arguments, "changed", False):
+        return None
+    if arguments.resume or getattr(arguments, "verify", None) or options.tipping_point:
+        why = "Makes a plan of its own. Leave out --resume, --verify and --tipping-point."
+        raise BadInput([Problem("--changed", why)])
+    if not arguments.baseline:
+        raise BadInput([Problem("--changed", "Add --baseline with the --json file of a full assessment.")])
+    return _changes.known_from(baseline.read(arguments.baseline))
 
 
 def wait_of(arguments: Any) -> float:

@@ -77,7 +77,9 @@ def print_start(plan: Plan, tries: Sequence[Try], step: Step, why: str, *, verbo
         return
     wholes = [other.whole for other in plan.steps]
     number = f"[{wholes.index(step.whole) + 1}/{len(wholes)}] " if step.whole in wholes else ""
-    notes = "; ".join(filter(None, [why.rstrip("."), number and f"{time_left(plan, tries, step)} left"]))
+    notes = "; ".join(
+        filter(None, [why.rstrip("."), number and f"{time_left(plan, tries, step).about} left"])
+    )
     title = f"Restarting {step.service}" if course._is_restart(step) else step.title
     print(f"{number}{title}{notes and f' ({notes})'}", flush=True)
 

@@ -255,8 +255,16 @@ class Injector:
 
     @property
     def awaits_timeouts(self) -> bool:
-        """Whether a fault is in place under which the run must see callers give up."""
-        begun = (window.step for window in self.windows if window.state in ("injecting", "active"))
+        """Whether a fault is in place under which the run must see callers give up.
+
+        A single held call may be that of a request which began just before its fault.
+        """
+        begun = (
+            window.step
+            for window in self.windows
+            if window.state in ("injecting", "active")
+            or (window.state == "planned" and holds_one_call(window.step.fault))
+        )
         return any(patient_faults.awaits_timeouts(self._experiment, step) for step in begun)
 
     def _due(self, window: FaultWindow) -> int:

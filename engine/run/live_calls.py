@@ -54,6 +54,7 @@ class LiveCalls:
             "waiting": reading["waiting"],
             "clients": reading.get("clients", []),  # the proxy of another host may be older
             "silences": reading.get("silences", []),
+            "ports": reading.get("ports", []),
         }
 
     def is_complete(self, end: int) -> bool:

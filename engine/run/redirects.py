@@ -23,7 +23,7 @@ from engine.json_object import Json
 from engine.proxy.meter import as_died
 from engine.run.heartbeat import INTERVAL
 from engine.run.reporter import Reporter
-from engine.target import Node, Target
+from engine.target import Node, Target, split_address
 from engine.target.capabilities import Redirect, ways_of
 from engine.target.destination import Destination
 from engine.text import join, shown
@@ -89,7 +89,8 @@ class Redirects:
 
     def _follow(self, record: UndoRecord, node: Node, service: str) -> None:
         """Passes on the readings of one node's calls, for the last time when the run is over."""
-        to, last = Destination.read(record.params["to"]).name, False
+        destination, last = Destination.read(record.params["to"]), False
+        to, ports = destination.name, sorted({split_address(each)[1] for each in destination.addresses})
         latest: Sequence[Json] = ()
         while not last:
             last = self._over.is_set()
@@ -98,7 +99,9 @@ class Redirects:
                 latest = () if effect.ended else readings
                 if any(reading.get("tls") for reading in readings):
                     self._encrypted.add(to)
-                self.on_calls(record.node_name, to, [{**reading, "service": service} for reading in readings])
+                self.on_calls(
+                    record.node_name, to, [{**each, "service": service, "ports": ports} for each in readings]
+                )
             if effect.ended:
                 record = self._stand_again(record, node, service)
             self._over.wait(READ_INTERVAL)

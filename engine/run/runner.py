@@ -515,7 +515,7 @@ class _Run:
         text = f"{what} within {seconds(self.interventions.recovery_timeout)}"
         if gone := self.left_down.services():
             text = f"Nothing has started {join(gone)} again"
-            self.report.emit("fact", name="left_down", value=gone, text=text)
+            self.report.emit("fact", name="left_down", value=None, text=f"waits no longer for {join(gone)}")
         self.report.emit(
             "note", level="warn", text=f"{text}: {count(left, 'fault')} left out" if left else text
         )

@@ -19,4 +19,12 @@ def latest_event(run: Run) -> StoredEvent | None:
 
 def activity(run: Run) -> str:
     event = latest_event(run)
-    return _wording.activity(event["kind"], event["data"]) if event else ""
+    if not event:
+        return ""
+    faults = {
+        each["data"]["id"]: each["data"]
+        for each in run.shown_events(kind="fault")
+        if event["kind"] == "fault"
+    }
+    active = [fault["line"] for fault in faults.values() if fault["state"] == "active"]
+    return _wording.activity(event["kind"], event["data"], active)

@@ -3,8 +3,9 @@
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from django.db.models import Func, IntegerField, Max, OuterRef, Q, Subquery
+from django.db.models import Max, OuterRef, Q, Subquery
 
+from apps.assessments import _findings
 from apps.assessments.models import Assessment, Finding
 
 
@@ -19,7 +20,7 @@ class Counts(NamedTuple):
 
 def counts() -> dict[str, Subquery]:
     """Annotations for a query of services."""
-    key, number = OuterRef("pk"), Func("pk", function="COUNT", output_field=IntegerField())
+    key, number = OuterRef("pk"), _findings.count_of_habits()
     naming = Finding.objects.filter(Q(target=key) | Q(service=key) | Q(dependency=key)).order_by()
     counted = {
         "total": naming,

@@ -38,7 +38,9 @@ def findings_of_service(target: Target) -> dict[str, Any]:
         .filter(_findings.involving(target))
         .annotate(is_own=_findings.owned_by(target))
     )
-    own, others = [row for row in rows if row.is_own], [row for row in rows if not row.is_own]
+    own, others = (
+        _findings.by_habit(row for row in rows if row.is_own == is_own) for is_own in (True, False)
+    )
     return {"own": own[:MAX_LISTED], "total": len(own), "others": others[:MAX_LISTED]}
 
 

@@ -7,6 +7,7 @@ from functools import cached_property
 from typing import Generic, TypeVar
 
 from django.core.paginator import Paginator
+from django.db.models import Max
 from django.http import QueryDict
 from django.urls import reverse
 from django.utils import timezone
@@ -36,6 +37,7 @@ from engine.assessment import kinds
 from engine.text import count
 
 MAX_INCIDENTS = 3
+MAX_CALLS = 40  # rows that are read for each listed defect, since a habit has one for each call
 MAX_DEFECTS = 3
 FIRST_CHANGES, MAX_CHANGES = 6, 100  # the page begins with a few
 PAGE_SIZE = 10  # applications
@@ -91,10 +93,11 @@ class Overview:
     @cached_property
     def _open_defects(self) -> list[tuple[int, bool]]:
         """The service of each, and whether it is critical. The tested service stands in for one of another team."""
-        rows = _findings.open_defects().order_by().values_list("service", "target", "harm")
+        habits = _findings.open_defects().order_by().annotate(habit=_findings.habit()).values("habit")
+        rows = habits.annotate(worst=Max("harm")).values_list("service", "target", "worst", "habit")
         return [
             (service if service in self.services else tested, kinds.severity(harm) == kinds.CRITICAL)
-            for service, tested, harm in rows
+            for service, tested, harm, _ in rows
         ]
 
     @cached_property
@@ -185,7 +188,8 @@ class Overview:
 
     @cached_property
     def fix_first(self) -> list[DefectRow]:
-        return [describe(row, is_public=self.is_public) for row in _findings.open_defects()[:MAX_DEFECTS]]
+        habits = _findings.by_habit(_findings.open_defects()[: MAX_DEFECTS * MAX_CALLS])[:MAX_DEFECTS]
+        return [describe(own[0], len(own), is_public=self.is_public) for own in habits]
 
     @property
     def nothing_to_fix(self) -> str:

@@ -18,12 +18,12 @@ class DefectRow:
     url: str
 
 
-def describe(row: Finding, *, is_public: bool) -> DefectRow:
+def describe(row: Finding, calls: int = 1, *, is_public: bool) -> DefectRow:
     found = veiled.public(row.shown) if is_public else row.shown
     return DefectRow(
         found.severity,
         found.title,
-        row.where,
+        row.where if calls == 1 else f"on {calls:,} calls of {found.service}",
         quoted_bodies.without_bodies(found.text) if is_public else found.text,
         found.location,
         replace(found, location=None).hint,

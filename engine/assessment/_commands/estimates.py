@@ -41,6 +41,11 @@ class Estimate(NamedTuple):
     likely: float
     most: float
 
+    @property
+    def about(self) -> str:
+        """`about 4 min`."""
+        return f"about {rounded(max(self.likely, 10.0))}"
+
     def __str__(self) -> str:
         """`2 to 7 min`, or `up to 3 min`."""
         least, most = int(self.least // 60), math.ceil(self.most / 60)

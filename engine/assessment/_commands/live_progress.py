@@ -19,6 +19,7 @@ class LiveProgress:
     def __init__(self, plan: Plan, line: status.Status, old: Report | None = None) -> None:
         self._plan, self._line, self._findings = plan, line, NewFindings(plan, old)
         self._is_waiting = False
+        self._faults: dict[str, Json] = {}  # the latest event of each, in the present run
 
     def before_run(self, tries: Sequence[Try], *, is_waiting: bool) -> None:
         """While a person restarts the application, its checks are one long wait."""
@@ -26,12 +27,15 @@ class LiveProgress:
         done = sum(state != course.OPEN for state in states)
         self._line.remark = f"{done} of {text.count(len(states), 'step')} done"
         self._line.begin(WAITING if is_waiting else _wording.STARTING)
-        self._is_waiting = is_waiting
+        self._is_waiting, self._faults = is_waiting, {}
 
     def follow(self, kind: str, data: Json) -> None:
         """Takes an event of the run."""
+        if kind == "fault":
+            self._faults[data["id"]] = data
         if not self._is_waiting:
-            self._line.begin(_wording.activity(kind, data))
+            active = [fault["line"] for fault in self._faults.values() if fault["state"] == "active"]
+            self._line.begin(_wording.activity(kind, data, active))
 
     def after_run(self, tries: Sequence[Try]) -> None:
         for line in self._findings.after(tries):

@@ -2,7 +2,8 @@
 
 from collections.abc import Sequence
 
-from engine.assessment import Plan, Try, _key_suffixes, baseline, reporting
+from engine import text
+from engine.assessment import Plan, Try, _key_suffixes, _wording, baseline, reporting
 from engine.assessment._markup import one_line
 from engine.assessment.result import Finding, Report
 
@@ -23,7 +24,7 @@ class NewFindings:
         present = [*report.defects, *suspected]
         lines = [
             *(_gone(finding, present) for finding in _missing(self._told, present)),
-            *map(_found, _missing(report.defects, self._confirmed)),
+            *map(_found, _wording.habits(_missing(report.defects, self._confirmed))),
             *map(_suspected, _missing(suspected, self._told)),
         ]
         self._told, self._confirmed = present, report.defects
@@ -41,10 +42,12 @@ def _suspected(finding: Finding) -> str:
     return f"Suspected {finding.kind}: {finding.text} It counts once a second run confirms it."
 
 
-def _found(finding: Finding) -> str:
+def _found(habit: Sequence[Finding]) -> str:
+    finding, *others = habit
+    also = f" The same holds for {text.join([other.dependency for other in others])}." if others else ""
     state = f"known, {finding.severity}" if finding.new is False else finding.severity
     at = f" At {finding.location}." if finding.location else ""
-    return f"Found {finding.kind} ({state}): {finding.text}{at}"
+    return f"Found {finding.kind} ({state}): {finding.text}{at}{also}"
 
 
 def _gone(finding: Finding, present: Sequence[Finding]) -> str:

@@ -22,10 +22,12 @@ def arrow_of(step: Step, fault: Json) -> tuple[str, str]:
 def staggered(step: Step, rate: float, without_faults: float) -> Step:
     """Its faults overlap. `rate` is that of the slowest journey, and a run takes `without_faults` seconds by itself."""
     apart = max(MIN_APART, PASSES_APART / rate)
-    faults = [{**fault, "at": shown(round(i * apart, 2))} for i, fault in enumerate(step.document["faults"])]
+    faults = [
+        {**fault, "at": shown(round(i * apart, 2))} for i, fault in enumerate(step.document["faults"], 1)
+    ]
     recovery = {**step.document["recovery"], "after_each": False}
     each = (step.duration - without_faults) / len(faults)
-    duration = round(without_faults + (len(faults) - 1) * apart + each, 1)
+    duration = round(without_faults + len(faults) * apart + each, 1)
     return replace(
         step,
         document={**step.document, "faults": faults, "together": True, "recovery": recovery},

@@ -1,5 +1,8 @@
 """What the run of an assessment is doing now, for its page and the terminal."""
 
+from collections.abc import Sequence
+
+from engine import text
 from engine.json_object import Json
 
 STARTING = "Starting the next run"
@@ -19,8 +22,14 @@ _OF_FAULTS = {
 }
 
 
-def activity(kind: str, data: Json) -> str:
-    """Returns what begins with an event of the run, or "" if the event changes nothing."""
+def activity(kind: str, data: Json, active: Sequence[str] = ()) -> str:
+    """Returns what begins with an event of the run, or "" if the event changes nothing.
+
+    `active` are the lines of the faults that are active after it.
+    """
+    if kind == "fault" and data["state"] in ("active", "clean") and active:
+        more = f", and {text.count(len(active) - 1, 'other')}" if len(active) > 1 else ""
+        return _OF_FAULTS["active"].format(line=active[-1]) + more
     if kind == "phase":
         return _OF_PHASES.get(data["phase"], "")
     if kind == "fault":

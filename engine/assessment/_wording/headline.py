@@ -1,11 +1,15 @@
 from engine import text
+from engine.assessment._wording.habits import habits
 from engine.assessment.result import Report
 
 
 def summary(report: Report) -> str:
     """`7 defects (4 critical), 2 risks`. Findings that a baseline has are counted apart."""
-    defects, risks = ([f for f in own if f.new is not False] for own in (report.defects, report.risks))
-    known = len(report.findings) - len(defects) - len(risks)
+    findings = [first for first, *_ in habits(report.findings)]
+    defects, risks = (
+        [f for f in findings if f.new is not False and f.is_risk == is_risk] for is_risk in (False, True)
+    )
+    known = len(findings) - len(defects) - len(risks)
     new = "new " if known or any(finding.new for finding in report.findings) else ""
     nothing = f"no {new}{'defects' if risks else 'findings'}"
     if defects:

@@ -82,6 +82,7 @@ class Rule(ABC):
     explains: ClassVar[tuple[str, ...]] = ()  # kinds that are its symptoms, in one service under one fault
     provoked_by: ClassVar[Trait] = Trait.NONE  # a fault tests for it if it has one of these; by default any
     needs: ClassVar[str] = "a fault that takes effect"  # to be tested
+    is_habit: ClassVar[bool] = False  # one service mostly has it on several calls, which reports then join
     about: ClassVar[About] = About.NONE
     key_suffix: ClassVar[str] = ""  # a pattern for each `suffix` that its findings may have
     catching: ClassVar[str] = ""  # the fix for a known library; {} is the error that the library raises

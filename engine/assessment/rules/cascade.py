@@ -23,6 +23,7 @@ class Cascade(Rule):
 
     title = "Cascading failure"
     harm = 55
+    is_habit = True
     fix = (
         "Limit how many requests of {service} may wait for {dependency} at once. Shorten their timeout. "
         "Don't hold a lock or pooled connection during the call."

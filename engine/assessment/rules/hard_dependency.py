@@ -24,6 +24,7 @@ class HardDependency(Rule):
 
     title = "Hard dependency"
     harm = 50
+    is_habit = True
     fix = "Make {service} answer without {dependency} when a call to it fails. If it is required, don't mark it optional."
     category = OUTAGE
     needs = "a dependency that is marked optional"

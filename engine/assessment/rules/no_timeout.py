@@ -39,6 +39,7 @@ class NoTimeout(Rule):
 
     title = "No timeout"
     harm = 40
+    is_habit = True
     fix = "Set connect and read timeouts on the calls from {service} to {dependency}. A few seconds suit most calls."
     category = OUTAGE
     chart = kinds.WAIT

@@ -29,6 +29,7 @@ class RetryStorm(Rule):
 
     title = "Retry storm"
     harm = 30
+    is_habit = True
     fix = "Limit {service} to 2 or 3 attempts, with exponential backoff and jitter."
     chart = kinds.CALLS
     needs = "a journey, and failing calls that chaosboard can count"

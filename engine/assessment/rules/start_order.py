@@ -33,6 +33,7 @@ class StartOrder(Rule):
 
     title = "Start order"
     harm = 60
+    is_habit = True
     fix = "Make {service} retry {dependency} at startup, or connect on first use. Otherwise let a supervisor restart it."
     category = RECOVERY
     explains = ("crash", "no-reconnect", "slow-recovery", "hard-dependency", "retry-storm")

@@ -169,7 +169,7 @@ def _leave_out_skipped(traced: Traced) -> bool:
     call["faults"] = [
         fault
         for fault in call["faults"]
-        if skip.isdisjoint((entries[fault], entries[fault].removesuffix(fault)))
+        if skip.isdisjoint((entries[fault], entries[fault].removesuffix(f" {fault}")))
     ]
     return len(call["faults"]) < before
 

@@ -1,0 +1,32 @@
+"""One habit is one finding: a service that makes the same mistake on several calls. Each call keeps its own key."""
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import TypeVar
+
+from engine.assessment import rules
+from engine.assessment.result import Finding
+
+T = TypeVar("T")
+
+
+def habit_kinds() -> list[str]:
+    return [kind for kind, rule in rules.REGISTRY if rule.is_habit]
+
+
+def habit_of(finding: Finding) -> tuple[object, ...]:
+    """Findings with the same value are shown as one. A new call stays apart from those of the baseline."""
+    if rules.named(finding.kind).is_habit and not finding.is_risk:
+        return finding.kind, finding.service, finding.new
+    return (finding.key, finding.kind, finding.service, finding.dependency)
+
+
+def by_habit(items: Iterable[T], habit: Callable[[T], object]) -> list[list[T]]:
+    """Each group has the place of its first item."""
+    groups: dict[object, list[T]] = {}
+    for item in items:
+        groups.setdefault(habit(item), []).append(item)
+    return list(groups.values())
+
+
+def habits(findings: Iterable[Finding]) -> Sequence[Sequence[Finding]]:
+    return by_habit(findings, habit_of)
