@@ -324,7 +324,9 @@ class Note(TypedDict):
 class Fact(TypedDict):
     """Something that was found out."""
 
-    name: Annotated[str, "versions, recovered, effect, or calls with the changed rows of `traced_calls`"]
+    name: Annotated[
+        str, "versions, recovered, left_down, effect, or calls with the changed rows of `traced_calls`"
+    ]
     value: Any
     text: str
 

@@ -22,7 +22,12 @@ def without_wait(plan: Plan, step: Step, runs: Sequence[tuple[Step, Result]]) ->
     has_client_state = is_of_calls and paths.service(plan, step.dependency).kind != "http"
     chain = paths.path(plan, plan.entry, step.service) or []
     may_fall_back = any(step.dependency in service.optional for service in plan.services)
-    if has_client_state or may_fall_back or paths.first_optional(plan, chain) or not step.questions:
+    if (
+        has_client_state
+        or may_fall_back
+        or paths.first_optional(plan, chain)
+        or not step.document.get("faults")
+    ):
         return step
     if not any(_has_missed_outage(result) for _, result in runs):
         return step

@@ -35,7 +35,12 @@ def turns(steps: Sequence[Step], known: Timeouts | None = None) -> Iterator[Turn
         if not covered.issuperset(step.callers):
             covered.update(step.callers)
             yield Turn(step, [HANGING])
-    for step in (step for step in steps if not is_search(step)):
+    for turn in as_planned(steps):
+        step = turn.step
         if step in hangs and not all((caller, step.dependency) in missing for caller in step.callers):
             yield Turn(step, [HANGING])
-        yield Turn(step, step.asked)
+        yield turn
+
+
+def as_planned(steps: Sequence[Step]) -> Iterator[Turn]:
+    return (Turn(step, step.asked) for step in steps if not is_search(step))

@@ -77,7 +77,9 @@ class Pacing:
 
     def paced(self, step: Step) -> Step:
         """Returns the step as it must run now."""
-        if not any(fault.get(each_call.FAULT, {}).get("continues") for fault in step.document["faults"]):
+        if not any(
+            fault.get(each_call.FAULT, {}).get("continues") for fault in step.document.get("faults", ())
+        ):
             step = self.plan.step(step.key)
         else:  # the plan has the whole step, and its faults don't depend on the rate
             step = replace(

@@ -59,6 +59,14 @@ def next_action(plan: Plan, tries: Sequence[Try]) -> Action:
     return replace(action, step=_after_backlog(step, record), text=why)
 
 
+def _after_pause(plan: Plan, tries: Sequence[Try], action: Action) -> Action:
+    """For the first action of a resumed assessment: the application may have healed, and need no restart."""
+    check = next((step for step in plan.repairs if step.key == CHECK), None)
+    if check and action.step and _is_restart(action.step):
+        return Action(RUN, Record(plan, tries).pacing.paced(check))
+    return action
+
+
 def _after_backlog(step: Step, record: Record) -> Step:
     """A worker that works again first does the jobs that waited, at least as fast as the journeys have sent them."""
     faulty = [i for i, (own, result) in enumerate(record.runs) if own.questions and result.faults]
@@ -98,7 +106,8 @@ def _stuck(record: Record) -> list[str]:
 
 def _upcoming(plan: Plan, record: Record) -> Action:
     """Repeats come after all other faults, since one of these often shows the same."""
-    for step, among in _order.turns(plan.steps, record.timeouts):
+    turns = _order.turns(plan.steps, record.timeouts) if plan.widest_first else _order.as_planned(plan.steps)
+    for step, among in turns:
         if part := record.open_part(step, among):
             failure = record.of(part, next(iter(part.questions.values()))).failures[-1:]
             return Action(RUN, part, f"Again. {failure[0]}" if failure else "")

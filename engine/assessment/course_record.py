@@ -14,7 +14,7 @@ from engine.assessment._call_question import steps as each_call
 from engine.assessment._pace import RAISE_LIMIT, Pacing
 from engine.assessment._stopped import first_stop
 from engine.assessment._timeouts import known
-from engine.assessment.plan_parts import CHECK, HANGING, OF_ALL_ARROWS, Plan, Step, Try
+from engine.assessment.plan_parts import CHECK, OF_ALL_ARROWS, Plan, Step, Try
 from engine.assessment.question_answers import answers, left_exited, stays_broken
 from engine.assessment.questions import Trait, named
 from engine.judge.result import Result
@@ -97,15 +97,16 @@ class Record:
                 is_mended = plan.restarts and not _needed_person(self.runs[i + 1 :])
                 self._breaking.append(_Break(step, questions, is_sure, is_mended))
             was_checked = step.key == CHECK and has_begun(result)
-        for step, question in each_call.replaced(plan, self.tries):
+        # The questions that another step has answered
+        self.replaced = list(each_call.replaced(plan, self.tries))
+        self.replaced += self.timeouts.needless_hangs(plan) if plan.fallbacks else []
+        for step, question in self.replaced:
             self.of(step, question).is_answered = True
-        for step in self.timeouts.unchanged(plan) if plan.fallbacks else ():
-            self.of(step, HANGING).is_answered = True
 
     @cached_property
     def timeouts(self) -> known.Timeouts:
-        steps = (step for step, _ in self.runs)
-        return known.Timeouts(self._plan, list(zip(steps, self.tries, strict=True)))
+        runs = zip((step for step, _ in self.runs), self.tries, strict=True)
+        return known.Timeouts(self._plan, list(runs) if self._plan.widest_first else [])
 
     def of(self, step: Step, question: str) -> Asked:
         return self._asked.setdefault((step.whole, question), Asked())

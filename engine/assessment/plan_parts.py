@@ -272,6 +272,9 @@ class Plan(JsonObject):
     full: Annotated[FullPlan | None, "null where `quick` and `only` have left nothing out"] = None
     restarts: Annotated[bool, "whether it restarts each service that stays broken, without asking"] = False
     refused_restarts: Annotated[tuple[NotTested, ...], "why `repairs` can have no restart of a caller"] = ()
+    widest_first: Annotated[
+        bool, "whether hangs come before their steps; false in plans of release 0.3.0"
+    ] = False
     fallbacks: Annotated[
         tuple[str, ...], "keys of the hangs that run only if no held call shows the timeout"
     ] = ()

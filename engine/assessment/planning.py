@@ -133,6 +133,7 @@ def plan(
         if full == chosen
         else FullPlan(full, tuple(gaps), tuple(planner.repairs(full, has_restarts=has_restarts))),
         restarts=options.restart,
+        widest_first=True,
         fallbacks=_changes.fallbacks(chosen, options.known) if options.known else (),
         refused_restarts=planner.refused_restarts(chosen),
     )

@@ -30,7 +30,8 @@ def answers(step: Step, result: Result) -> dict[str, str]:
         is_part = len(result.traced_arrows) < len(step.questions) and not (first.stopped or first.continues)
         return dict.fromkeys(faults, "The run had only a selection of the calls." if is_part else "")
     if step.key == HELD_CALLS and result.ending == "finished":  # `hanging` asks what it leaves open
-        return dict.fromkeys(faults, "")
+        cut = (f for f in result.faults if f.untested_cause == Cause.CUT_SHORT and not f.ended_by_restart)
+        return dict.fromkeys(faults, next(map(_why_untested, cut), ""))
     return {question: _why_spoiled(pulses, result) for question, pulses in faults.items()}
 
 

@@ -7,7 +7,6 @@ from engine.assessment import (
     _checking,
     _coverage,
     _evidence,
-    _pace,
     _wording,
     course,
     gaps,
@@ -18,11 +17,10 @@ from engine.assessment import (
     rules,
 )
 from engine.assessment._call_question import continuing
-from engine.assessment._call_question import steps as each_call
 from engine.assessment._timeouts import known
 from engine.assessment._timeouts import steps as held_calls
 from engine.assessment.course_record import Record
-from engine.assessment.plan_parts import CONTINUE, HANGING, OF_ALL_ARROWS, NotTested, Plan, Try
+from engine.assessment.plan_parts import CONTINUE, OF_ALL_ARROWS, NotTested, Plan, Try
 from engine.assessment.result import Report
 from engine.verdict import Verdict
 
@@ -32,20 +30,19 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
     findings, unconfirmed = read = reading.read(every)
     cells = tuple(matrix.cells(plan, every))
     answered = {seen.step.whole for seen in every if not seen.is_hardly_hit}
-    replaced = list(each_call.replaced(plan, tries))
-    if plan.fallbacks:
-        replaced += [(step, HANGING) for step in Record(plan, tries).timeouts.unchanged(plan)]
+    record = Record(plan, tries)
+    replaced = record.replaced
     answered |= {step.whole for step, _ in replaced if len(step.asked) == 1}
     needless = [NotTested(step.service, step.dependency, question, "") for step, question in replaced]
     for step in filter(
         held_calls.is_step, plan.steps
     ):  # a sound application leaves it without an observation
-        if any(one.step == step.key and one.result.ending == "finished" for one in tries):
+        if record.of(step, step.asked[0]).is_answered:
             answered.add(step.key)
             needless.append(NotTested(step.service, step.dependency, step.asked[0], ""))
     lasting = [found for found in findings if rules.named(found.kind).category == rules.RECOVERY]
     breaking = {seen.dependency for seen in every if any(seen.run in found.runs for found in lasting)}
-    pacing = _pace.Pacing(plan, tries)
+    pacing = record.pacing
     left_out = course.left_out(plan, tries)
     not_tested = [
         *plan.not_tested,

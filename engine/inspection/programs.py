@@ -176,8 +176,15 @@ def _script(words: Sequence[str], folder: str) -> str:
             modules = base.split(".") if base == name else [base]
             if RUNNERS.fullmatch(base) or RUNNERS.fullmatch(modules[-1]):
                 return ""
-            return _telling(modules) or _package(os.path.join(folder, path)) or _telling(path.split("/"))
+            own = _telling(modules) or _package(os.path.join(folder, path))
+            return own or _installed(word) or _telling(path.split("/"))
     return ""
+
+
+def _installed(script: str) -> str:
+    """`directus` for `node_modules/.bin/directus` and `node_modules/directus/cli.js`; "" for a mere runner."""
+    found = re.search(r"node_modules/(?:\.bin/|@)?([\w-]+)", script)
+    return found[1] if found and not RUNNERS.fullmatch(found[1]) else ""
 
 
 def _package(folder: str) -> str:

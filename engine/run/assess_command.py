@@ -254,8 +254,13 @@ def _drive(
     live: live_progress.LiveProgress,
 ) -> bool:
     """Whether the assessment came to its end. It stops with any run that is stopped, and after `wait` in vain."""
-    waiting_since = None
-    while (action := course.next_action(plan, journal.tries)).step:
+    waiting_since, resumed_after = None, len(journal.tries)
+    while True:
+        action = course.next_action(plan, journal.tries)
+        if len(journal.tries) == resumed_after:
+            action = course._after_pause(plan, journal.tries, action)
+        if not action.step:
+            break
         if halt := files.halted(state):
             print(text.capitalize(str(halt)))
             return False

@@ -50,6 +50,7 @@ class Child:
                 env=environ,
                 cwd=ROOT,
                 pass_fds=pass_fds,
+                process_group=0,  # Ctrl-C is for the run, which then ends its children in order
             )
         self._send(json.dumps({**spec, "cwd": os.getcwd()}))
 

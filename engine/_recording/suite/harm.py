@@ -1,5 +1,7 @@
 """Which requests of a test a journey must not repeat. A journey only adds things, and changes what it has added."""
 
+import re
+
 from engine._recording.suite.exchanges import TEARDOWN, Exchange
 from engine.exchange.journeys.calls import words_of
 
@@ -32,6 +34,7 @@ _CHANGING = {
     "edit", "update", "change", "set", "rename", "move", "cancel", "archive", "close", "toggle", "approve", "reject",
     "put", "patch", "settings", "preferences", "config", "configuration", "profile", "me", "flags",
 }  # fmt: skip
+_VERSION = re.compile(r"v?\d+\.\d+")  # of an API, as in /api/2.0/runs/update
 _ADDING = {"add", "new", "create", "buy", "book", "order", "vote", "like"}
 _OF_A_SESSION = {"cart", "basket", "checkout"}
 _OF_AN_ACCOUNT = {"user", "users", "account", "accounts", "me", "password", "profile", "customers", "members"}
@@ -99,6 +102,7 @@ def _changes(exchange: Exchange, words: set[str]) -> bool:
 def _is_own(exchange: Exchange, words: set[str]) -> bool:
     """The last id of its path counts, or else one of its fields. An account is not its own: a login may need it."""
     ids = [part for part, shown in zip(exchange.parts, exchange.route, strict=True) if shown == "*"]
+    ids = [part for part in ids if part in exchange.makers or not _VERSION.fullmatch(part.text)]
     named = ids[-1:] or [value for value in exchange.makers if words_of(value.name)[-1:] == ["id"]]
     makers = [exchange.makers[value] for value in named if value in exchange.makers]
     return bool(words & _OF_A_SESSION) or any(not maker.recorded.draft.has_password for maker in makers)

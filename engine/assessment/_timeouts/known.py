@@ -35,10 +35,14 @@ class Timeouts:
             if call.arrow in self.missing and _has_bystander(plan, call.caller, call.calls)
         }
 
-    def unchanged(self, plan: Plan) -> list[Step]:
+    def needless_hangs(self, plan: Plan) -> list[tuple[Step, str]]:
         """Returns the steps of `plan.fallbacks` that a held call has made needless."""
         alone = (step for step in plan.steps if step.key in plan.fallbacks)
-        return [step for step in alone if (step.service, step.dependency) in self.given_up | self.missing]
+        return [
+            (step, HANGING)
+            for step in alone
+            if (step.service, step.dependency) in self.given_up | self.missing
+        ]
 
     def waits(self, step: Step, question: str) -> bool:
         """Whether each caller lacks a timeout, so that the question could show nothing else."""

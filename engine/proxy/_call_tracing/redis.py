@@ -6,6 +6,7 @@ from engine.proxy._call_tracing.protocol import Protocol
 
 _COMMAND = re.compile(rb"\*(\d{1,7})\r\n\$\d{1,3}\r\n([A-Za-z_.]{1,30})\r\n")
 _ARGUMENT = re.compile(rb"\$(\d{1,10})\r\n")
+_VALUES = re.compile(r"\?(?:[:{}]+\?){3,}\}*")
 _SETUP = ("AUTH", "CLIENT", "HELLO", "QUIT", "READONLY", "SELECT")
 _NEVER_FAIL = (*_SETUP, "MULTI", "DISCARD", "WATCH", "UNWATCH", "RESET")
 _NOT_ABOUT_DATA = re.compile(
@@ -92,5 +93,10 @@ def commands(data: bytes) -> Iterator[tuple[str, str, int]]:
                 at = len(data) + 1
                 break
             at = argument.end() + int(argument[1]) + 2
-            key = key if number else without_values(data[argument.end() : at - 2].decode("latin-1"), ":/|{}")
+            key = key if number else _key(data[argument.end() : at - 2].decode("latin-1"))
         yield command[2].decode().upper(), key, at
+
+
+def _key(text: str) -> str:
+    """Several values in a row count as one, as in a key that holds JSON."""
+    return _VALUES.sub("?", without_values(text, ":/|{}"))
