@@ -38,9 +38,14 @@ class Traced:
     skip: int = 0
     marked: bool = False
     usual: int = 1  # calls of this name in a pass
-    is_shared: bool = False  # calls of this name are made both for a journey and without one
+    has_namesakes: bool = False  # calls of this name are made both for a journey and without one
     group: int = -1  # the id of the first call of its class; see `cells`
     follows_write: bool = False
+
+    @property
+    def is_shared(self) -> bool:
+        """Whether a fault may hit the call of other traffic."""
+        return self.has_namesakes and not self.marked
 
     @property
     def may_write(self) -> bool:
@@ -65,7 +70,7 @@ def note_shared(of_journeys: Sequence[Traced], background: Sequence[Traced], idl
     own = {(traced.arrow, traced.name) for traced in of_journeys}
     for traced in (*of_journeys, *background):
         key = traced.arrow, traced.name
-        traced.is_shared = not traced.marked and key in idle and key in own
+        traced.has_namesakes = key in idle and key in own
 
 
 def in_background(key: Key, exchange: Exchange) -> Traced:

@@ -75,6 +75,9 @@ class Trier:
             traced, tried, 2 * (visitor.delay + traced.call["at"]) + 1 if is_late else 0.2
         )
         tried["first"] = first = visitor.reply(visit)
+        if traced.marked and not tried["is_hit"]:  # a body with the mark may arrive apart from its head
+            own = (each for each in await traced.arrow.since(tried["began"]) if each["name"] == traced.name)
+            traced.marked = all(each["marked"] for each in own)
         if tried["fault"] == RESPONSE_CUT:
             await self._check_cut(traced, tried, visit, is_late=is_late)
         if traced.is_shared and first["ok"] and (is_late or await _has_other_calls(traced, tried)):

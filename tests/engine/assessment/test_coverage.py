@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from engine.assessment import Options, Plan, _continuation, course, formats, questions, rules
+from engine.assessment import Options, Plan, _continuation, _order, course, formats, rules
 from engine.assessment.reporting import report
 from engine.errors import BadInput
 from tests.support.records.applications import planned
@@ -45,19 +45,17 @@ def test_the_headline_has_the_only_count_of_what_was_not_tested():
 def test_a_quick_plan_fits_into_three_minutes_and_says_what_it_leaves_out():
     full, quick = planned(), planned(Options(quick=True))
     assert quick.duration < 180 < full.duration
-    assert all(questions.named(name).quick for step in quick.steps for name in step.asked)
-    assert [s.whole for s in quick.steps if "down" in s.asked] == [
-        s.key for s in full.steps if "down" in s.asked
-    ]
-    assert quick.not_tested[-1].reason.startswith("A quick assessment leaves out ")
+    in_order = [(turn.step.key, name) for turn in _order.turns(full.steps) for name in turn.questions]
+    asked = {(step.whole, name) for step in quick.steps for name in step.asked}
+    assert asked == set(list(dict.fromkeys(in_order))[: len(asked)])
+    assert quick.not_tested[-1].reason == "A quick assessment ends before these faults."
     with pytest.raises(BadInput, match="Choose one of the two"):
         planned(Options(quick=True, tipping_point=True))
 
 
-def test_a_quick_plan_asks_about_each_dependency_before_it_restarts_the_application():
-    steps = planned(Options(quick=True, only=("db", "api#deploy"))).steps
-    asked = [name for step in steps for name in step.asked if name in ("down", "hanging", "deploy")]
-    assert asked == [*["hanging", "down"] * (len(asked) // 2), "deploy"] != ["deploy"]
+def test_a_quick_plan_has_a_hang_for_each_caller():
+    hangs = [step.service for step in planned(Options(quick=True)).steps if "hanging" in step.asked]
+    assert set(hangs) == {"api", "ads", "mailer"}
 
 
 def test_a_quick_assessment_stops_at_its_limit_only_with_a_defect():

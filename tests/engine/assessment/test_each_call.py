@@ -204,8 +204,8 @@ def test_a_verification_plans_only_the_calls_that_showed_the_finding():
         verification.finding_of("duplicate-effect:api:d", replace(report(PLAN, []), findings=(found,)))
 
 
-def test_the_question_comes_first_also_in_a_quick_assessment_and_keeps_to_guard_rails():
-    step = planned(Options(quick=True, max_durations={"api": 40.0})).steps[0]
+def test_the_question_follows_the_held_calls_also_in_a_quick_assessment_and_keeps_to_guard_rails():
+    step = planned(Options(quick=True, max_durations={"api": 40.0})).steps[1]
     assert step.key == EACH_CALL
     assert {(fault.get("service", "api"), fault["for"]) for fault in step.document["faults"]} == {
         ("api", "40s"), ("ads", "160s"), ("mailer", "160s"),

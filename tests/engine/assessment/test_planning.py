@@ -32,13 +32,14 @@ def reasons(plan: Plan) -> dict[str, str]:
 
 def test_each_arrow_and_each_service_is_asked_and_stores_come_late() -> None:
     assert list(asked(usual()).items()) == [
+        ("(timeouts)", "timeouts"),
         ("(calls)", "calls"),
+        ("api", "node-killed deploy"),
+        ("mailer", "node-killed deploy"),
         ("api -> pay", OF_HTTP),
         ("api -> ads", OF_HTTP),
         ("ads -> model", OF_HTTP),
-        ("api", "node-killed deploy"),
         ("ads", "restart node-killed"),
-        ("mailer", "node-killed deploy"),
         ("model", "restart node-killed"),
         ("queue", "frozen-node restart node-killed leader-killed leader-cut-off leader-demoted"),
         *((call, OF_STORES) for call in CALLS[:3]),
@@ -162,6 +163,7 @@ def test_a_cycle_in_the_map_and_a_journey_named_as_a_service_are_planned() -> No
     api, ads = replace(shop()["api"], depends_on=("ads",), journeys=()), service("ads", depends_on=["api"])
     plan = planning.plan(api, [ads], [{**ORDER, "name": "api"}], rehearse=False)
     assert {step.key: step.journeys for step in plan.steps if not step.key.endswith(("start)", "full)"))} == {
+        "(timeouts)": {},
         "(calls)": {},
         "ads -> api": {"api 2": "api"},
         "api -> ads": {},

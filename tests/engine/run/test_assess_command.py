@@ -256,7 +256,7 @@ def test_the_short_plan_says_what_it_kills_and_changes(capsys: pytest.CaptureFix
     heading, setbacks, warnings, _ = capsys.readouterr().out.splitlines()
     assert setbacks.endswith(" min. Each fault that leaves the application broken adds about 90 s.")
     assert heading.endswith(" not tested, see --dry-run")
-    assert warnings.startswith("Kills and restarts nodes of api, ads, mailer, model, queue and db. ")
+    assert warnings.startswith("Kills and restarts nodes of api, mailer, ads, model, queue and db. ")
     assert "Fails the disk writes of api, ads and model. A weak service may destroy its files." in warnings
 
 
