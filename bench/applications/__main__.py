@@ -73,15 +73,25 @@ def report(application: Application, outcome: Outcome) -> None:
 
 def table(outcomes: dict[str, Outcome]) -> str:
     rows = [
-        ["application", "version", "result", "minutes to the file", "minutes to assess", "findings"],
-        ["---"] * 6,
+        [
+            "application",
+            "version",
+            "result",
+            "minutes to the file",
+            "minutes to assess",
+            "seconds to a defect",
+            "findings",
+        ],
+        ["---"] * 7,
     ]
     for name, outcome in outcomes.items():
         minutes = [
             "–" if m is None else f"{m:.1f}" for m in (outcome.minutes_to_file, outcome.minutes_to_assess)
         ]
         findings = "–" if outcome.minutes_to_assess is None else str(len(outcome.findings))
-        rows.append([name, outcome.version, "failed" if outcome.problems else "passed", *minutes, findings])
+        first = "–" if outcome.seconds_to_defect is None else f"{outcome.seconds_to_defect:.0f}"
+        result = "failed" if outcome.problems else "passed"
+        rows.append([name, outcome.version, result, *minutes, first, findings])
     return "\n".join(f"| {' | '.join(row)} |" for row in rows)
 
 

@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -25,6 +26,7 @@ class Outcome:
     minutes_to_file: float | None = None
     problems: list[str] = field(default_factory=list)
     minutes_to_assess: float | None = None
+    seconds_to_defect: float | None = None
     findings: list[dict[str, Any]] = field(default_factory=list)
 
 
@@ -44,8 +46,13 @@ def measure(application: Application, stack: Stack, recording: Path, outcome: Ou
 
 def assess(stack: Stack, options: list[str], outcome: Outcome) -> None:
     file, result = stack.folder / "app.yaml", stack.folder / "assess.json"
+
+    def note_defect(line: str, seconds: float) -> None:
+        if outcome.seconds_to_defect is None and line.strip().startswith("Found "):
+            outcome.seconds_to_defect = seconds
+
     status, outcome.minutes_to_assess = _chaosboard(
-        stack, "assess", file, "--restart", "--json", result, *options
+        stack, "assess", file, "--restart", "--json", result, *options, on_line=note_defect
     )
     if status not in (0, 1):
         outcome.problems.append(f"assess exited with status {status}: {_last_line(stack, 'assess')}")
@@ -95,7 +102,12 @@ def _check_journey(application: Application, stack: Stack, document: dict[str, A
     return []
 
 
-def _chaosboard(stack: Stack, command: str, *arguments: str | Path) -> tuple[int, float]:
+def _chaosboard(
+    stack: Stack,
+    command: str,
+    *arguments: str | Path,
+    on_line: Callable[[str, float], None] = lambda *_: None,
+) -> tuple[int, float]:
     """Returns the exit status and the minutes. On SIGTERM, chaosboard rolls back its faults before it exits."""
     argv = [
         "timeout",
@@ -109,10 +121,21 @@ def _chaosboard(stack: Stack, command: str, *arguments: str | Path) -> tuple[int
     ]
     env = {**os.environ, "CHAOSBOARD_STATE": str(stack.folder / "state")}
     began = time.monotonic()
-    with (stack.folder / f"{command}.txt").open("w") as log:
-        done = subprocess.run(
-            stack.command(argv), cwd=ROOT, env=env, stdin=subprocess.DEVNULL, stdout=log, stderr=log
-        )
+    with (
+        (stack.folder / f"{command}.txt").open("w", buffering=1) as log,
+        subprocess.Popen(
+            stack.command(argv),
+            cwd=ROOT,
+            env=env,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        ) as done,
+    ):
+        for line in done.stdout or ():
+            log.write(line)
+            on_line(line, time.monotonic() - began)
     return done.returncode, (time.monotonic() - began) / 60
 
 

@@ -1,11 +1,12 @@
-"""How long an assessment takes: `python -m bench.duration [three] [shop] [eleven] [quick] [full] [peer]`. Needs root.
+"""How long an assessment takes: `python -m bench.duration [three] [shop] [eleven] [quick] [full] [changed] [peer]`. Needs root.
 
 three   A service with three dependencies, two of them without a timeout.
 shop    The sound API of the lab's shop. It calls PostgreSQL, a Redis cache, Redis under Sentinel and two HTTP services.
 eleven  Eleven services with 15 calls, 13 of them without a timeout.
 
 It prints the seconds until the first defect and until the end, and where they went. `full` is the default, and `quick`
-adds --quick. With `peer`, the last release assesses a second copy of each application at the same time.
+adds --quick. `changed` times --changed against the result of a full assessment, which must take at most 30 s for the shop.
+With `peer`, the last release assesses a second copy of each application at the same time.
 With KEEP=DIR, the files stay there.
 """
 
@@ -31,7 +32,7 @@ from tests.promises import releases
 from tests.support.network.proxies import end_proxies
 from tests.support.runs.wardens import end_warden
 
-QUICK = 180.0  # seconds
+QUICK, CHANGED = 180.0, 30.0  # seconds
 FORMS = ("quick", "full")
 
 
@@ -67,13 +68,16 @@ class Measured(NamedTuple):
 
 
 def assess(file: Path, form: str, code: Path) -> Measured:
+    """`form` may also be `changed`, after a full assessment."""
     state, result = file.with_name("state"), file.with_name("result.json")
     command = [sys.executable, "-m", "engine", "assess", str(file), "--restart", "--json", str(result)]
     command += ["--quick"] if form == "quick" else []
+    if form == "changed":
+        command += ["--changed", "--baseline", str(result.rename(file.with_name("baseline.json")))]
     environ = releases.environment(code, state, CHAOSBOARD_DISCOVERY_PORTS="1", PYTHONUNBUFFERED="1")
     began, first = time.monotonic(), None
     with (
-        file.with_name("output.txt").open("w", buffering=1) as output,
+        file.with_name(f"output-{form}.txt").open("w", buffering=1) as output,
         subprocess.Popen(
             command, cwd=code, env=environ, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
         ) as process,
@@ -83,11 +87,15 @@ def assess(file: Path, form: str, code: Path) -> Measured:
             if first is None and line.strip().startswith(("Found ", "Defects")):
                 first = time.monotonic() - began
     whole = time.monotonic() - began
-    defects = [each["key"] for each in json.loads(result.read_text())["findings"] if each["class"] == "defect"]
+    defects = [
+        each["key"] for each in json.loads(result.read_text())["findings"] if each["class"] == "defect"
+    ]
     return Measured(first, whole, defects, _seconds.by_cause(next(state.glob("assessments/*")), whole))
 
 
-def measure(name: str, form: str, versions: dict[str, Path], parent: Path) -> dict[str, Measured]:
+def measure(
+    name: str, form: str, versions: dict[str, Path], parent: Path, *, changed: bool
+) -> dict[str, Measured]:
     """Starts all copies of the application before any assessment, so that the versions share the same cores."""
     with ExitStack() as stack:
         files = []
@@ -98,8 +106,13 @@ def measure(name: str, form: str, versions: dict[str, Path], parent: Path) -> di
             os.environ["CHAOSBOARD_STATE"] = str(folder / "state")
             files.append(stack.enter_context(GOALS[name].start(folder)))
         with ThreadPoolExecutor() as pool:
-            jobs = [pool.submit(assess, f, form, code) for f, code in zip(files, versions.values(), strict=True)]
-        return {version: job.result() for version, job in zip(versions, jobs, strict=True)}
+            jobs = [
+                pool.submit(assess, f, form, code) for f, code in zip(files, versions.values(), strict=True)
+            ]
+        results = {version: job.result() for version, job in zip(versions, jobs, strict=True)}
+        if changed and form == "full":
+            results["--changed"] = assess(files[0], "changed", ROOT)
+        return results
 
 
 def table(measured: dict[str, Measured]) -> str:
@@ -115,7 +128,7 @@ def table(measured: dict[str, Measured]) -> str:
 
 
 def main(words: list[str]) -> int:
-    if unknown := set(words) - {*GOALS, *FORMS, "peer"}:
+    if unknown := set(words) - {*GOALS, *FORMS, "changed", "peer"}:
         sys.exit(f"Unknown word {min(unknown)}.\n\n{__doc__}")
     names = [name for name in GOALS if name in words] or [*GOALS]
     forms = [form for form in FORMS if form in words] or ["full"]
@@ -128,8 +141,9 @@ def main(words: list[str]) -> int:
         if "peer" in words:
             versions[releases.RELEASES[-1]] = releases.unpack(releases.RELEASES[-1], parent)
         for name, form in ((name, form) for name in names for form in forms):
-            results = measure(name, form, versions, parent)
+            results = measure(name, form, versions, parent, changed="changed" in words)
             is_met &= results["this version"].meets(GOALS[name], form)
+            is_met &= name != "shop" or "--changed" not in results or results["--changed"].whole <= CHANGED
             for version, result in results.items():
                 measured[title := f"{name}, {form}, {version}"] = result
                 print(f"{title}: {result.whole:.0f} s, defects: {result.defects}", flush=True)

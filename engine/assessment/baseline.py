@@ -16,7 +16,7 @@ from engine.assessment.result import DEFECT, FOUND, RISK, Answer, Cell, Finding,
 from engine.assessment.sign import circumstance, key
 from engine.encoding import encoding_of
 from engine.errors import BadInput, Problem, shape, suggest
-from engine.judge._call_table.traced_calls import TracedCall
+from engine.judge._call_table import traced_calls
 from engine.judge.journey_result import SLOWER, UNAFFECTED
 
 MAX_SIZE = 16 * 2**20  # bytes
@@ -72,12 +72,14 @@ def _report(document: Any) -> Report:
     )
 
 
-def _call(entry: dict[str, Any], place: str) -> TracedCall:
+def _call(entry: dict[str, Any], place: str) -> traced_calls.TracedCall:
     journey, service, dependency, call = (
         _text(entry, name, place) for name in ("journey", "service", "dependency", "call")
     )
     number = entry.get("number")
-    return TracedCall(0, journey, service, dependency, call, number if isinstance(number, int) else 1)
+    return traced_calls.TracedCall(
+        0, journey, service, dependency, call, number if isinstance(number, int) else 1
+    )
 
 
 def _entries(parent: dict[str, Any], name: str, place: str) -> Iterator[tuple[dict[str, Any], str]]:

@@ -276,7 +276,7 @@ class Plan(JsonObject):
         bool, "whether hangs come before their steps; false in plans of release 0.3.0"
     ] = False
     fallbacks: Annotated[
-        tuple[str, ...], "keys of the hangs that run only if no held call shows the timeout"
+        tuple[str, ...], "keys of the hangs that run only if `timeouts` leaves their arrow open"
     ] = ()
 
     def step(self, key: str) -> Step:

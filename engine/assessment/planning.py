@@ -7,9 +7,9 @@ from contextlib import suppress
 from dataclasses import replace
 from enum import IntEnum, auto
 
-from engine.assessment import _changes, _quick, _seen_calls, plan_choice, questions
+from engine.assessment import _quick, _seen_calls, plan_choice, questions
 from engine.assessment._call_question import steps as each_call
-from engine.assessment._commands import estimates
+from engine.assessment._commands import changes, estimates
 from engine.assessment._timeouts import steps as held_calls
 from engine.assessment.plan_parts import (
     ALL_CALLS,
@@ -98,7 +98,7 @@ def plan(
     gaps = [*unlisted, *_lacking(scope, has_calls=bool(unlisted)), *planner.not_tested]
     chosen, not_tested = plan_choice.chosen(steps, gaps, options.only, options.calls)
     if options.known:
-        chosen, not_tested = _changes.chosen(chosen, not_tested, options.known)
+        chosen, not_tested = changes.chosen(chosen, not_tested, options.known)
     if options.quick:
         steps, gaps = list(chosen), list(not_tested)
         chosen, not_tested = _quick.chosen(chosen, not_tested)
@@ -134,7 +134,7 @@ def plan(
         else FullPlan(full, tuple(gaps), tuple(planner.repairs(full, has_restarts=has_restarts))),
         restarts=options.restart,
         widest_first=True,
-        fallbacks=_changes.fallbacks(chosen, options.known) if options.known else (),
+        fallbacks=changes.fallbacks(chosen, options.known) if options.known else (),
         refused_restarts=planner.refused_restarts(chosen),
     )
 

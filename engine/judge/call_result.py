@@ -72,7 +72,5 @@ class CallsUnderFault(JsonObject):
     connects_per_pass: Annotated[bool, "whether most passes opened a connection before the first fault"] = (
         False
     )
-    waiting_journey: Annotated[
-        str, "with `first_only`: the one whose pass surely waited for the held call"
-    ] = ""
+    waiting_journey: Annotated[str, "with `first_only`: the one whose pass surely waited for that call"] = ""
     ports: Annotated[tuple[int, ...], "with `first_only`: those of `to`"] = ()

@@ -14,19 +14,8 @@ from typing import Any
 from engine import _terminal, text, units
 from engine import state as files
 from engine._terminal import status as status_line
-from engine.assessment import (
-    Options,
-    Plan,
-    Step,
-    Try,
-    _changes,
-    baseline,
-    course,
-    formats,
-    planning,
-    reporting,
-)
-from engine.assessment._commands import live_progress, sarif, verification
+from engine.assessment import Options, Plan, Step, Try, baseline, course, formats, planning, reporting
+from engine.assessment._commands import changes, live_progress, sarif, verification
 from engine.assessment.plan_parts import FINDINGS, Known
 from engine.assessment.plan_scope import Scope
 from engine.assessment.result import Finding, Report
@@ -100,7 +89,7 @@ def _known(arguments: Any, options: Options) -> Known | None:
         raise BadInput([Problem("--changed", why)])
     if not arguments.baseline:
         raise BadInput([Problem("--changed", "Add --baseline with the --json file of a full assessment.")])
-    return _changes.known_from(baseline.read(arguments.baseline))
+    return changes.known_from(baseline.read(arguments.baseline))
 
 
 def wait_of(arguments: Any) -> float:

@@ -1,3 +1,3 @@
-"""What the commands and the dashboard need around an assessment: its duration and progress, SARIF and the check of a fix."""
+"""What the commands and the dashboard need around an assessment: duration, progress, SARIF, fixes and changes."""
 
-__all__ = ["estimates", "live_progress", "sarif", "verification"]
+__all__ = ["changes", "estimates", "live_progress", "sarif", "verification"]

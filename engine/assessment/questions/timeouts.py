@@ -10,10 +10,10 @@ USUAL = 4.0  # seconds
 class Timeouts(Question):
     """One call to each dependency gets no answer, all at the same time, while other calls pass.
 
-    It lasts until the callers have given up these calls, or have waited 30 s. It needs a journey, and two calls to hold.
-    Calls to stores are held only with `--restart`.
+    It lasts until the callers have given up these calls, or have waited 30 s. It needs a journey and two dependencies.
+    Stores are included only with `--restart`.
 
-    A call counts as `no-timeout` only if a request of its own waited for it. Where one held call blocks the others,
+    A call counts as `no-timeout` only if a request of its own waited for it. Where one hanging call blocks the others,
     `hanging` tests them one by one.
     """
 

@@ -6,7 +6,7 @@ from engine.proxy._call_tracing.protocol import Protocol
 
 _COMMAND = re.compile(rb"\*(\d{1,7})\r\n\$\d{1,3}\r\n([A-Za-z_.]{1,30})\r\n")
 _ARGUMENT = re.compile(rb"\$(\d{1,10})\r\n")
-_VALUES = re.compile(r"\?(?:[:{}]+\?){3,}\}*")
+_VALUES = re.compile(r"\{\?(?:[:{}]+\?){3,}\}*")
 _SETUP = ("AUTH", "CLIENT", "HELLO", "QUIT", "READONLY", "SELECT")
 _NEVER_FAIL = (*_SETUP, "MULTI", "DISCARD", "WATCH", "UNWATCH", "RESET")
 _NOT_ABOUT_DATA = re.compile(
@@ -99,4 +99,4 @@ def commands(data: bytes) -> Iterator[tuple[str, str, int]]:
 
 def _key(text: str) -> str:
     """Several values in a row count as one, as in a key that holds JSON."""
-    return _VALUES.sub("?", without_values(text, ":/|{}"))
+    return _VALUES.sub("{?}", without_values(text, ":/|{}"))

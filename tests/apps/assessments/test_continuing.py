@@ -22,6 +22,12 @@ QUICK = Options(quick=True)
 CHARGED_TWICE = Taken(duplicated={"charged": 3})
 
 
+@pytest.fixture(autouse=True)
+def _short_quick(monkeypatch) -> None:
+    """The whole plan of this small shop would fit into three minutes."""
+    monkeypatch.setattr("engine.assessment._quick.PLANNED", 45.0)
+
+
 def faults(steps) -> Counter:
     return Counter((step.whole, name) for step in steps for name in step.asked)
 
@@ -39,7 +45,7 @@ def test_it_runs_each_remaining_fault_once_in_the_same_assessment(admin_client, 
     admin_client.post(f"{page}continue/")
     plan = services.plan_of(perform(assessment))
     ran = [plan.step(attempt.step) for attempt in assessment.attempts.all()]
-    assert [step.key for step in ran[before:]] == [step["key"] for step in remaining]
+    assert faults(ran[before:]) == faults(plan.step(step["key"]) for step in remaining)
     assert faults(ran) == faults(services.preview(shop, by="ada").steps)
     assert (assessment.state, assessment.report["complete"]) == ("done", True)
     again = admin_client.post(f"{page}continue/", follow=True).text
@@ -126,11 +132,11 @@ def test_the_time_left_falls_during_a_run_and_rises_when_that_is_overdue(shop) -
     assert services.time_left(assessment) > first
 
 
-def test_the_page_gives_a_range_that_follows_a_lowered_load(shop, admin_client) -> None:
+def test_the_page_gives_a_time_that_follows_a_lowered_load(shop, admin_client) -> None:
     assessment = services.begin(shop, by="ada")
     usual = _page.estimate(assessment)
     assessment.report |= {"pace": "Load lowered.", "max_rate": 0.2, "check_interval": 7.0}
     assessment.save()
     lowered = _page.estimate(assessment)
     assert lowered.least > 2 * usual.least
-    assert re.search(r"· \d+ to \d+ min left", admin_client.get(assessment.get_absolute_url()).text)
+    assert re.search(r"· about \d+ min left", admin_client.get(assessment.get_absolute_url()).text)

@@ -50,7 +50,10 @@ def test_it_runs_its_plan_and_floods_nothing(shop: Target, admin_client: Client)
     assert Run.objects.count() == 1
 
     perform(assessment, HARD)
-    assert steps(assessment) == [*(step.key for step in plan.steps), "all -> cache#down"]
+    *planned, again = steps(assessment)
+    hangs = [key for key in planned if key.endswith("#hanging")]
+    assert (planned[0], len(hangs), again) == ("all -> cache#hanging", 2, "all -> cache#down")
+    assert [plan.step(key).whole for key in planned if key not in hangs] == [step.key for step in plan.steps]
     assert (assessment.state, assessment.verdict, assessment.steps_done) == ("done", "violated", 5)
     (finding,) = services.open_findings()
     assert finding.key == "hard-dependency:shop:cache"
@@ -59,7 +62,7 @@ def test_it_runs_its_plan_and_floods_nothing(shop: Target, admin_client: Client)
     assert finding.shown.text in notice.text
 
     assert admin_client.get("/api/v1/runs").json()["runs"] == []
-    assert len(admin_client.get(f"/api/v1/runs?assessment={assessment.pk}").json()["runs"]) == 6
+    assert len(admin_client.get(f"/api/v1/runs?assessment={assessment.pk}").json()["runs"]) == 8
     assert admin_client.get("/api/v1/experiments").json()["experiments"] == []
     assert "All calls to" not in admin_client.get("/experiments/?archived").text
     assert not Figures.objects.exists()

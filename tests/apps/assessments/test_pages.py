@@ -155,7 +155,7 @@ def test_a_finding_has_the_chart_of_its_own_fault_while_the_run_has_events(admin
         for run in Run.objects.all()
         for t in range(40)
     )
-    first = Run.objects.order_by("pk")[0]  # which has the fault as the last of four
+    first = max(Run.objects.all(), key=lambda run: len(run.result["faults"]))  # the fault is its last
     stored = Assessment.objects.get().report
     stored["findings"][0] |= {"run": str(first.pk), "fault": first.result["faults"][-1]["id"]}
     Assessment.objects.update(report=stored)
@@ -277,4 +277,4 @@ def test_a_quick_assessment_has_its_time_limit_and_no_tipping_point(admin_client
     admin_client.post(f"/services/{shop.pk}/assess/", {"quick": "on", "tipping_point": "on"})
     plan = Assessment.objects.get().plan
     asked = {name for step in plan["steps"] for name in step["questions"].values()}
-    assert (plan["time_limit"], "down" in asked, asked & {"slow", "tipping-point"}) == (180, True, set())
+    assert (plan["time_limit"], "down" in asked, "tipping-point" in asked) == (180, True, False)

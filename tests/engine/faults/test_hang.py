@@ -124,6 +124,21 @@ def test_reading_connecting_and_dying_are_told_apart(host: Host, way: Way) -> No
         assert way.outcomes() == [*alive, Outcome.DIED]
 
 
+def test_first_only_holds_one_call_until_the_rollback_and_lets_later_ones_pass(way: Way) -> None:
+    api, faults, to = way.api, way.faults, way.to
+    (worker,) = (pid for pid in processes.descendants(api.process.pid) if not processes.children(pid))
+    with faults.during("hang", to=to, first_only=True) as id:
+        api.begin(to)
+        until(lambda: faults.effect(id)["hits"])
+        assert api.give_up(worker)["error"] == "TimeoutError"
+        assert [api.call(to, **how)["status"] for how in ({}, {"pooled": "old"})] == [200, 200]
+        assert faults.effect(id)["hits"] == 1
+    with faults.during("hang", to=to, first_only=True) as id:
+        api.begin(to, pooled="old")
+        until(lambda: faults.effect(id)["hits"] and Outcome.WAITING in way.unsettled())
+    assert api.outcome()["status"] == 200
+
+
 @pytest.mark.parametrize("way", ["exec", "link"], indirect=True)
 def test_a_reset_does_not_reach_the_server(host: Host, way: Way) -> None:
     for after in ("0s", "50ms"):

@@ -131,6 +131,7 @@ def test_settings_name_their_ports() -> None:
         ("python3 -c pass", "/", "python3"),
         ("node dist/index.js", "/srv/billing", "billing"),
         ("node node_modules/.bin/next start", "/srv/billing", "billing"),
+        ("node /srv/site/node_modules/.bin/directus start", "/srv/site", "directus"),
         ("java -Xmx1g -jar target/billing-1.4.0-SNAPSHOT.jar", "/", "billing"),
         ("java -Dspring.application.name=billing -jar app.jar", "/", "billing"),
         ("java -cp lib/* com.acme.billing.Main", "/", "billing"),

@@ -90,7 +90,8 @@ def test_redis_is_named_by_command_and_key_and_an_experiment_hits_only_its_call(
             client = redis.Redis(port=link.port, retry=Retry(NoBackoff(), 0), socket_timeout=DEADLINE)
             client.get("session:8f3a1c")
             client.pipeline().incr("hits:7").expire("hits:7", 9).execute()
-            assert link.names() == ["GET session:?", "INCRBY hits:?; EXPIRE hits:?"]
+            client.get('cache:{"a":1,"b":{"c":2,"d":3}}')
+            assert link.names() == ["GET session:?", "INCRBY hits:?; EXPIRE hits:?", "GET cache:{?}"]
             for fault in CALL_FAULTS:
                 before = int(client.get("n") or 0)
                 link.aim("INCRBY n", fault)

@@ -96,6 +96,41 @@ def test_a_call_that_a_cache_hides_from_the_replay_is_kept(
     assert ("A cache probably hides the call" in said, "/items/{mark}" in said) == (fetches == "once",) * 2
 
 
+class Tracker(BaseHTTPRequestHandler):
+    """Has a version in its paths, and the id of a run in its bodies."""
+
+    def do_POST(self) -> None:
+        self.rfile.read(int(self.headers["Content-Length"]))
+        body = json.dumps({"run": {"run_id": os.urandom(16).hex()}} if "create" in self.path else {}).encode()
+        self.send_response(200)
+        self.send_header("Content-Type", "application/json")
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def do_GET(self) -> None:
+        self.send_response(204)
+        self.end_headers()
+
+
+def test_the_version_in_a_path_is_no_thing_that_the_tests_did_not_create(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    with HTTPServer(("127.0.0.1", 0), Tracker) as server:
+        monkeypatch.setenv("CHAOSBOARD_DISCOVERY_PORTS", str(server.server_port))
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        url = f"http://127.0.0.1:{server.server_port}/"
+        script = f"""
+import httpx
+api = httpx.Client(base_url="{url}api/2.0/runs")
+run = api.post("create", json={{"name": "Some text"}}).json()["run"]
+api.post("update", json={{**run, "status": "FINISHED"}})
+"""
+        main(["record", url, *python(script)])
+        server.shutdown()
+    assert "/api/2.0/runs/update" in Path("app.yaml").read_text()
+
+
 def test_a_journey_that_can_not_be_repeated_is_left_out(url: str, capfd: pytest.CaptureFixture[str]) -> None:
     """The script hides the cart behind the name of a failed test, so that its checkout works only once."""
     script = f"""

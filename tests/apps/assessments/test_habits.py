@@ -1,0 +1,44 @@
+"""One habit is one finding on each page, with a row for each call."""
+
+from apps.assessments import services
+from apps.assessments.models import Finding
+from apps.targets.models import Environment
+from engine.assessment import Options
+from tests.support.records.assessed import Taken
+from tests.support.rows.stored_assessments import perform
+
+HANGS = Taken(33.0, ["browse", "order"], waiting=32.8)
+
+
+def test_two_calls_without_a_timeout_are_one_defect_everywhere(admin_client, shop) -> None:
+    changes = {f"all -> {name}#hanging": HANGS for name in ("db", "cache")}
+    assessment = perform(services.begin(shop, Options(only=("hanging",)), by="ada"), changes)
+    rows = Finding.objects.filter(key__startswith="no-timeout")
+    assert (rows.count(), Finding.objects.count()) == (2, 2)
+    own = f"/services/{shop.pk}/"
+    pages = {
+        url: admin_client.get(url).text for url in (assessment.get_absolute_url(), "/findings/", "/", own)
+    }
+    for url in (assessment.get_absolute_url(), "/findings/"):
+        assert pages[url].count(" on 2 calls of shop</h3>") == 1
+    for url in (assessment.get_absolute_url(), "/findings/", own):
+        assert all(f'href="{row.get_absolute_url()}"' in pages[url] for row in rows)
+    assert assessment.report["headline"].startswith("1 defect")
+    assert "<h2>1 open finding</h2>" in pages["/findings/"]
+    assert "1 open finding in shop" in pages[own]
+    assert "1 open defect" in pages["/"]
+    assert pages["/"].count("on 2 calls of shop") == 1
+
+
+def test_restarts_are_preselected_outside_production(admin_client, shop) -> None:
+    def is_checked():
+        return (
+            'aria-describedby="restart-help" checked' in admin_client.get(f"/services/{shop.pk}/assess/").text
+        )
+
+    Environment.objects.update(name="staging")
+    assert is_checked()
+    Environment.objects.update(name="Production")
+    assert not is_checked()
+    Environment.objects.update(name="live", confirmation="typed")
+    assert not is_checked()
