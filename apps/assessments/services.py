@@ -105,7 +105,7 @@ def begin(
         new = Assessment(
             target=Target.objects.get(pk=target.pk),
             finding=finding,
-            options=options.to_dict(),
+            options=replace(options, known=None).to_dict(),  # it names calls, which not all teams may see
             plan=plan.to_dict(),
             report=reporting.report(plan, []).to_dict(),
             involved=involved,

@@ -11,7 +11,7 @@ from engine.assessment.result import Report
 from engine.errors import BadInput, Problem
 from engine.json_object import Json
 
-LEFT_OUT = "The baseline has these faults, and only changes were tested."
+LEFT_OUT = "Only changes since the baseline were tested."
 REMEDY = "Leave out --changed."
 
 
@@ -67,7 +67,7 @@ def _is_needed(step: Step, question: str, known: Known) -> bool:
         is_new = bool(step.callers) and all(
             _key((c, step.dependency)) not in known.arrows for c in step.callers
         )
-    is_open = f"{step.key}{PART}{question}" in known.open_steps
+    is_open = f"{step.whole}{PART}{question}" in known.open_steps
     return is_new or is_open or question == HANGING or held_calls.is_step(step)
 
 

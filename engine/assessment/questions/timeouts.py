@@ -22,8 +22,9 @@ class Timeouts(Question):
     traits = Trait.WAITS | Trait.UNAVAILABLE | Trait.SILENT | Trait.HOLDS_ONE_CALL
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
-        if not subject.at_caller or subject.timing.rate == math.inf:
+        if not subject.caller or subject.timing.rate == math.inf:
             return []
-        longest = round(WAIT + 2 / subject.timing.rate, 1)
+        longest = round(WAIT + (1 + len(subject.caller.nodes)) / subject.timing.rate, 1)
         until = Until(passes=MIN_PASSES, timeouts=1)
-        return [[Asking("hang", {**subject.calls, "first_only": True}, USUAL, longest, until)]]
+        parameters = {**subject.calls, "nodes": "one", "first_only": True}
+        return [[Asking("hang", parameters, USUAL, longest, until)]]

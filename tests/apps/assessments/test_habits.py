@@ -1,5 +1,7 @@
 """One habit is one finding on each page, with a row for each call."""
 
+from django.utils.html import strip_tags
+
 from apps.assessments import services
 from apps.assessments.models import Finding
 from apps.targets.models import Environment
@@ -26,7 +28,7 @@ def test_two_calls_without_a_timeout_are_one_defect_everywhere(admin_client, sho
     assert assessment.report["headline"].startswith("1 defect")
     assert "<h2>1 open finding</h2>" in pages["/findings/"]
     assert "1 open finding in shop" in pages[own]
-    assert "1 open defect" in pages["/"]
+    assert "Open defects 1 " in " ".join(strip_tags(pages["/"].replace("><", "> <")).split())
     assert pages["/"].count("on 2 calls of shop") == 1
 
 
