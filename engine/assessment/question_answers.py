@@ -63,8 +63,12 @@ def _why_spoiled(pulses: Sequence[Fault], result: Result) -> str:
     if failing := _failing_before(start, result):
         return f"{text.capitalize(text.join(failing))} failed before the fault."
     ids = {fault.id for fault in pulses}
-    impacts = [under.impact for journey in result.journeys for under in journey.faults if under.fault in ids]
-    return "No request was sent while the fault was active." if set(impacts) == {UNTESTED} else ""
+    under = [each for journey in result.journeys for each in journey.faults if each.fault in ids]
+    if {each.impact for each in under} != {UNTESTED}:
+        return ""
+    if result.doubt and any(each.passes for each in under):
+        return f"Can't tell what the fault did: {result.doubt}."
+    return "No request was sent while the fault was active."
 
 
 def _why_untested(fault: Fault) -> Reason:

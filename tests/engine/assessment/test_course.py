@@ -8,6 +8,7 @@ import pytest
 
 from engine.assessment import NotTested, Plan, Step, Try, baseline, course
 from engine.assessment.plan_parts import CHECK
+from engine.assessment.question_answers import answers
 from engine.assessment.reporting import report
 from engine.judge.result import FailedStart, Gap, Outage, Recovery, Result
 from engine.verdict import Judgement, Verdict
@@ -313,3 +314,13 @@ def test_an_assessment_whose_last_rollback_failed_does_not_pass() -> None:
         return replace(result, faults=(*others, replace(last, state="stuck"))) if key == CACHE else result
 
     assert report(small_plan(), driven(small_plan(), answer=stuck)[1]).verdict is Verdict.UNKNOWN
+
+
+def test_requests_that_an_overloaded_host_has_spoiled_were_still_sent():
+    plan, key = shop_plan(), "api -> db#slow"
+    result = tried(plan, key, {}, "1").result
+    journeys = tuple(replace(j, faults=(replace(j.faults[0], impact="untested"),)) for j in result.journeys)
+    spoiled = replace(result, journeys=journeys, doubt="this host was overloaded")
+    assert answers(plan.step(key), spoiled) == {
+        "slow": "Can't tell what the fault did: this host was overloaded."
+    }
