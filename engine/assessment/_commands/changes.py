@@ -39,7 +39,7 @@ def chosen(
     steps: Sequence[Step], not_tested: Sequence[NotTested], known: Known
 ) -> tuple[tuple[Step, ...], tuple[NotTested, ...]]:
     """Every arrow keeps its test for a timeout, since removing one changes no call."""
-    kept, left = [], []
+    kept, left = list[Step](), list[NotTested]()
     for step in steps:
         if each_call.is_step(step):
             kept.append(_with_new_calls(step, known))
