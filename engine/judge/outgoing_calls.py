@@ -61,6 +61,8 @@ def judged(run: Recording) -> tuple[list[CallsUnderFault], list[Judgement]]:
 
 def _with_held_calls(run: Recording, log: CallLog, measured: list[CallsUnderFault]) -> list[CallsUnderFault]:
     """Adds to each hang of one call which journey has waited for it. None waits for a worker."""
+    if not any(call_log.holds_one_call(step.fault) for step in run.experiment.faults):
+        return measured
     workers = {service.name for service in (run.target, *run.watched) if service.kind == WORKER}
     held, ports = [], {}
     for fault in run.faults:
