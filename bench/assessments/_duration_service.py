@@ -11,24 +11,23 @@ import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from typing import TYPE_CHECKING
 from urllib.request import urlopen
 
-STORE = "store"  # the name of the Redis server
-NAME = sys.argv[1]
-MAP = json.loads(Path(sys.argv[2]).read_text())
-OWN = MAP[NAME]
+if TYPE_CHECKING:
+    import redis
 
-if STORE in OWN["timeouts"]:
+STORE = "store"  # the name of the Redis server
+
+
+def connect(port: int, timeout: float | None) -> "redis.Redis":
+    """Only the service with a store loads its library, so that the others start quickly."""
     import redis
     from redis.backoff import NoBackoff
     from redis.retry import Retry
 
-    limit = OWN["timeouts"][STORE]
-    store = redis.Redis(
-        port=MAP[STORE]["port"],
-        socket_timeout=limit,
-        socket_connect_timeout=limit,
-        retry=Retry(NoBackoff(), 1),
+    return redis.Redis(
+        port=port, socket_timeout=timeout, socket_connect_timeout=timeout, retry=Retry(NoBackoff(), 1)
     )
 
 
@@ -72,6 +71,10 @@ class Server(ThreadingHTTPServer):
 
 
 if __name__ == "__main__":
+    MAP = json.loads(Path(sys.argv[2]).read_text())
+    OWN = MAP[sys.argv[1]]
+    if STORE in OWN["timeouts"]:
+        store = connect(MAP[STORE]["port"], OWN["timeouts"][STORE])
     with Server(("127.0.0.1", OWN["port"]), Handler) as server:
         signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=server.shutdown).start())
         server.serve_forever(0.05)
