@@ -80,8 +80,9 @@ def test_held_calls_roll_back_after_a_kill_and_the_resumed_run_finds_each_missin
 
 
 def test_changed_tries_only_the_calls_that_the_baseline_lacks(file):
-    report, said = result(file, "--only", "calls", "--only", "slow")
+    report, said = result(file, "--only", "calls")
     report["findings"] = []
+    report["matrix"] = [{"service": "web", "dependency": "store", "answers": [{"question": "slow"}]}]
     report["calls"] = [row for row in report["calls"] if row["dependency"] != "stock"]
     (old := file.with_name("old.json")).write_text(json.dumps(report))
     report, said = result(file, "--baseline", old, "--changed", "--only", "calls")
