@@ -67,6 +67,10 @@ class LiveMetrics:
         self.checks = LiveChecks(consistency.counting(experiment), directory / arrow_writer.FILE_NAME)
         self.slack = int((max(s.timeout for s in experiment.steady_state) + SLACK) * 1e9)  # ns
         self.lag = min(self.slack, max(int(SETTLED * 1e9), self.width) + int(SLACK * 1e9))  # ns
+        if (
+            experiment.recovery.after_each
+        ):  # every fault pays for the lag, so it is only what the analysis needs
+            self.lag = min(self.lag, int(MIN_CHECKS * max(s.every for s in experiment.steady_state) * 1e9))
         self._sample_path = directory / "samples.bin"
         self._sample_file = Tail(self._sample_path)
         self._complete_before = 0  # monotonic ns; every sample that was due earlier has been read
@@ -211,10 +215,9 @@ class LiveMetrics:
         """The time (monotonic ns) until which all checks are answered and read; a busy machine may be late with that."""
         self.read()
         if self._complete_before:
-            # With `after_each`, every fault would pay for the lag.
-            return min(
-                now_ns() - (0 if self.experiment.recovery.after_each else self.lag), self._complete_before
-            )
+            # The steps of an assessment follow each other, so their preflight needs no warm-up.
+            is_early = self._next is None and self.experiment.recovery.after_each
+            return min(now_ns() - (0 if is_early else self.lag), self._complete_before)
         return now_ns() - self.slack
 
     def has_measured(self, over: float, since: int) -> bool:

@@ -234,6 +234,8 @@ def is_search(step: Step) -> bool:
 
 
 def next_search_step(plan: Plan, tries: Sequence[Try]) -> Step | None:
+    if not any(map(is_search, plan.steps)):
+        return None
     return next(filter(None, (search.next_step(plan, tries) for search in searches())), None)
 
 
