@@ -21,7 +21,7 @@ from engine.target.connection import Connection
 
 BASELINE, BASELINE_PASSES = 2.0, 4  # seconds, and passes of each journey
 STABLE = 1.0  # seconds in steady state, after which the next fault begins
-SETTLING = 1.0  # seconds more that a run usually takes to see that
+SETTLING = 0.5  # seconds more that a run usually takes to see that
 RECOVERY_TIMEOUT = 60.0  # seconds, after which the application counts as broken
 CHECK_INTERVAL = "430ms"  # in step with no usual rate, or its calls would fall into each pass of one journey
 PASSES_PER_CHECK = 1.53  # beside slow journeys; likewise in step with none

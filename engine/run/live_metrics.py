@@ -67,9 +67,7 @@ class LiveMetrics:
         self.checks = LiveChecks(consistency.counting(experiment), directory / arrow_writer.FILE_NAME)
         self.slack = int((max(s.timeout for s in experiment.steady_state) + SLACK) * 1e9)  # ns
         self.lag = min(self.slack, max(int(SETTLED * 1e9), self.width) + int(SLACK * 1e9))  # ns
-        if (
-            experiment.recovery.after_each
-        ):  # every fault pays for the lag, so it is only what the analysis needs
+        if experiment.recovery.after_each:  # every fault pays for it, and the analysis needs one more check
             self.lag = min(self.lag, int(MIN_CHECKS * max(s.every for s in experiment.steady_state) * 1e9))
         self._sample_path = directory / "samples.bin"
         self._sample_file = Tail(self._sample_path)

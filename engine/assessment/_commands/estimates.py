@@ -18,7 +18,7 @@ SETBACK = (
 SLOWEST = 6.0  # times the planned duration, for an application that stays broken after many faults
 MARGIN = 1.5  # times the measured duration, since later steps may meet timeouts that earlier ones did not
 OUTAGE = 90.0  # seconds that one broken application usually costs
-SOUND = 1.0  # times the planned duration, for an application without defects
+SOUND = 1.3  # times the planned duration, for an application without defects
 
 
 def bounds(steps: Sequence[Step]) -> tuple[float, float]:
