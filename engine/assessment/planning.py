@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
 from enum import IntEnum, auto
+from functools import partial
 
 from engine.assessment import _quick, _seen_calls, plan_choice, questions
 from engine.assessment._call_question import steps as each_call
@@ -82,7 +83,7 @@ def plan(
     sockets = _seen_calls.over_sockets(calls)
     scope = Scope(entry, services, journeys, {name for _, name in sockets})
     planner = _Planner(scope, options, allow, rehearse, sockets)
-    has_restarts = options.restart or offers_restarts
+    repairs = partial(planner.repairs, has_restarts=options.restart or offers_restarts)
     for service in scope.services:
         planner.add_calls_to(service)
         planner.add_nodes_of(service)
@@ -124,14 +125,12 @@ def plan(
             for s in scope.services
         ),
         tuple(scope.journeys),
-        tuple(planner.repairs(chosen, has_restarts=has_restarts)),
+        tuple(repairs(chosen)),
         options.fail_on,
         *estimates.bounds(chosen),
         time_limit=_quick.TIME_LIMIT if options.quick else 0.0,
         unlisted=tuple(gap for gap in unlisted if gap in not_tested),
-        full=None
-        if full == chosen
-        else FullPlan(full, tuple(gaps), tuple(planner.repairs(full, has_restarts=has_restarts))),
+        full=None if full == chosen else FullPlan(full, tuple(gaps), tuple(repairs(full))),
         restarts=options.restart,
         widest_first=True,
         fallbacks=changes.fallbacks(chosen, options.known) if options.known else (),

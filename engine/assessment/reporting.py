@@ -34,9 +34,8 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
     replaced = record.replaced
     answered |= {step.whole for step, _ in replaced if len(step.asked) == 1}
     needless = [NotTested(step.service, step.dependency, question, "") for step, question in replaced]
-    for step in filter(
-        held_calls.is_step, plan.steps
-    ):  # a sound application leaves it without an observation
+    # A sound application leaves this step without an observation.
+    for step in filter(held_calls.is_step, plan.steps):
         if record.of(step, step.asked[0]).is_answered:
             answered.add(step.key)
             needless.append(NotTested(step.service, step.dependency, step.asked[0], ""))

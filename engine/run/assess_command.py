@@ -43,13 +43,8 @@ CHECK_PAUSE = 5.0  # seconds between two checks of a broken application
 FINISHED = (
     "note: Nothing is left to resume, so this is the earlier result. Leave out --resume to assess again."
 )
-_OF_PLAN = (
-    "--only",
-    "--quick",
-    "--tipping-point",
-    "--restart",
-    "--changed",
-)  # a stored plan has them already
+# A stored plan has these already.
+_OF_PLAN = ("--only", "--quick", "--tipping-point", "--restart", "--changed")
 OUTPUTS = {"json": formats.as_json, "junit": formats.junit, "markdown": formats.markdown}
 
 

@@ -21,10 +21,10 @@ def activity(run: Run) -> str:
     event = latest_event(run)
     if not event:
         return ""
-    faults = {
-        each["data"]["id"]: each["data"]
-        for each in run.shown_events(kind="fault")
-        if event["kind"] == "fault"
-    }
-    active = [fault["line"] for fault in faults.values() if fault["state"] == "active"]
-    return _wording.activity(event["kind"], event["data"], active)
+    return _wording.activity(event["kind"], event["data"], _active(run) if event["kind"] == "fault" else ())
+
+
+def _active(run: Run) -> list[str]:
+    """Returns the lines of the faults that are active now."""
+    latest = {event["data"]["id"]: event["data"] for event in run.shown_events(kind="fault")}
+    return [fault["line"] for fault in latest.values() if fault["state"] == "active"]

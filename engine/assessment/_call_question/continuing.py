@@ -16,6 +16,8 @@ def rest(step: Step, results: Sequence[Result], *, may_restart: bool) -> Step | 
     """Returns the step without the faults that `results`, its runs, have tried; None where nothing should follow."""
     if not results or len(results) >= MAX_RUNS or not _breaks(results[-1]):
         return None
+    if any(fault[FAULT].get("only") for fault in step.document["faults"]):  # a verification has its answer
+        return None
     rows = table(results)
     breaks = [found for result in results for found in _breaks(result)]
     traced = {

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from engine.assessment._call_question import continuing
+from engine.assessment._call_question import continuing, steps
 from engine.assessment.plan_parts import EACH_CALL
 from engine.assessment.reporting import report
 from engine.target.disturbances import CALL_FAULTS, REQUEST_LOST, RESPONSE_LOST
@@ -35,6 +35,8 @@ def rest(*results, may_restart=True):
 def test_the_other_dependencies_go_on_without_what_was_tried():
     assert rest(BROKEN.result) == {"payments": ["order: POST /charges: request-lost"]}
     assert rest(traced_run(PLAN, UNTRIED).result) is None  # the time ran out
+    verification = steps.narrowed(STEP, (), ["order: INSERT INTO orders: response-lost"])
+    assert continuing.rest(verification, [BROKEN.result], may_restart=True) is None
 
 
 def test_the_same_dependency_goes_on_once_if_its_other_calls_survive_the_fault():
