@@ -49,7 +49,7 @@ class Handler(BaseHTTPRequestHandler):
         for service, path, writes in OWN["paths"].get(self.path[1:], ()):
             try:
                 call(service, path, order if writes else b"")
-            except Exception:
+            except Exception:  # like many applications, it logs any failed call and answers 503
                 logging.exception("The call to %s failed", service)
                 if service not in OWN["optional"]:
                     status = 503
