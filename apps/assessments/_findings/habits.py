@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from django.db.models import Case, F, Func, IntegerField, TextField, Value, When
-from django.db.models.fields.json import KT
+from django.db.models.fields.json import KeyTextTransform
 from django.db.models.functions import Cast, Concat
 from django.db.models.lookups import In
 
@@ -11,12 +11,12 @@ from apps.assessments.models import Finding
 from engine.assessment import _wording
 
 
-def habit() -> Concat:
-    """Returns an expression that is equal for the rows of one habit."""
-    kind, colon = Cast(KT("data__kind"), TextField()), Value(":")
-    of_service = Concat(kind, colon, KT("data__service"), output_field=TextField())
-    name = Case(When(In(kind, _wording.habit_kinds()), then=of_service), default=F("key"))
-    return Concat(Cast("target", TextField()), colon, name, output_field=TextField())
+def habit(path: str = "") -> Concat:
+    """Returns an expression that is equal for the rows of one habit. `path` leads from another model to its finding."""
+    kind, colon = Cast(KeyTextTransform("kind", f"{path}data"), TextField()), Value(":")
+    of_service = Concat(kind, colon, KeyTextTransform("service", f"{path}data"), output_field=TextField())
+    name = Case(When(In(kind, _wording.habit_kinds()), then=of_service), default=F(f"{path}key"))
+    return Concat(Cast(f"{path}target", TextField()), colon, name, output_field=TextField())
 
 
 def count_of_habits() -> Func:

@@ -49,11 +49,12 @@ class DefectEvent(NamedTuple):
     at: datetime
     experiment: int | None
     harm: int
+    habit: str
 
 
 def defect_events(start: datetime, end: datetime) -> list[DefectEvent]:
     """Returns the last event of each open or fixed defect, the most harmful first."""
-    columns = ("finding", "kind", "at", "finding__experiment", "finding__harm")
+    columns = ("finding", "kind", "at", "finding__experiment", "finding__harm", _findings.habit("finding__"))
     events = _findings.events(start, end).filter(Q(kind="fixed") | Q(finding__state=Finding.State.OPEN))
     events = events.exclude(finding__state=Finding.State.ACCEPTED).reverse()
     latest = {row[0]: DefectEvent(*row) for row in events.values_list(*columns)}

@@ -123,13 +123,14 @@ class Overview:
 
     @cached_property
     def figures(self) -> KeyFigures:
-        fixed = sum(event.kind == "fixed" for event in self._events)
+        new = {event.habit for event in self._events if event.kind != "fixed"}
+        fixed = {event.habit for event in self._events if event.kind == "fixed"}
         uptime, incidents = _story.period(self.start, self.end, self._snapshots.checks(self.period, self.end))
         return KeyFigures(
             open_defects=len(self._open_defects),
             critical_defects=sum(is_critical for _, is_critical in self._open_defects),
-            new_defects=len(self._events) - fixed,
-            fixed_defects=fixed,
+            new_defects=len(new),
+            fixed_defects=len(fixed),
             tested_services=self._tested,
             uptime=uptime,
             incidents=incidents,

@@ -28,7 +28,7 @@ def test_two_calls_without_a_timeout_are_one_defect_everywhere(admin_client, sho
     assert assessment.report["headline"].startswith("1 defect")
     assert "<h2>1 open finding</h2>" in pages["/findings/"]
     assert "1 open finding in shop" in pages[own]
-    assert "Open defects 1 " in " ".join(strip_tags(pages["/"].replace("><", "> <")).split())
+    assert "Open defects 1 1 new " in " ".join(strip_tags(pages["/"].replace("><", "> <")).split())
     assert pages["/"].count("on 2 calls of shop") == 1
 
 
