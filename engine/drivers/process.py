@@ -469,11 +469,16 @@ class Process(FoundProcess):
         return successor["pid"]
 
     def pause(self, captured: Captured) -> None:
-        for process in captured["family"]:
-            processes.send(process, signals.SIGSTOP)
+        """Also stops the children that were forked since the capture, such as the backend of a new connection."""
+        family = running = captured["family"]
+        while running:
+            for process in running:
+                processes.send(process, signals.SIGSTOP)
+            running = [process for process in processes.grown(family) if process not in family]
+            family += running  # the record then names them, in case their parent dies
 
     def unpause(self, captured: Captured) -> None:
-        for process in reversed(captured["family"]):
+        for process in reversed(processes.grown(captured["family"])):
             processes.send(process, signals.SIGCONT)
 
     def unpaused(self, captured: Captured) -> ReadBack:

@@ -3,11 +3,12 @@
 import os
 import random
 import signal
+import socket
 import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import nullcontext, suppress
+from contextlib import ExitStack, nullcontext, suppress
 from pathlib import Path
 from typing import Any
 
@@ -247,6 +248,32 @@ def test_what_somebody_else_has_paused_is_not_paused(state: Path, servers: list[
         assert psutil.Process(pid).status() == psutil.STATUS_STOPPED
     finally:
         os.kill(pid, signal.SIGCONT)
+
+
+@pytest.mark.parametrize("parent_dies", [False, True])
+def test_a_child_that_was_forked_after_the_record_is_paused_and_resumed(
+    state: Path, tmp_path: Path, parent_dies: bool
+) -> None:
+    (port,) = ports.choose(1)
+    forking = SERVE.replace("time.sleep", "s.accept(); import os; os.fork() or os.setsid(); time.sleep")
+    parent = psutil.Process(start_orphan([sys.executable, "-c", forking, str(port)]))
+    (file := tmp_path / "pid").write_text(str(parent.pid))
+    node = Node("n1", f"127.0.0.1:{port}", control="process", control_params={"pid_file": str(file)})
+    with ExitStack() as stack:
+        stack.callback(processes.send, processes.identity(parent.pid), signal.SIGKILL)
+        until(lambda: processes.listeners(port))
+        record = undo.prepare(state, "r", "f0", "pause", build(REGISTRY.get("pause"), {}), node, 60)
+        socket.create_connection(("127.0.0.1", port)).close()
+        (child,) = until(parent.children)
+        stack.callback(child.kill)
+        until(lambda: os.getsid(child.pid) == child.pid)
+        undo.inject(state, record)
+        until(lambda: child.status() == psutil.STATUS_STOPPED)
+        if parent_dies:
+            parent.kill()
+            until(lambda: child.ppid() != parent.pid)
+        undo.heal(state, record.id)
+        assert child.status() != psutil.STATUS_STOPPED
 
 
 def test_a_halt_between_the_record_and_the_injection_leaves_nothing(
