@@ -85,9 +85,7 @@ def check(observation: Observation, history: History, *kinds: str) -> Checked:
         }
         clear = {scope: own for scope, own in timeouts.items() if own and calls.gave_up}
     if observation.hit_nothing and (why := named(observation.question).if_missed):
-        gaps.append(
-            NotMeasured(why.format(caller=observation.step.service, dependency=observation.dependency))
-        )
+        gaps.append(_missed(observation, why))
     cleared = [
         Cleared(observation.again, tuple(own), names, effects, observation.cut_after, only_effects)
         for (names, effects, only_effects), own in clear.items()
@@ -99,6 +97,14 @@ def check(observation: Observation, history: History, *kinds: str) -> Checked:
             Cleared(observation.again, of_exits, names, cut_after=observation.cut_after, other_than=crashes)
         )
     return Checked(observation, [_with_causes(each, signs) for each in signs], cleared, gaps)
+
+
+def _missed(observation: Observation, why: str) -> NotMeasured:
+    """A caller that has exited says nothing about the calls that it would have made."""
+    caller = observation.step.service
+    if any(row["at"] < observation.end for row in observation.exits(caller)):
+        return NotMeasured(f"{caller} exited before the fault could hit a call", "Fix that first.")
+    return NotMeasured(why.format(caller=caller, dependency=observation.dependency))
 
 
 def _of_table(observation: Observation, part: Part) -> Checked:

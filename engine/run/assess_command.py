@@ -297,4 +297,5 @@ def _run(
         return Try(
             step.key, "", Result(headline=not_started(str(error)), ending_reason=str(error), started=False)
         )
-    return Try(step.key, directory.name, result)
+    # A run's result is also a dictionary, which each copy of it would build again.
+    return Try(step.key, directory.name, Result.from_dict(result.to_dict()))

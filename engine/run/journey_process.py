@@ -44,15 +44,29 @@ class JourneyProcess:
         self._follows_effects = _follows_effects(experiment, services)
         self._directory = directory
         self._child: Child | None = None
+        self._waiting: Child | None = None  # the process, before it has begun
         self.secrets = obtained_secrets.ObtainedSecrets()
+        self._secrets_pipe = -1  # its number in the child
         self._ready = False
         self._is_patient = False
         self._reported: set[tuple[str, str]] = set()  # each fault's id with the states that the child knows
         self._may_wait = patient_faults.may_wait(experiment)
 
+    def warm_up(self, state: Path) -> None:
+        """Starts the process, so that it loads while the run checks the services."""
+        if self._journeys and not self._waiting:
+            self._secrets_pipe = pipe = self.secrets.open()
+            try:
+                log = self._directory / "children.log"
+                self._waiting = Child("engine.run.journey_generator", None, state, log, (pipe,))
+            finally:
+                os.close(pipe)
+
     def start(self, state: Path, run: str, reset: Sequence[str] = ()) -> None:
         """`reset` are the services to which chaosboard has reset connections."""
-        if self._journeys:
+        self.warm_up(state)
+        self._child, self._waiting = self._waiting, None
+        if self._child:
             target, *others = (service.to_dict() for service in self._services)
             spec: JourneysSpec = {
                 "target": target,
@@ -66,13 +80,9 @@ class JourneyProcess:
                 "reset": list(reset),
                 "redelivery": self._redelivery,
                 "each_call": str(state) if self._fails_each_call else "",
+                "secrets_pipe": self._secrets_pipe,
             }
-            pipe = spec["secrets_pipe"] = self.secrets.open()
-            try:
-                log = self._directory / "children.log"
-                self._child = Child("engine.run.journey_generator", spec, state, log, (pipe,))
-            finally:
-                os.close(pipe)
+            self._child.begin(spec)
 
     def wait_until_ready(self, meanwhile: Callable[[], None]) -> None:
         """Raises EngineError with the server's words where a journey or an effect does not work."""
@@ -161,6 +171,9 @@ class JourneyProcess:
 
     def end(self, in_a_hurry: Callable[[], bool]) -> list[str]:
         """Waits for the effects, which is cut short as soon as the run is `in_a_hurry`. Returns errors in words."""
+        if self._waiting:
+            self._waiting.discard()
+            self.secrets.close()
         child, self._child = self._child, None
         if child is None:
             return []

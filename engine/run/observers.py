@@ -31,10 +31,11 @@ class Child:
     """A process of this run that reads one line of JSON, says "ready", and ends with "done" after "stop".
 
     It ends at once when its standard input ends, that is when the run's own process has died.
+    Without `spec`, it loads its modules and waits for `begin`.
     """
 
     def __init__(
-        self, module: str, spec: ObserverSpec, state: Path, log: Path, pass_fds: tuple[int, ...] = ()
+        self, module: str, spec: ObserverSpec | None, state: Path, log: Path, pass_fds: tuple[int, ...] = ()
     ) -> None:
         part = module.rpartition(".")[2]
         self.name = part.replace("_", " ")
@@ -52,7 +53,16 @@ class Child:
                 pass_fds=pass_fds,
                 process_group=0,  # Ctrl-C is for the run, which then ends its children in order
             )
+        if spec is not None:
+            self.begin(spec)
+
+    def begin(self, spec: ObserverSpec) -> None:
         self._send(json.dumps({**spec, "cwd": os.getcwd()}))
+
+    def discard(self) -> None:
+        """Ends a child that has not begun. It would log the end of its input as an error."""
+        self.process.kill()
+        self.kill()
 
     def _send(self, line: str) -> None:
         assert self.process.stdin
@@ -152,6 +162,13 @@ class Observers:
         self.directory = directory
         self.prober: Child | None = None
         self.load: Child | None = None
+        self._waiting: Child | None = None  # the prober, before it has begun
+
+    def warm_up(self, state: Path) -> Child:
+        """Starts the prober's process, so that it loads while the run checks the services."""
+        log = self.directory / "children.log"
+        self._waiting = self._waiting or Child("engine.run.prober", None, state, log)
+        return self._waiting
 
     def start(self, state: Path, run: str, secrets: Iterable[str] = ()) -> None:
         """Returns when both are ready. Raises EngineError."""
@@ -178,7 +195,8 @@ class Observers:
         leader: LeaderSpec | None = {"kind": kind, "every": LEADER_INTERVAL} if knows_leader else None
         log = self.directory / "children.log"
         checks: ProberSpec = {**common, "watched": watched, "probes": probes, "leader": leader}
-        self.prober = Child("engine.run.prober", checks, state, log)
+        self.prober, self._waiting = self.warm_up(state), None
+        self.prober.begin(checks)
         self.prober.mask(set(secrets))
         if self.experiment.workload:
             spec: LoadSpec = {**common, "workload": self.experiment.to_dict()["workload"]}
@@ -208,6 +226,8 @@ class Observers:
 
     def end(self) -> list[str]:
         """Ends the load generator, which first reads back what it wrote, then the prober; errors in words."""
+        if self._waiting:
+            self._waiting.discard()
         errors = []
         last_checks = PROBER_STOP_TIMEOUT + self._longest_check
         for child, timeout in ((self.load, LOAD_STOP_TIMEOUT), (self.prober, last_checks)):

@@ -307,6 +307,8 @@ class _Run:
             )
         for service in (self.target, *self.victims):
             self.injector.ask_permission(service)
+        self.journeys.warm_up(self.state)
+        self.observers.warm_up(self.state)
         self.prepare_nodes()
         self.handle_exited()
         self.reset = _own_resets.take(self.state, self.services)

@@ -41,6 +41,21 @@ def test_connections_that_stay_read_only_are_a_defect_where_a_failover_can_happe
     assert found == [f"stale-primary {level} api"]
 
 
+@pytest.mark.parametrize(
+    ("exits", "reason"),
+    [
+        ([], "api sent no write to db"),
+        ([{"at": 0.1, "back_at": 1.0, "status": 1}], "api exited before the fault could hit a call"),
+    ],
+)
+def test_a_caller_that_has_exited_is_not_said_to_send_no_writes(exits, reason):
+    asked = step("api", "db", ["read-only"])
+    plan = replace(shop_plan(), steps=(asked,))
+    taken = Taken(hit_nothing=True, exits=exits)
+    whole = report(plan, [tried(plan, asked.key, {asked.only(["read-only"]).key: taken}, "1")])
+    assert [gap.reason.rstrip(".") for gap in whole.not_tested if gap.question == "read-only"] == [reason]
+
+
 @pytest.mark.parametrize(("kept", "state"), [(0, "clear"), (1, "not-tested")])
 def test_errors_while_the_store_is_read_only_are_expected(kept, state):
     found, states = outcome("api", "db", "read-only", Taken(4.0, ["order"], until=2.0), {"kept": kept})
