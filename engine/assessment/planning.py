@@ -5,10 +5,9 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
-from enum import IntEnum, auto
 from functools import partial
 
-from engine.assessment import _quick, _seen_calls, plan_choice, questions
+from engine.assessment import _quick, _seen_calls, _stages, plan_choice, questions
 from engine.assessment._call_question import steps as each_call
 from engine.assessment._commands import changes, estimates
 from engine.assessment._timeouts import steps as held_calls
@@ -91,7 +90,7 @@ def plan(
         planner.add_each_call(name)
     for name in filter(_holds_one_call, questions.in_order()):
         planner.add_held_calls(name)
-    steps = sorted(planner.steps, key=lambda step: _stage(step, scope))
+    steps = sorted(planner.steps, key=lambda step: _stages.stage_of(step, scope))
     steps += [
         step for search in questions.searches() for step in search.steps(steps, scope.journeys, options)
     ]
@@ -156,53 +155,6 @@ def _lacking(scope: Scope, *, has_calls: bool) -> list[NotTested]:
             remedy = "Add it as a service, or name its host and port."
             found.append(NotTested(service.name, unknown, "", f"{unknown} is no known service.", remedy))
     return found
-
-
-class _Stage(IntEnum):
-    """The order of the steps. A caller that never reconnects to a store ends the assessment, so stores come late."""
-
-    HELD_CALLS = auto()  # most applications lack a timeout
-    EACH_CALL = auto()  # it is quick, and spares later steps their lost responses
-    RESTARTS_OF_APPLICATION = auto()
-    CALLS_TO_APPLICATION = auto()
-    NODES_OF_APPLICATION = auto()
-    NODES_OF_CLUSTER = auto()  # only a failover shows lost writes
-    CALLS_TO_OPTIONAL_STORE = auto()
-    CALLS_TO_STORE = auto()
-    CALLS_ASKED_ALONE = auto()
-    NODES_OF_STORE = auto()
-    LIFECYCLE_OF_CALLER = auto()
-    NODES_ASKED_ALONE = auto()
-
-
-def _stage(step: Step, scope: Scope) -> _Stage:
-    dependency, question = scope.known[step.dependency], questions.named(step.asked[0])
-    is_application = dependency.kind in (*SPEAKS_HTTP, WORKER)
-    if step.key == HELD_CALLS:
-        return _Stage.HELD_CALLS
-    if step.key == EACH_CALL:
-        return _Stage.EACH_CALL
-    if question.of_nodes:
-        if question.own_step:
-            return _Stage.NODES_ASKED_ALONE
-        if any(Trait.DEPLOYS in questions.named(name).traits for name in step.asked):
-            return _Stage.RESTARTS_OF_APPLICATION
-        if is_application:
-            return _Stage.NODES_OF_APPLICATION
-        return _Stage.NODES_OF_CLUSTER if shape_of(dependency) == CLUSTER else _Stage.NODES_OF_STORE
-    if question.own_step:
-        is_lifecycle = question.traits & questions.LIFECYCLE
-        return _Stage.LIFECYCLE_OF_CALLER if is_lifecycle else _Stage.CALLS_ASKED_ALONE
-    if is_application:
-        return _Stage.CALLS_TO_APPLICATION
-    if all(map(_loses_responses, step.asked)):
-        return _Stage.CALLS_ASKED_ALONE
-    is_optional = any(dependency.name in scope.known[caller].optional for caller in step.callers)
-    return _Stage.CALLS_TO_OPTIONAL_STORE if is_optional else _Stage.CALLS_TO_STORE
-
-
-def _loses_responses(question: str) -> bool:
-    return Trait.LOSES_RESPONSES in questions.named(question).traits
 
 
 def _fails_single_calls(question: str) -> bool:
@@ -309,7 +261,7 @@ class _Planner:
             if own := questions.named(name).own_step.format(caller=caller.name, dependency=dependency.name):
                 self._add(f"{key} ({name})", own, caller, dependency, {name: asked.pop(name)}, [caller.name])
         is_apart = dependency.kind not in SPEAKS_HTTP and not all(node.upstream for node in dependency.nodes)
-        apart = {name: asked.pop(name) for name in list(asked) if is_apart and _loses_responses(name)}
+        apart = {name: asked.pop(name) for name in list(asked) if is_apart and _stages.loses_responses(name)}
         self._add(key, title, caller, dependency, asked, [caller.name])
         self._add(
             f"{key} (responses)",
