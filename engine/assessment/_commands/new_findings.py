@@ -3,8 +3,9 @@
 from collections.abc import Sequence
 
 from engine import text
-from engine.assessment import Plan, Try, _key_suffixes, _wording, baseline, reporting
+from engine.assessment import Plan, Try, _checking, _key_suffixes, _wording, baseline, reading, reporting
 from engine.assessment._markup import one_line
+from engine.assessment.observations import observations
 from engine.assessment.result import Finding, Report
 
 
@@ -15,9 +16,12 @@ class NewFindings:
         self._plan, self._old = plan, old
         self._told: list[Finding] = []
         self._confirmed: list[Finding] = []
+        self._keys: list[set[tuple[str, bool]]] = []
 
     def after(self, tries: Sequence[Try]) -> list[str]:
         """Returns a line for each change since the last call."""
+        if not self._has_news(tries):
+            return []
         report = reporting.report(self._plan, tries)
         report = baseline.compared(report, self._old) if self._old else report
         suspected = [finding for finding in report.unconfirmed if not finding.is_risk]
@@ -29,6 +33,12 @@ class NewFindings:
         ]
         self._told, self._confirmed = present, report.defects
         return [one_line(line) for line in lines]
+
+    def _has_news(self, tries: Sequence[Try]) -> bool:
+        """The next run waits for this, and a whole report takes three times as long."""
+        found = reading.read(_checking.FixedHistory(observations(self._plan, tries)))
+        before, self._keys = self._keys, [{(each.key, each.is_risk) for each in part} for part in found]
+        return self._keys != before
 
 
 def _missing(findings: Sequence[Finding], among: Sequence[Finding]) -> list[Finding]:
