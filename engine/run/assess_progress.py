@@ -75,13 +75,21 @@ def time_left(plan: Plan, tries: Sequence[Try], step: Step) -> estimates.Estimat
 def print_start(plan: Plan, tries: Sequence[Try], step: Step, why: str, *, verbose: bool = True) -> None:
     if step.key == CHECK and not (verbose or why):
         return
-    wholes = [other.whole for other in plan.steps]
-    number = f"[{wholes.index(step.whole) + 1}/{len(wholes)}] " if step.whole in wholes else ""
+    number = _number(plan, tries, step, is_listed=verbose)
     notes = "; ".join(
         filter(None, [why.rstrip("."), number and f"{time_left(plan, tries, step).about} left"])
     )
     title = f"Restarting {step.service}" if course._is_restart(step) else step.title
     print(f"{number}{title}{notes and f' ({notes})'}", flush=True)
+
+
+def _number(plan: Plan, tries: Sequence[Try], step: Step, *, is_listed: bool) -> str:
+    """The step's number in the printed plan, or else how many steps have begun: they run in another order."""
+    wholes = [other.whole for other in plan.steps]
+    if step.whole not in wholes:
+        return ""
+    begun = {step.whole, *(earlier.whole for earlier, _ in Record(plan, tries).runs)}.intersection(wholes)
+    return f"[{wholes.index(step.whole) + 1 if is_listed else len(begun)}/{len(wholes)}] "
 
 
 def print_wait(plan: Plan, why: str, *, may_restart: bool = True) -> None:

@@ -114,7 +114,8 @@ class EffectWatch:
                     return
                 first = found if first is None else first
                 self.state["idle"] = began >= end and bool(np.isin(found, first).all())
-            if began >= end or not awaited:
+            is_slow = now_ns() - began >= EARLY_TIMEOUT * NS
+            if began >= end or not awaited or is_slow:
                 return
             await _pause_after(began)
 
@@ -156,6 +157,9 @@ class EffectWatch:
                 if agrees and (late or (complete and began >= earliest)):
                     return
                 previous = found
+                if complete and began >= earliest:  # only the reading that confirms this one is left
+                    await asyncio.sleep(MIN_PAUSE)
+                    continue
             await _pause_after(began)
 
     async def settle(self, required: Sequence["EffectWatch"], failed: Numbers, since: int) -> None:

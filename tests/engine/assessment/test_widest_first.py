@@ -12,6 +12,7 @@ from engine.assessment.plan_parts import HELD_CALLS, Known
 from engine.assessment.reporting import report
 from engine.errors import BadInput
 from engine.judge.call_result import CallsOfJourney, CallsUnderFault
+from engine.run.assess_progress import print_start
 from tests.support.records import assessed
 from tests.support.records.applications import planned
 from tests.support.records.assessed import BOTH, Taken, tried
@@ -173,3 +174,9 @@ def test_a_baseline_says_what_is_known_or_is_refused():
     assert "db#node-killed" not in known.open_steps  # a risk
     with pytest.raises(BadInput, match="Use the whole --json file"):
         changes.known_from(baseline.parse(b'{"findings": []}'))
+
+
+@pytest.mark.parametrize(("verbose", "number"), [(False, "[2/4]"), (True, "[4/4]")])
+def test_steps_are_counted_as_they_begin_unless_the_plan_was_printed(capsys, verbose, number):
+    print_start(PLAN, [held_run()], PLAN.steps[-1], "", verbose=verbose)
+    assert capsys.readouterr().out.startswith(number)

@@ -1,5 +1,6 @@
 """Which marks count as missing after the last pass."""
 
+import threading
 from collections.abc import AsyncIterator
 from itertools import count
 from pathlib import Path
@@ -134,3 +135,38 @@ async def test_the_first_fault_waits_for_the_writes_of_the_baseline(
     await track.effects[0].read_early(file := recorded.early_file(tmp_path, 0, 0), [7])
 
     assert (np.fromfile(file, "<i8").tolist(), track.effects[0].state["idle"]) == ([7] * arrives, is_idle)
+
+
+async def test_a_reading_that_is_too_slow_for_the_baseline_is_not_repeated(
+    app: Application, track: Track, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(model, "WITHIN", DEADLINE)
+    monkeypatch.setattr(effect_watch, "EARLY_TIMEOUT", 0.5)
+    is_over, readings = threading.Event(), count()
+
+    def slow_at_first(asked: Asked) -> Answer:
+        if not next(readings):
+            is_over.wait(DEADLINE)
+        return Answer(200, [{"ref": track.marks.mark(1)}])
+
+    app.routes["GET /orders"] = slow_at_first
+    await track.effects[0].read_early(tmp_path / "early", [1])
+    is_over.set()
+
+    assert "early_at" not in track.effects[0].state
+
+
+async def test_only_a_list_that_lacks_marks_gets_a_rest_as_long_as_its_reading(
+    app: Application, track: Track, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    rests = []
+
+    async def rest(began: int) -> None:
+        rests.append(len(app.orders))
+        app.orders = [track.marks.mark(number) for number in PASSES.tolist()]
+
+    monkeypatch.setattr(model, "WITHIN", DEADLINE)
+    monkeypatch.setattr(effect_watch, "_pause_after", rest)
+    await track.read_effects(PASSES, 0)
+
+    assert (rests, track.effects[0].state["read"]) == ([0], True)
