@@ -20,7 +20,7 @@ class ReadOnly(Question):
     """
 
     circumstance = "after {dependency} had refused writes for a moment"
-    if_missed = "{caller} sent no write to {dependency}"
+    if_missed = "No write of {caller} met a read-only connection to {dependency}"
     order = 52
     own_step = "Read-only {dependency} for {caller}"
     traits = Trait.DEMOTES

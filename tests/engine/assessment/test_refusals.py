@@ -44,11 +44,11 @@ def test_connections_that_stay_read_only_are_a_defect_where_a_failover_can_happe
 @pytest.mark.parametrize(
     ("exits", "reason"),
     [
-        ([], "api sent no write to db"),
+        ([], "No write of api met a read-only connection to db"),
         ([{"at": 0.1, "back_at": 1.0, "status": 1}], "api exited before the fault could hit a call"),
     ],
 )
-def test_a_caller_that_has_exited_is_not_said_to_send_no_writes(exits, reason):
+def test_a_fault_that_hit_no_write_does_not_say_that_the_caller_sends_none(exits, reason):
     asked = step("api", "db", ["read-only"])
     plan = replace(shop_plan(), steps=(asked,))
     taken = Taken(hit_nothing=True, exits=exits)
