@@ -75,6 +75,7 @@ class Trier:
             traced, tried, 2 * (visitor.delay + traced.call["at"]) + 1 if is_late else 0.2
         )
         tried["first"] = first = visitor.reply(visit)
+        as_answered = first["loss"], first["request"]
         if traced.marked and not tried["is_hit"]:  # a body with the mark may arrive apart from its head
             own = (each for each in await traced.arrow.since(tried["began"]) if each["name"] == traced.name)
             traced.marked = all(each["marked"] for each in own)
@@ -87,11 +88,14 @@ class Trier:
             if not first["ok"] and not first["acknowledged"]:
                 await self._send_again(visitor, tried, visit)
                 _note_shortened(visitor, tried, visit)  # the repeat may get the part that was stored
-        if is_late or visitor.delay or not (tried["again"] and tried["again"]["ok"]):
+        is_shortened = first["loss"] == blind_spots.SHORTENED
+        if is_late or visitor.delay or is_shortened or not (tried["again"] and tried["again"]["ok"]):
             await self.check_health(visitor, tried)
             first["blame"] = first["blame"] or visitor.blame
             if first["loss"] == checks.ENTRIES:  # the next pass may be as short without a fault
                 first["loss"] = visitor.reply(visit)["loss"]
+            elif is_shortened and visitor.is_short_without_fault():
+                first["loss"], first["request"] = as_answered
         if isolated:
             await asyncio.sleep(ISOLATION)
             self._recorder.write("border", now_ns())

@@ -81,6 +81,7 @@ class Visitor:
         self.is_whole = True  # no effect has dropped its oldest entries
         self.blame = ""  # of the latest check of health
         self.failed: Visit | None = None  # the last pass of an application that stayed broken
+        self._healthy: Visit | None = None  # the good pass of the latest check of health
         self._first: int | None = None  # a pass that all effects have listed
         self._interval = 1 / self.journey.rate if is_slowed else 0.0  # one user overloads no service
         self._next = 0
@@ -149,6 +150,10 @@ class Visitor:
             if self._texts[i].are_shortened(answer):
                 return self.track.failures.shown_answer(visit.began, visit.ended, i, step)
         return None
+
+    def is_short_without_fault(self) -> bool:
+        """Whether the latest check of health also got less text. A page may change as its data grows."""
+        return self._healthy is not None and self.shortened(self._healthy) is not None
 
     def _lacks_own_write(self, visit: Visit) -> bool:
         """Whether a step that reads the pass's mark back failed on an answer that looks good."""
@@ -219,6 +224,7 @@ class Visitor:
             self.blame = visit.trail.blame if is_first and visit.outcome.ok else self.blame
             if visit.outcome.ok:
                 good.append(visit.number)
+                self._healthy = visit
                 self._count_entries(visit)
                 if not with_effects or await self._wait_for_effects(good, visit.ended, end):
                     return 0.0 if is_first else (visit.began - began) / NS, ""

@@ -95,6 +95,25 @@ async def test_a_form_whose_token_works_once_is_no_duplicate(
     assert app.orders.count(tried["mark"]) == copies
 
 
+@pytest.mark.parametrize(
+    ("afterwards", "loss"), [("Previous 1 of 26 Next", "shortened"), ("Previous Next", "")]
+)
+async def test_a_text_that_is_as_short_without_a_fault_was_not_cut(app, tmp_path, afterwards, loss):
+    """Redmine no longer counts the issues on such a page once it has more than 500."""
+    texts = iter([*["Previous 1 of 26 Next"] * 3, "Previous Next", afterwards])
+    app.routes["GET /issue"] = lambda _: Answer(200, {"text": next(texts)})
+    journey = player_of([app.service()], {"get": "/issue"}, rate="100/s").journey
+    visitor = Visitor(Track(0, journey, [app.service()], tmp_path), is_slowed=False)
+    for _ in range(3):
+        visitor.learn(await visitor.send(visitor.new()))
+    arrow = mock.AsyncMock(**{"since.return_value": [{"hit": True, "name": "SELECT", "cut": "half"}]})
+    traced = tracing.Traced({"id": 1, "at": 0, "took": 0, "pass_took": 1}, arrow, visitor, "SELECT")
+    trier = Trier([arrow], mock.Mock())
+    await trier.of_pass(traced, tried := trier.blank(traced, "response-cut"), isolated=False)
+    await visitor.track.player.close()
+    assert (tried["first"]["loss"], bool(tried["first"]["request"])) == (loss, bool(loss))
+
+
 async def test_the_answer_that_invites_a_mail_is_never_cut(app, tmp_path):
     journey = player_of([app.service()], {"get": "/"}).journey
     visitor = Visitor(Track(0, journey, [app.service()], tmp_path), is_slowed=False)
