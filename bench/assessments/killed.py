@@ -75,7 +75,7 @@ def assess(file: Path, state: Path, dice: random.Random) -> bool:
         while (
             left := leftovers(state, f"http://{address}/order")
         ) and time.monotonic() < killed_at + PATIENCE:
-            time.sleep(0.2)
+            time.sleep(0.2)  # nothing announces the end of a rollback
         outcome = f"left {left}" if left else f"clean after {time.monotonic() - killed_at:.1f} s"
         print(f"Kill {number} after {after:.1f} s: {outcome}", flush=True)
         if left:
