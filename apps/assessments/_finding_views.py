@@ -77,6 +77,7 @@ def finding(request: HttpRequest, pk: int) -> HttpResponse:
         "card": pages.Card(found, row, None if sides else pages_charts.drawings([found]).get(found.key)),
         "sides": sides,
         "command": traced.verify_command(row.target.name, row.key) if found.shown_by else "",
+        "call_map": _findings.call_path(row),
         "history": history,
         "runs": _visible([row.run_id, *(event.run_id for event in history)]),
         "owner": Target.objects.filter(pk=row.service_id).first(),

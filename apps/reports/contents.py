@@ -272,6 +272,7 @@ def context(run: Run) -> dict[str, object]:
         "run_plan": plan,
         "hidden": run.veil.watched,
         "explanation": _page.explanation(result, plan, _evidence.excerpt(result, record_of(run))),
+        "call_map": _page.call_map_of_run(result, plan),
         "health_only": health_only(run, result),
         "violations": violations,
         "people_events": people,

@@ -32,18 +32,21 @@ def path(plan: Plan, start: str, end: str) -> list[Call] | None:
     """The shortest chain of calls, without an optional one if there is such a chain. None where there is no way."""
     every = calls(plan)
     optional = {(caller.name, name) for caller in plan.services for name in caller.optional}
-    for usable in ([call for call in every if call not in optional], every):
-        found: dict[str, list[Call]] = {start: []}
-        waiting = deque([start])
-        while waiting:
-            caller = waiting.popleft()
-            for call in usable:
-                if call[0] == caller and call[1] not in found:
-                    found[call[1]] = [*found[caller], call]
-                    waiting.append(call[1])
-        if end in found:
-            return found[end]
-    return None
+    required = shortest([call for call in every if call not in optional], start, end)
+    return shortest(every, start, end) if required is None else required
+
+
+def shortest(usable: list[Call], start: str, end: str) -> list[Call] | None:
+    """The shortest chain of these calls. None where there is no way."""
+    found: dict[str, list[Call]] = {start: []}
+    waiting = deque([start])
+    while waiting:
+        caller = waiting.popleft()
+        for call in usable:
+            if call[0] == caller and call[1] not in found:
+                found[call[1]] = [*found[caller], call]
+                waiting.append(call[1])
+    return found.get(end)
 
 
 def first_optional(plan: Plan, chain: list[Call]) -> Call | None:

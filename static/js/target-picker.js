@@ -1,32 +1,13 @@
 // Draws the radio buttons for services and calls as a map, or lists them where the map would not fit.
+import { curve } from './graph-arrows.js'
 import { arrange } from './graph-layout.js'
 
-const HEAD = 6 // pixels, of an arrow
-const RADIUS = 8 // pixels, of its corners
 const BUTTON = 26 // pixels that the radio button on an arrow needs
 
 function shape(name, attributes) {
   const element = document.createElementNS('http://www.w3.org/2000/svg', name)
   for (const pair of Object.entries(attributes)) element.setAttribute(...pair)
   return element
-}
-
-const at = ({ x, y }) => `${x} ${y}`
-const distance = (from, to) => Math.hypot(to.x - from.x, to.y - from.y)
-
-/** The point at most `length` pixels along the line, and never past its middle. */
-function along(from, to, length) {
-  const share = Math.min(length / distance(from, to), 0.5)
-  return { x: from.x + (to.x - from.x) * share, y: from.y + (to.y - from.y) * share }
-}
-
-function curve({ points }) {
-  const corners = points.slice(1, -1).map((corner, i) => (
-    `L${at(along(corner, points[i], RADIUS))}Q${at(corner)} ${at(along(corner, points[i + 2], RADIUS))}`))
-  const [before, tip] = points.slice(-2)
-  const back = along(tip, before, HEAD)
-  const barb = (by) => at({ x: back.x + by * (back.y - tip.y), y: back.y + by * (back.x - tip.x) })
-  return `M${at(points[0])}${corners.join('')}L${at(tip)}M${barb(-0.7)}L${at(tip)}L${barb(0.7)}`
 }
 
 export function drawPicker(picker) {

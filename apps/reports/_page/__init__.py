@@ -1,6 +1,7 @@
-"""The first screen of a report: the cause and the timeline. Pure."""
+"""The first screen of a report: the cause, its path and the timeline. Pure."""
 
+from apps.reports._page.call_map import CallMap, call_map, call_map_of_run
 from apps.reports._page.explanation import explanation
 from apps.reports._page.timeline import timeline
 
-__all__ = ["explanation", "outgoing_calls", "timeline"]
+__all__ = ["CallMap", "call_map", "call_map_of_run", "explanation", "outgoing_calls", "timeline"]

@@ -3,15 +3,17 @@
 from engine.json_object import Json
 
 
-def paths_to_callers(service: str, target: str, summary: Json) -> dict[str, list[str]]:
-    """The shortest path from `service` to itself and to each caller, the nearest first.
-
-    `summary` is the first event of the run.
-    """
+def declared_calls(target: str, summary: Json) -> dict[str, list[str]]:
+    """The dependencies of each service. `summary` is the first event of the run."""
     watched = summary.get("watched", ())
     calls = {each["name"]: each["depends_on"] for each in watched}
     calls[target] = [each["name"] for each in watched if each.get("called")]
-    paths = {service: [service]}
+    return calls
+
+
+def paths_to_callers(service: str, target: str, summary: Json) -> dict[str, list[str]]:
+    """The shortest path from `service` to itself and to each caller, the nearest first."""
+    calls, paths = declared_calls(target, summary), {service: [service]}
     for name in (queue := [service]):
         for caller in calls:
             if name in calls[caller] and caller not in paths:
