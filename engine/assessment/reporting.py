@@ -21,7 +21,8 @@ from engine.assessment._timeouts import known
 from engine.assessment._timeouts import steps as held_calls
 from engine.assessment.course_record import Record
 from engine.assessment.plan_parts import CONTINUE, OF_ALL_ARROWS, NotTested, Plan, Try
-from engine.assessment.result import Report
+from engine.assessment.result import Finding, Report
+from engine.judge._call_table import traced_calls, with_call_name
 from engine.verdict import Verdict
 
 
@@ -65,7 +66,7 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
     return concluded(
         Report(
             plan.entry,
-            tuple(_evidence.explained(finding, every) for finding in findings),
+            tuple(_with_waiting_call(_evidence.explained(finding, every), table) for finding in findings),
             cells,
             tuple(dict.fromkeys(not_tested)),
             arrows=tuple(matrix.arrows(plan, cells)),
@@ -83,6 +84,16 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
             calls=tuple(row.public() for row in table),
         )
     )
+
+
+def _with_waiting_call(finding: Finding, table: Sequence[traced_calls.TracedCall]) -> Finding:
+    """A hang stops a request at its first call to the dependency, so later calls did not wait."""
+    arrow = finding.service, finding.dependency
+    own = [row for row in table if (row.service, row.dependency) == arrow and row.journey == finding.journey]
+    first = min(own, key=lambda row: row.at, default=None)
+    if first and rules.named(finding.kind).fits_deadline(first.deadline):
+        return replace(finding, text=with_call_name(finding.text, first))
+    return finding
 
 
 def _misses_all_calls(plan: Plan) -> bool:

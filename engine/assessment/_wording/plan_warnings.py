@@ -1,10 +1,12 @@
-"""What the steps of a plan do to nodes and stores. Each warning stands once, with its services."""
+"""What the steps of a plan do to nodes, stores and other users. Each warning stands once, with its services."""
 
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from engine.assessment.plan_parts import MEMORY_LOST, TIPPING_POINT, Step
+from engine.assessment.plan_parts import EACH_CALL, MEMORY_LOST, TIPPING_POINT, Step
 from engine.text import capitalize, join
+
+OTHER_USERS = "Faults also hit other users. One on a single call spares them if that call passes on the request's traceparent."
 
 
 class PlanWarning(NamedTuple):
@@ -31,9 +33,10 @@ def warnings_of(steps: Sequence[Step]) -> list[PlanWarning]:
     ]
     # The last step of a dependency has its highest load.
     loads = {(step.service, step.dependency): step.warning for step in steps if TIPPING_POINT in step.asked}
-    return [each for each in found if each.actions] + [
-        PlanWarning({}, load) for load in dict.fromkeys(loads.values())
-    ]
+    plain = list(dict.fromkeys(loads.values()))
+    if any(step.key == EACH_CALL for step in steps):
+        plain.append(OTHER_USERS)
+    return [each for each in found if each.actions] + [PlanWarning({}, sentence) for sentence in plain]
 
 
 def _on_nodes(steps: Sequence[Step]) -> list[_Action]:

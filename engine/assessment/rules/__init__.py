@@ -104,6 +104,11 @@ class Rule(ABC):
         return (cls.category == RECOVERY and under.first_failure_after) or under.first_failure
 
     @classmethod
+    def fits_deadline(cls, deadline: float | None) -> bool:
+        """Whether a gRPC call with this deadline is the one that a finding is about. It is 0 for none."""
+        return False
+
+    @classmethod
     def leaves_no_error(cls, observation: Observation) -> bool:
         """Whether the weakness is silent under this fault, so that no log explains it and no library's fix helps."""
         return False

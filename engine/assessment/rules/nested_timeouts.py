@@ -52,6 +52,10 @@ class NestedTimeouts(Rule):
                 return Found(service, sentence, [journey], is_risk=True)
         return Clear(journeys) if journeys else None
 
+    @classmethod
+    def fits_deadline(cls, deadline: float | None) -> bool:
+        return bool(deadline)
+
 
 def _has_failed_behind_caller(observation: Observation, journey: Seen) -> bool:
     """Whether its requests pass another service first, and the application has ended each with an error."""

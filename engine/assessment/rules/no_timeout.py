@@ -80,6 +80,10 @@ class NoTimeout(Rule):
         why = why_no_wait_is_known(observation)
         return NotMeasured(f"Timeout: {text.uncapitalize(why)}") if why else Clear()
 
+    @classmethod
+    def fits_deadline(cls, deadline: float | None) -> bool:
+        return deadline == 0
+
 
 def _has_timeout_elsewhere(observation: Observation, history: History, waited: float) -> bool:
     """Whether another hang of the same calls has measured a timeout that this wait had not clearly passed."""

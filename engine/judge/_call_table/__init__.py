@@ -1,6 +1,6 @@
 """The table of single calls by faults, from the tries that a run recorded."""
 
-from engine.judge._call_table.circumstances import circumstance, without_call_names
+from engine.judge._call_table.circumstances import circumstance, with_call_name, without_call_names
 from engine.judge._call_table.rows import judged, periods, rows_of
 from engine.judge._call_table.words import COLUMNS
 
@@ -13,5 +13,6 @@ __all__ = [
     "rows",
     "rows_of",
     "traced_calls",
+    "with_call_name",
     "without_call_names",
 ]

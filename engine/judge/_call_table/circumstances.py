@@ -16,6 +16,7 @@ _NAMED = (
     (re.compile(r"(?<= when ).+?(?= did not reach )"), "a call"),
     (re.compile(r"( when the response of .+? to ).+?(?= was (?:lost|cut off))"), r"\1a call"),
     (re.compile(r"( when .+? answered ).+?(?= with (?:status \d|an error))"), r"\1a call"),
+    (re.compile(r", in its call \S+/\w+"), ""),
     (re.compile(r"(?<= when )(?:(?! when ).)*…(?=\.?$|; \+| \()"), "…"),  # a headline that was cut off
 )
 
@@ -37,6 +38,12 @@ def circumstance(row: TracedCall, result: CallResult) -> str:
         f"when {row.dependency} answered {call} with {error}",
     )[CALL_FAULTS.index(result.fault)]
     return f"{clause} {result.times} times in a row" if result.times > 1 else clause
+
+
+def with_call_name(sentence: str, row: TracedCall) -> str:
+    """Ends a sentence about a wait with the gRPC call: `…, in its call shop.v1.Orders/Create.`"""
+    is_named = "/" in row.call  # `logs: false` only numbers it
+    return f"{sentence.removesuffix('.')}, in its call {row.call}." if is_named else sentence
 
 
 def without_call_names(stored: str) -> str:

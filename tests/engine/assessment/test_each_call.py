@@ -4,11 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from engine.assessment import Options, baseline, course, formats, reading
+from engine.assessment import Options, _wording, baseline, course, formats, reading
 from engine.assessment._commands import verification
 from engine.assessment.plan_parts import EACH_CALL
 from engine.assessment.reporting import report
 from engine.errors import BadInput
+from engine.judge._call_table import without_call_names
 from engine.judge.journey_result import FailedRequest
 from engine.verdict import Verdict
 from tests.engine.assessment.test_causes import logged, traceback
@@ -20,6 +21,7 @@ PLAN = plan_with_calls()
 LOST = "POST /charges", "response-lost"
 TWICE = {"repeated": {"charged": 2}}
 MAIL = (CALLS[0], ("payments", "DATA", "smtp"))
+ENDLESS, LONG = Taken(33, ["order"], waiting=32.0), Taken(25, ["order"], timeout=20.0)
 
 
 def findings(cells, **more):
@@ -251,3 +253,35 @@ def test_a_wrong_status_shows_the_request_that_got_it():
 )
 def test_the_other_questions_check_the_status_and_the_retry_too(kind, changes, state):
     assert under_down(**changes)[kind] == state
+
+
+def test_only_a_plan_with_single_calls_says_when_other_users_are_spared():
+    def warnings(*only):
+        return " ".join(map(str, _wording.warnings_of(planned(Options(only=only)).steps)))
+
+    assert "other users" in warnings("calls")
+    assert "other users" not in warnings("hanging")
+
+
+@pytest.mark.parametrize(
+    ("taken", "deadline", "name", "ending"),
+    [
+        (ENDLESS, 0, "shop.v1.Pay/Charge", "payments, in its call shop.v1.Pay/Charge."),
+        (ENDLESS, 60, "shop.v1.Pay/Charge", "32 s for payments."),
+        (ENDLESS, None, "POST /charges", "32 s for payments."),
+        (ENDLESS, 0, "Call 1", "32 s for payments."),
+        (LONG, 20, "shop.v1.Pay/Charge", "payments, in its call shop.v1.Pay/Charge."),
+    ],
+    ids=["no deadline", "a long one", "no gRPC", "hidden names", "nested"],
+)
+def test_a_finding_of_a_wait_names_the_grpc_call_whose_deadline_fits(taken, deadline, name, ending):
+    traced = traced_run(PLAN, calls=(CALLS[0], ("payments", name, "grpc")))
+    rows = tuple(replace(row, deadline=deadline) for row in traced.result.traced_calls)
+    traced = replace(traced, result=replace(traced.result, traced_calls=rows))
+    hang = tried(PLAN, key := "api -> payments#hanging", {key: taken}, "2")
+    if taken.timeout:
+        journeys = (replace(j, faults=(replace(j.faults[0], longest=1.0),)) for j in hang.result.journeys)
+        hang = replace(hang, result=replace(hang.result, journeys=tuple(journeys)))
+    (text,) = [each.text for each in report(PLAN, [traced, hang]).findings if "timeout" in each.kind]
+    assert text.endswith(ending)
+    assert without_call_names(text).endswith(" s for payments.")
