@@ -194,8 +194,6 @@ def _missing(finding: Finding, observation: Observation, source: Source | None) 
 def _advised(finding: Finding, observation: Observation, history: Sequence[Observation]) -> Finding:
     """A call that hangs may leave no trace, so the errors of the same calls under other faults name the library too."""
     service, rule = finding.service, rules.named(finding.kind)
-    if rule.leaves_no_error(observation):
-        return finding
     texts = [excerpt.text for excerpt in finding.evidence if excerpt.service == service]
     texts += [stack.row["text"] for stack in _stacks(observation, service) if stack.location]
     same_calls = [o for o in history if o.dependency == finding.dependency and service in o.step.callers]
@@ -227,6 +225,8 @@ def _advised(finding: Finding, observation: Observation, history: Sequence[Obser
         programs=_programs(same_calls, service),
     )
     library = _libraries.recognize(dependency.kind, texts, _programs(same_calls, service))
+    if rule.leaves_no_error(observation) and not (library and library.pings):
+        return finding
     if library and library.program:  # its settings must change, and no line of code
         finding = replace(finding, missing="")
     if not advice:

@@ -60,6 +60,7 @@ class Library:
     program: str = ""
     variants: Sequence[Variant] = ()
     empties_pool: bool = False
+    pings: bool = False
 
     def with_variant(self, variant: Variant) -> "Library":
         return replace(

@@ -12,6 +12,7 @@
 #   fixes     a sentence, or one for each kind of dependency. `connecting` is `no-timeout` while it connects.
 #   program   the name of its processes, if it is a server with a configuration file
 #   empties_pool  one failed call makes it discard all pooled connections, so later requests don't show a stale one
+#   pings     its fix for `stale-connection` finds a silent connection too. Those of other libraries are for reset ones.
 #   variants  its drivers or async forms. If the `signs` of just one match, its `fixes` and `catch` replace the library's.
 #             So a setting that some driver refuses belongs in a variant. An empty fix leaves the general one.
 
@@ -570,6 +571,7 @@
 - name: grpcio
   docs: https://grpc.io/docs/guides/deadlines/
   kinds: [grpc]
+  pings: true
   frames: (^|/)grpc/(aio/)?_(channel|call|interceptor)\.py
   messages: '\b(_InactiveRpcError|_MultiThreadedRendezvous|AioRpcError)\b|^User-Agent: grpc-python\b'
   catch: grpc.RpcError
@@ -585,6 +587,7 @@
 - name: grpc-go
   docs: https://grpc.io/docs/guides/deadlines/
   kinds: [grpc]
+  pings: true
   frames: \bgoogle\.golang\.org/grpc\.(invoke|\(\*(ClientConn|clientStream)\)\.)
   messages: '\brpc error: code = \w+ desc = |^User-Agent: grpc-go\b'
   fixes:
@@ -602,6 +605,7 @@
 - name: grpc-java
   docs: https://grpc.io/docs/guides/deadlines/
   kinds: [grpc]
+  pings: true
   frames: \bio[./]grpc[./]stub[./]ClientCalls\b
   messages: '\bio\.grpc\.Status(Runtime)?Exception\b|^User-Agent: grpc-java\b'
   catch: StatusRuntimeException
@@ -619,6 +623,7 @@
 - name: grpc-js
   docs: https://grpc.io/docs/guides/deadlines/
   kinds: [grpc]
+  pings: true
   frames: /@grpc/grpc-js/build/src/(call|client|make-client)\.js
   messages: '\b(4 DEADLINE_EXCEEDED|13 INTERNAL|14 UNAVAILABLE): |^User-Agent: grpc-node-js\b'
   fixes:

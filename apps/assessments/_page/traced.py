@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from apps.assessments.models import Assessment, Finding
+from apps.reports.templatetags.traced_calls import cells_of
 from apps.runs.models import Run
 from engine.assessment import result
 from engine.assessment.plan_parts import EACH_CALL
@@ -35,9 +36,9 @@ def verify_command(entry: str, key: str) -> str:
 def call_links(found: Iterable[CallFinding]) -> dict[tuple[str, str], str]:
     """The first finding wins a cell that showed several."""
     return {
-        (each.finding.dependency, entry): each.row.get_absolute_url() if each.row else f"#{each.anchor}"
+        cell: each.row.get_absolute_url() if each.row else f"#{each.anchor}"
         for each in reversed(list(found))
-        for entry in each.finding.shown_by
+        for cell in cells_of(each.finding)
     }
 
 

@@ -5,9 +5,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from django import template
+from django.utils.html import format_html_join
+from django.utils.safestring import SafeString, mark_safe
 
 from apps.reports import _call_tree
 from engine import text
+from engine.assessment import rules
 from engine.assessment._wording import call_title, columns_of
 from engine.assessment.result import Finding
 from engine.judge._call_table import circumstance, traced_calls
@@ -45,11 +48,6 @@ class Row(NamedTuple):
     pills: list[Pill]
     depth: int = 0
 
-    @property
-    def title_parts(self) -> list[str]:
-        """A line may break between these: the service and the method of a gRPC call."""
-        return re.split("(?<=/)", self.title) if self.call.protocol == "grpc" else [self.title]
-
 
 class Card(NamedTuple):
     journey: str
@@ -71,7 +69,19 @@ def call_cards(calls: Iterable[traced_calls.TracedCall], links: Links | None = N
 
 @register.simple_tag
 def call_links(findings: Iterable[Finding], url: str) -> Links:
-    return {(finding.dependency, entry): url for finding in findings for entry in finding.shown_by}
+    return {cell: url for finding in findings for cell in cells_of(finding)}
+
+
+def cells_of(finding: Finding) -> list[tuple[str, str]]:
+    """Its keys in `Links`. The dependency is empty where one finding covers the calls to all."""
+    dependency = finding.dependency if "dependency" in rules.named(finding.kind).identity else ""
+    return [(dependency, entry) for entry in finding.shown_by]
+
+
+@register.filter
+def breakable(call: str) -> SafeString:
+    """Lets a line break after a slash, as between the service and the method of a gRPC call."""
+    return format_html_join(mark_safe("<wbr>"), "{}", ([part] for part in re.split(r"(?<=\w/)(?=\w)", call)))
 
 
 def _card(journey: str, calls: Sequence[traced_calls.TracedCall], links: Links) -> Card:
@@ -106,7 +116,10 @@ def _pills(call: traced_calls.TracedCall, columns: Mapping[str, str], links: Lin
     for fault, column in columns.items():
         if result := results.get(fault):
             sentence = result.problems and f"{result.problems[0].text} {circumstance(call, result)}"
-            url = links.get((call.dependency, call.entry(fault)), "")
+            entry = call.entry(fault)
+            url = links.get((call.dependency, entry)) or (
+                links.get(("", entry), "") if result.problems else ""
+            )
             yield Pill(
                 column, result.label, PILLS.get(result.level, "unknown"), _note(result), sentence or "", url
             )

@@ -110,7 +110,7 @@ class Rule(ABC):
 
     @classmethod
     def leaves_no_error(cls, observation: Observation) -> bool:
-        """Whether the weakness is silent under this fault, so that no log explains it and no library's fix helps."""
+        """Whether the weakness is silent under this fault, so that no log explains it and only pings help."""
         return False
 
     @classmethod

@@ -104,7 +104,7 @@ def rows_of(log: CallLog, at: At, exits: Sequence[Json] = (), *, is_over: bool =
             tries = by_cell.get((call["id"], fault), {0: []}).values()
             if not all(own and all(_unverified(one) == blind_spots.NO_BODY for one in own) for own in tries):
                 each = [cell.result(fault, own) for own in tries]
-                results.append(max(each, key=lambda result: LEVELS.index(result.level)))
+                results.append(max(each, key=_harm))
         if (unread := call.get("unread")) and not arrow.get("is_narrowed"):
             results.append(CallResult(SERVER_ERROR, unread, UNTESTED, words.LABELS[unread]))
         rows.append(
@@ -127,6 +127,11 @@ def rows_of(log: CallLog, at: At, exits: Sequence[Json] = (), *, is_over: bool =
             )
         )
     return rows
+
+
+def _harm(result: CallResult) -> tuple[int, bool]:
+    """A server error is handled only if each of its statuses is."""
+    return LEVELS.index(result.level), result.result != "handled"
 
 
 def _unverified(tried: Try) -> str:

@@ -225,3 +225,17 @@ def test_no_sentence_keeps_the_name_also_when_it_is_cut_off() -> None:
         assert "a call" in call_names.in_text(whole)
         for length in range(20, len(whole) + 1):
             assert "SECRET" not in call_names.in_text(shorten(whole, length) + "; +2 more" * (length % 2))
+
+
+def test_a_partial_effect_is_linked_from_the_calls_to_each_dependency(
+    shop: Target, admin_client: Client
+) -> None:
+    alone = CallProblem(
+        "partial-effect", "defect", "A failed request was charged, but not stored", agreeing=3
+    )
+    cell = replace(stored_calls.DEFECT, result=alone.kind, label="Charged, not stored", problems=(alone,))
+    assessment = stored_calls.assessed(
+        shop, (call(1, "db", INSERT, cell), call(2, "cache", "SET cart:?", cell))
+    )
+    link = f'<a class="pill bad" href="{Finding.objects.get().get_absolute_url()}"'
+    assert text_of(admin_client, assessment.get_absolute_url()).count(link) == 2

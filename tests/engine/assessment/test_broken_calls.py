@@ -102,3 +102,15 @@ def test_a_name_that_two_dependencies_share_is_left_alone():
     )
     assert not any("dns" in each.asked for each in plan.steps)
     assert any("shares its host name" in gap.reason for gap in plan.not_tested)
+
+
+@pytest.mark.parametrize(
+    ("client", "fix"),
+    [("grpc-go", "WithKeepaliveParams"), ("python-requests", "TCP_USER_TIMEOUT")],
+)
+def test_a_silent_connection_gets_the_fix_of_its_library_only_if_that_sends_pings(client, fix):
+    plan, tries = ask("payments", {"half-open": WAITING})
+    plan = replace(plan, services=tuple(replace(each, kind="tcp") for each in plan.services))
+    calls = tuple(replace(each, client=client) for each in tries[0].result.calls)
+    (finding,) = report(plan, [replace(tries[0], result=replace(tries[0].result, calls=calls))]).findings
+    assert fix in finding.fix

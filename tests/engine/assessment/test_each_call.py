@@ -285,3 +285,9 @@ def test_a_finding_of_a_wait_names_the_grpc_call_whose_deadline_fits(taken, dead
     (text,) = [each.text for each in report(PLAN, [traced, hang]).findings if "timeout" in each.kind]
     assert text.endswith(ending)
     assert without_call_names(text).endswith(" s for payments.")
+
+
+def test_a_server_error_is_not_handled_if_one_of_its_statuses_fails_the_request():
+    tries = [{"status": 503}, {"status": 429, "first": FAILED, "again": GOOD}]
+    cell = traced_run(PLAN, {("POST /charges", "server-error"): tries}).result.traced_calls[1].results[3]
+    assert (cell.label, cell.status) == ("Clean error", 429)
