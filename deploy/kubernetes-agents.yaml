@@ -10,6 +10,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       hostPID: true  # faults hit the processes of other pods
+      tolerations: [{operator: Exists}]  # a pod on a node without an agent gets no faults inside it
       containers:
         - name: agent
           image: chaosboard:latest
@@ -17,6 +18,7 @@ spec:
           env:
             - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: REDIS_URL, valueFrom: {secretKeyRef: {name: chaosboard, key: REDIS_URL}}}
+          resources: {requests: {cpu: 100m, memory: 128Mi}}
           securityContext: {privileged: true, runAsUser: 0}
           lifecycle:  # its warden ends with the container
             preStop: {exec: {command: [sh, -c, 'python -m engine heal --all --state "/var/lib/chaosboard/agents/$NODE"']}}

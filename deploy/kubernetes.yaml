@@ -63,6 +63,7 @@ spec:
           image: chaosboard:latest
           args: [migrate, --noinput]
           envFrom: [{secretRef: {name: chaosboard}}]
+          resources: {requests: {cpu: 100m, memory: 128Mi}}  # else the pods that measure starve first on a busy node
           volumeMounts: [{name: state, mountPath: /var/lib/chaosboard}, {name: shared, mountPath: /tmp}]
       containers:
         - {<<: *part, name: warden, args: [part, warden]}
