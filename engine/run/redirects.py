@@ -21,6 +21,7 @@ from engine.faults import Fault
 from engine.faults._links import link_faults, request_faults, standing_calls, standing_redirect
 from engine.json_object import Json
 from engine.proxy.meter import as_died
+from engine.run._deadline_notes import DeadlineNotes
 from engine.run.heartbeat import INTERVAL
 from engine.run.reporter import Reporter
 from engine.target import Node, Target, split_address
@@ -51,7 +52,7 @@ class Redirects:
         self.reset: list[str] = []  # the services whose connections were reset for a link proxy
         self._followers: list[threading.Thread] = []
         self._encrypted: set[str] = set()  # the destinations to which TLS was seen
-        self._suspected: set[tuple[str, str]] = set()  # callers with their destinations
+        self._deadlines = DeadlineNotes(report)
         self._restoring: set[str] = set()  # ids of the records that have ended with their node
         self._over = threading.Event()
         self._closed = threading.Event()
@@ -101,20 +102,13 @@ class Redirects:
                 if any(reading.get("tls") for reading in readings):
                     self._encrypted.add(to)
                 if any(reading.get("lacks_deadline") for reading in readings):
-                    self._suspect(service or self._target.name, to)
+                    self._deadlines.suspect(service or self._target.name, to)
                 self.on_calls(
                     record.node_name, to, [{**each, "service": service, "ports": ports} for each in readings]
                 )
             if effect.ended:
                 record = self._stand_again(record, node, service)
             self._over.wait(READ_INTERVAL)
-
-    def _suspect(self, caller: str, to: str) -> None:
-        """A client may still cancel the call by a timer of its own."""
-        if (caller, to) not in self._suspected:
-            self._suspected.add((caller, to))
-            text = f"{caller} calls {to} over gRPC without a deadline. Only a hang shows whether it gives up."
-            self._report.emit("note", level="info", text=text, suspicion=True)
 
     @property
     def is_restoring(self) -> bool:

@@ -41,7 +41,8 @@ def assessed(context: template.Context, run: Run) -> Assessed | None:
     if not getattr(run, "assessment_id", None):
         return None
     is_judged, known = _assessment(context, run)
-    own = sorted((f for f in known if str(run.pk) in (f.run, *f.runs)), key=lambda f: f.is_risk)
+    own = [f for f in known if str(run.pk) in (f.run, *f.runs)]
+    own.sort(key=lambda f: (f.is_risk, f.run != str(run.pk)))  # the text of the first is the headline
     findings = [veiled.public(f) if run.is_public else f for f in own]
     defects = sum(not finding.is_risk for finding in findings)
     if run.verdict not in ("", "held"):

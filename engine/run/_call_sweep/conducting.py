@@ -9,6 +9,7 @@ from engine.experiment import Experiment
 from engine.journeys._call_tries import FILE_NAME, CallLog
 from engine.judge._call_table import rows_of, traced_calls
 from engine.run._call_sweep.arrows import ArrowSpec
+from engine.run._deadline_notes import DeadlineNotes
 from engine.run._idle import Idle
 from engine.run._journey_orders import SweepOrder
 from engine.run._left_down import LeftDown
@@ -41,6 +42,7 @@ class Conductor:
         self._file, self._log = LineTail(directory / FILE_NAME), CallLog()
         self._reported: dict[int, traced_calls.TracedCall] = {}
         self._reported_at = 0.0
+        self._deadlines = DeadlineNotes(report)
 
     @property
     def borders(self) -> list[int]:
@@ -121,6 +123,9 @@ class Conductor:
             return
         self._reported_at = time.monotonic()
         rows = rows_of(self._log, self._report.at, is_over=is_last)
+        for row in rows:
+            if row.journey and row.deadline == 0:
+                self._deadlines.suspect(row.service, row.dependency)
         if changed := [row for row in rows if row != self._reported.get(row.id)]:
             self._reported |= {row.id: row for row in changed}
             results = [result for row in rows for result in row.results]

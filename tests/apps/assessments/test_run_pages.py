@@ -45,6 +45,20 @@ def test_each_page_of_the_run_leads_with_its_finding(storm: Finding, admin_clien
     assert admin_client.get(f"/api/v1/runs/{storm.run_id}").json()["verdict"] == "held"
 
 
+def test_a_finding_that_tells_of_another_run_is_not_the_headline(
+    storm: Finding, admin_client: Client
+) -> None:
+    other = storm.data | {
+        "key": "other",
+        "text": "A call was cut off.",
+        "run": "99",
+        "runs": ["99", storm.shown.run],
+    }
+    Assessment.objects.update(report=Assessment.objects.get().report | {"findings": [other, storm.data]})
+    (headline,) = re.findall("<h1.*?>(.*?)</h1>", admin_client.get(f"/runs/{storm.run_id}/report/").text)
+    assert "16 calls" in headline
+
+
 def test_the_table_and_the_chart_count_calls_as_the_finding_does(
     storm: Finding, admin_client: Client
 ) -> None:

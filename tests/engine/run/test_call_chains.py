@@ -107,6 +107,9 @@ def test_the_trace_keeps_each_fault_from_other_users(shop, tmp_path):
         _, report, said = result(tmp_path, "--only", "calls", "--verbose")
     assert_weak(report, said)
     assert [bool(row["deadline"]) for row in report["calls"]] == [True, True, True, False]
+    assert (
+        said.count("over gRPC without a deadline") == said.count("checkout calls shipping over gRPC") == 1
+    ), said
     assert statuses[201] > 100
     assert statuses[500] <= len(ROWS)  # when the open connections were reset
 

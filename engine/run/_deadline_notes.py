@@ -1,0 +1,16 @@
+"""Notes each gRPC caller without a deadline, once in a run."""
+
+from engine.run.reporter import Reporter
+
+
+class DeadlineNotes:
+    def __init__(self, report: Reporter) -> None:
+        self._report = report
+        self._noted: set[tuple[str, str]] = set()
+
+    def suspect(self, caller: str, dependency: str) -> None:
+        """It is no finding yet: a client may still cancel the call by a timer of its own."""
+        if (caller, dependency) not in self._noted:
+            self._noted.add((caller, dependency))
+            text = f"{caller} calls {dependency} over gRPC without a deadline. Only a hang shows whether it gives up."
+            self._report.emit("note", level="info", text=text, suspicion=True)
