@@ -14,13 +14,16 @@ from tests.support.dashboard.board import tables
 from tests.support.harness.deadline import until
 from tests.support.hosts import laptop
 from tests.support.hosts.docker_engine import DockerEngine
+from tests.support.kubernetes.shop import FOLDER as SHOP
+
+FOLDERS = {"/usr", "/bin", "/lib", "/lib64", sys.base_prefix, sys.prefix, str(ROOT)}
+VOLUMES = [f"{folder}:{folder}:ro" for folder in FOLDERS if Path(folder).exists()]
 
 
 @pytest.fixture
 def command(docker_engine: DockerEngine, tmp_path: Path) -> Iterator[list[str]]:
     shutil.copy(tables(), tmp_path / "db.sqlite3")
-    folders = {"/usr", "/bin", "/lib", "/lib64", sys.base_prefix, sys.prefix, str(ROOT)}
-    mounts = [f"-v{folder}:{folder}:ro" for folder in folders if Path(folder).exists()]
+    mounts = [f"-v{volume}" for volume in VOLUMES]
     image = [
         f'ENTRYPOINT ["{sys.executable}", "manage.py"]',
         f"ENV CHAOSBOARD_STATE=/var/lib/chaosboard PATH={sys.prefix}/bin:/usr/bin:/bin",
@@ -61,6 +64,34 @@ def test_one_container_tests_a_stack_and_rolls_back_when_it_is_killed(
         board.container.kill()
         until(lambda: not docker_engine.frozen(cache.id))
         until(board.is_gone)
+
+
+@pytest.mark.systems
+def test_one_container_fails_each_call_of_a_stack(docker_engine: DockerEngine, command: list[str]) -> None:
+    network = docker_engine.client.networks.create("calls_default", internal=True).name
+    server = "valkey --protected-mode no --save ''"
+    docker_engine.run("cache", server, network=network, labels={PROJECT: "calls", SERVICE: "cache"})
+    docker_engine.run(
+        "web",
+        f"{sys.executable} {SHOP / 'web.py'}",
+        network=network,
+        labels={PROJECT: "calls", SERVICE: "web"},
+        volumes=VOLUMES,
+        environment={"REDIS_URL": "redis://cache:6379", "READ_TIMEOUT": "2"},
+    )
+    with laptop.running(docker_engine, command) as board:
+        until(lambda: [offer["answers"] for offer in board.api("discovery")["services"]] == [True, True])
+        offers = {offer["service"]["name"]: offer["service"] for offer in board.api("discovery")["services"]}
+        board.api("services", offers["cache"])
+        web = board.api(
+            "services", offers["web"] | {"connection": {"path": "/ready"}, "depends_on": ["cache"]}
+        )["id"]
+        board.api(f"services/{web}/journeys", {"name": "visit", "steps": [{"get": "/"}]})
+        path = f"assessments/{board.api(f'services/{web}/assess', {'only': ['calls']})['id']}"
+        until(lambda: board.api(path)["state"] != "running", laptop.START_TIMEOUT)
+        report = board.api(f"{path}/report/json")
+    (row,) = report["calls"]
+    assert [cell["label"] for cell in row["results"]][:2] == ["Clean error"] * 2, report
 
 
 def test_a_missing_flag_is_named(docker_engine: DockerEngine, command: list[str]) -> None:

@@ -5,7 +5,9 @@ import os
 import signal
 import subprocess
 import sys
-from contextlib import ExitStack
+import tempfile
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
 
 import httpx
 import pytest
@@ -16,6 +18,7 @@ from engine.host.processes import listeners
 from tests.support.databases.valkey import Server
 from tests.support.harness.deadline import until
 from tests.support.harness.root import needs_root
+from tests.support.harness.unprivileged_user import another_user
 from tests.support.runs.wardens import end_warden
 
 pytestmark = needs_root
@@ -25,7 +28,13 @@ TWICE = "duplicate-effect:shop:pay"
 
 @pytest.fixture
 def shop(tmp_path):
-    """The port of the shop, which `app.yaml` describes."""
+    with running_shop(tmp_path) as port:
+        yield port
+
+
+@contextmanager
+def running_shop(tmp_path, wrapper=()):
+    """The port of the shop, which `app.yaml` describes. `wrapper` is a command before that of the shop."""
     (web, pay), store = ports.choose(2), Server()
     store.start()
     with ExitStack() as stack:
@@ -34,7 +43,7 @@ def shop(tmp_path):
         (tmp_path / "app.py").write_text(APP.read_text())
         for words in (("provider", pay), ("shop", web, store.port, pay)):
             log = stack.enter_context((tmp_path / f"{words[0]}.log").open("w"))
-            argv = [sys.executable, "app.py", *map(str, words)]
+            argv = [*(wrapper if words[0] == "shop" else ()), sys.executable, "app.py", *map(str, words)]
             stack.callback(
                 stack.enter_context(subprocess.Popen(argv, cwd=tmp_path, stdout=log, stderr=log)).kill
             )
@@ -62,9 +71,10 @@ def shop(tmp_path):
         yield web
 
 
-def assess(folder, *words):
+def assess(folder, *words, user=()):
     env = {**os.environ, "CHAOSBOARD_STATE": str(folder / "state"), "CHAOSBOARD_DISCOVERY_PORTS": "1"}
     argv = [
+        *user,
         sys.executable,
         "-m",
         "engine",
@@ -78,8 +88,8 @@ def assess(folder, *words):
     )
 
 
-def result(folder, *words):
-    with assess(folder, *words) as command:
+def result(folder, *words, user=()):
+    with assess(folder, *words, user=user) as command:
         said = command.communicate()[0]
     assert (folder / "out.json").exists(), said
     return command.returncode, json.loads((folder / "out.json").read_text()), said
@@ -115,6 +125,21 @@ def test_each_defect_names_its_call_and_its_line_and_a_fix_is_verified(shop, tmp
         "response-lost",
         "response-cut",
     ]
+
+
+@pytest.mark.systems
+def test_a_user_without_root_fails_each_call_of_a_program_under_exec():
+    with tempfile.TemporaryDirectory() as name:  # the folders of pytest are closed to other users
+        (folder := Path(name)).chmod(0o777)
+        environ = ["env", f"PYTHONPATH={ROOT}", f"CHAOSBOARD_STATE={folder / 'state'}", f"HOME={folder}"]
+        user = [*another_user(), *environ]
+        with running_shop(folder, [*user, sys.executable, "-m", "engine", "exec", "--"]):
+            _, report, said = result(folder, "--only", "calls", user=user)
+        assert (folder / "out.json").stat().st_uid != 0
+    assert {each["key"]: each["call"] for each in report["findings"]} == {
+        TWICE: "POST /charges",
+        "wrong-status:shop:store": "GET session:?",
+    }, said
 
 
 def test_the_calls_are_undisturbed_after_a_kill_in_the_middle_of_the_tries(shop, tmp_path):
