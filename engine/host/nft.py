@@ -23,6 +23,7 @@ _OURS = "chaosboard"
 _ONE_AT_A_TIME = threading.Lock()  # libxtables, which prints the rule of a packet queue, is not thread-safe
 # Matches every packet while the lease lasts. The key is no protocol: after a set of those, nftables 1.1 refuses `ip` and `tcp`.
 LEASED = "meta mark & 0 @live"
+_TRIAL_TIMEOUT = 5.0  # seconds; a crash comes in the first reading
 _TRIAL = (  # a program that ends with a signal where libnftables crashes on the rules of this namespace
     "import ctypes; nft = ctypes.CDLL('libnftables.so.1'); nft.nft_ctx_new.restype = ctypes.c_void_p;"
     "nft.nft_run_cmd_from_buffer(ctypes.c_void_p(nft.nft_ctx_new(0)), b'list tables')"
@@ -225,9 +226,13 @@ def refuse_unreadable() -> None:
 def _unreadable() -> frozenset[str]:
     """The tables of others that have sets, if libnftables crashes on one of them."""
     with contextlib.suppress(OSError, EngineError):
+        with_sets = nft_tables.with_sets()  # first, since other faults make and delete their tables meanwhile
         ours = state.state_id(state.root())
-        own = {table_of(mark) for mark, owner in marks().items() if owner == ours}
-        others = frozenset(nft_tables.with_sets() - own)
+        others = frozenset(
+            table.name
+            for table in nft_tables.tables()
+            if table.name in with_sets and _owner(table.comment, table.name.removeprefix(f"{_OURS}_")) != ours
+        )
         if others and _crashes(os.stat("/proc/thread-self/ns/net").st_ino, others):
             return others
     return frozenset()
@@ -235,8 +240,15 @@ def _unreadable() -> frozenset[str]:
 
 @functools.lru_cache(maxsize=256)
 def _crashes(namespace: int, tables: frozenset[str]) -> bool:
-    """Tries it in a process of its own, once for each namespace and its tables."""
-    return subprocess.run([sys.executable, "-I", "-S", "-c", _TRIAL], capture_output=True).returncode < 0
+    """Tries it in a process of its own, once for each namespace and its tables.
+
+    libnftables reads all rules again after any change, so it never ends while many faults renew their leases.
+    """
+    command = [sys.executable, "-I", "-S", "-c", _TRIAL]
+    try:
+        return subprocess.run(command, capture_output=True, timeout=_TRIAL_TIMEOUT).returncode < 0
+    except subprocess.TimeoutExpired:
+        return False
 
 
 def refuse_foreign(mark: str) -> None:

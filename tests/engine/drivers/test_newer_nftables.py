@@ -54,3 +54,27 @@ def test_new_rules_are_refused_where_the_library_would_crash(space):
     assert made.returncode == (1 if crashes else 0)
     assert ("can't read the rules that a newer nftables wrote: mesh." in made.stderr) == crashes
     networks.inside(space.path, lambda: nft.drop("left"))
+
+
+def test_a_trial_that_never_ends_refuses_nothing(space):
+    """As when other faults change the rules faster than libnftables reads them."""
+    endless = "nft._TRIAL, nft._TRIAL_TIMEOUT = 'import time; time.sleep(600)', 0.1"
+    checked = inside(space, f"{endless}\nnft.refuse_unreadable()")
+    assert checked.returncode == 0, checked.stderr
+    networks.inside(space.path, lambda: nft.drop("left"))
+
+
+def test_a_table_that_another_fault_makes_meanwhile_is_not_foreign(net, tmp_path, monkeypatch):
+    monkeypatch.setenv("CHAOSBOARD_STATE", str(tmp_path))
+    listed, place = nft.nft_tables.with_sets, net.spaces[0].path
+
+    def with_a_new_table():
+        nft.order(nft._table("inet", "sibling", nft.lease(1)))
+        return listed()
+
+    monkeypatch.setattr(nft.nft_tables, "with_sets", with_a_new_table)
+    monkeypatch.setattr(nft, "_crashes", lambda *_: True)
+    try:
+        assert networks.inside(place, nft._unreadable) == set()
+    finally:
+        networks.inside(place, lambda: nft.drop("sibling"))
