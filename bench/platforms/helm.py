@@ -27,22 +27,28 @@ THROUGH_API: list[Json] = [{"scale": {"replicas": 1}}]
 Line = tuple[bool, str]  # whether it is as it should be, and what was seen
 
 
-def set_up(board: Board) -> int:
+def set_up(board: Board, address: str = ADDRESS) -> int:
     """Enters the address, and returns the id of its service."""
     board.sign_in()
-    page = board.submit("/services/address/add/", url=ADDRESS)
+    page = board.submit("/services/address/add/", url=address)
     found = re.search(r"/services/(\d+)/setup/", str(page.url))
     assert found, page.text
     until(lambda: "Next: review the faults" in board.get(page.url).text)
     return int(found[1])
 
 
+def finished(board: Board, service: int, **options: object) -> tuple[Json, Json]:
+    """Makes an assessment, and returns it with its report."""
+    end = time.monotonic() + ASSESSMENT_TIMEOUT
+    path = f"assessments/{board.api(f'services/{service}/assess', {'fail_on': 'defects', **options})['id']}"
+    while board.api(path)["state"] == "running" and time.monotonic() < end:
+        time.sleep(5)  # the API is polled, as by a user's script
+    return board.api(path), board.api(f"{path}/report/json")
+
+
 def assessed(board: Board, service: int, form: Literal["weak", "fixed"]) -> Iterator[Line]:
     began = time.monotonic()
-    path = f"assessments/{board.api(f'services/{service}/assess', {'fail_on': 'defects'})['id']}"
-    while board.api(path)["state"] == "running" and time.monotonic() < began + ASSESSMENT_TIMEOUT:
-        time.sleep(5)  # the API is polled, as by a user's script
-    ended, report = board.api(path), board.api(f"{path}/report/json")
+    ended, report = finished(board, service)
     defects = {finding["kind"] for finding in report["findings"] if finding["class"] == "defect"}
     untested = DEFECTS["weak"] & {kind["kind"] for kind in report["kinds"] if kind["state"] == "not-tested"}
     is_right = defects == DEFECTS[form] and ended["verdict"] == ("violated" if defects else "held")

@@ -2,12 +2,14 @@
 
 `kubeconfig` and `image` assess the weak shop in these two ways. `restart` lets a liveness probe end a partition.
 `deaths` kills the run of a rollout with SIGKILL, for a Deployment and a StatefulSet, and then reads the cluster.
+`calls` fails each call through ephemeral containers. It first kills such an assessment and its warden, and reads the pods.
 """
 
 import json
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -16,6 +18,7 @@ from engine import ROOT
 from engine.json_object import Json
 from tests.support.harness.deadline import until
 from tests.support.kubernetes import real, shop
+from tests.support.kubernetes.chart import traces
 from tests.support.runs.wardens import end_warden
 
 Line = tuple[bool, str]  # whether it is as it should be, and what was seen
@@ -79,6 +82,25 @@ def image(web: Shop) -> Iterator[Line]:
     )
 
 
+def calls(web: Shop) -> Iterator[Line]:
+    def left() -> list[str]:
+        found = traces(web.cluster, shop.NAMESPACE)
+        return [*found["nftables"], *found["stopped"]]
+
+    command = web.start("assess", web.document(IMAGE), "--only=calls")
+    during, began = until(left, 300), time.monotonic()
+    command.kill()
+    command.wait()
+    end_warden(web.folder / "state")
+    until(lambda: not left())
+    yield True, f"kill -9: {len(during)} tables in the pods, gone after {time.monotonic() - began:.0f} s"
+    report = web.result("assess", web.document(IMAGE), "--only=calls")
+    cells = {
+        row["call"]: [cell["label"] for cell in row["results"]] for row in report["calls"] if row["journey"]
+    }
+    yield bool(cells) and not left(), f"calls: {cells}"
+
+
 def restart(web: Shop) -> Iterator[Line]:
     faults = [{"for": "24s", "partition": {"nodes": "all", "to": "redis"}}]
     experiment = {
@@ -127,7 +149,7 @@ def _killed(web: Shop, workload: str) -> Line:
     )
 
 
-PARTS = {"deaths": deaths, "kubeconfig": kubeconfig, "image": image, "restart": restart}
+PARTS = {"deaths": deaths, "kubeconfig": kubeconfig, "image": image, "calls": calls, "restart": restart}
 
 
 def main(names: list[str]) -> int:

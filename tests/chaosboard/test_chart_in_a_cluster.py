@@ -1,4 +1,7 @@
-"""The chart and `init` on a real cluster. The board's pods take too long to start here: `bench.helm` runs them."""
+"""The chart and `init` on a real cluster.
+
+The chart's pods start only where the real image was built, since its stand-in is slow. `bench.helm` runs either.
+"""
 
 import json
 import os
@@ -102,3 +105,10 @@ def test_the_rights_of_the_chart_let_init_describe_an_application(
     }
     assert (redis["kind"], redis["selector"]["kubernetes"]["workload"]) == ("redis", "deployment/redis")
     assert written["journeys"] == [{"name": "browse", "steps": [{"get": "/"}]}]
+
+    if release.has_real_image:
+        release.uninstall("--no-hooks")
+        release.provide()
+        release.apply()
+        offers = release.board().api("discovery")["services"]
+        assert sorted(offer["service"]["name"] for offer in offers) == ["redis", "web"]

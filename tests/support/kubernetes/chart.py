@@ -1,11 +1,13 @@
 """The Helm chart in the real cluster, and what the kernel and the API server show of faults there.
 
-No registry has chaosboard's image. The one here has its settings, and gets Python and this copy of chaosboard from the host.
+It runs the image `chaosboard` of this host's Docker engine, if that was built. Otherwise a stand-in has the settings of
+that image, and gets Python and this copy of chaosboard from the host.
 """
 
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 from contextlib import suppress
@@ -26,7 +28,8 @@ from tests.support.kubernetes import real
 
 CHART = ROOT / "deploy" / "helm" / "chaosboard"
 HELM = Program("Helm", ("helm",), "", "kubernetes-helm")
-IMAGE, TAG = "chaosboard.test/chaosboard", "local"
+IMAGE, TAG = "chaosboard.test/chaosboard", "local"  # of the stand-in
+BUILT = "chaosboard:latest"  # by the command at the top of deploy/Dockerfile
 NAME = "chaosboard"  # of the release and of its namespace
 USER = 10001
 PASSWORD = "a password of the tests"
@@ -34,31 +37,49 @@ LOGIN = 'u = User.objects.get(); u.set_password("{}"); u.save(); print(Token.mak
 START_TIMEOUT = 400  # seconds
 
 
+def host_volumes() -> tuple[list[Json], list[Json]]:
+    """The volumes and mounts that give a container this host's Python and this copy of chaosboard."""
+    python = {os.path.realpath(path) for path in (sys.prefix, sys.base_prefix)}
+    folders = {
+        f"host-{i}": path for i, path in enumerate(sorted({"/usr", "/lib", "/lib64", str(ROOT), *python}))
+    }
+    return (
+        [{"name": name, "hostPath": {"path": path}} for name, path in folders.items()],
+        [{"name": name, "mountPath": path, "readOnly": True} for name, path in folders.items()],
+    )
+
+
+def is_image_built() -> bool:
+    look = ["docker", "image", "inspect", BUILT]
+    return bool(shutil.which("docker")) and subprocess.run(look, capture_output=True).returncode == 0
+
+
 class Release:
     """Use it within `cluster.joined()`."""
 
     def __init__(self, cluster: real.RealCluster, *namespaces: str) -> None:
-        self.cluster = cluster
-        python = {os.path.realpath(path) for path in (sys.prefix, sys.base_prefix)}
-        folders = dict(enumerate(sorted({"/usr", "/lib", "/lib64", str(ROOT), *python})))
+        self.cluster, self.has_real_image = cluster, is_image_built()
+        repository, tag = BUILT.split(":") if self.has_real_image else (IMAGE, TAG)
+        volumes, mounts = ([], []) if self.has_real_image else host_volumes()
         values = {
-            "image": {"repository": IMAGE, "tag": TAG},
+            "image": {"repository": repository, "tag": tag},
             "namespaces": namespaces,
-            "extraVolumes": [
-                {"name": f"host-{i}", "hostPath": {"path": path}} for i, path in folders.items()
-            ],
-            "extraVolumeMounts": [
-                {"name": f"host-{i}", "mountPath": path, "readOnly": True} for i, path in folders.items()
-            ],
+            "extraVolumes": volumes,
+            "extraVolumeMounts": mounts,
         }
         self.values = cluster.write("values.json", json.dumps(values))
 
     def provide(self) -> None:
         """Gives the cluster what the pods need."""
-        self._add_image()
+        if self.has_real_image:
+            with self.cluster.inside("built.tar").open("wb") as archive:
+                subprocess.run(["docker", "save", BUILT], stdout=archive, check=True)
+            self.cluster.add_images(self.cluster.folder / "built.tar")
+        else:
+            self._add_stand_in()
         self._add_volume()
 
-    def _add_image(self) -> None:
+    def _add_stand_in(self) -> None:
         python = os.path.realpath(sys.prefix) + "/bin"
         files = {
             "etc/passwd": f"root:x:0:0::/:\nchaosboard:x:{USER}:{USER}::/var/lib/chaosboard:\n",
