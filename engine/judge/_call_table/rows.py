@@ -96,7 +96,7 @@ def rows_of(log: CallLog, at: At, exits: Sequence[Json] = (), *, is_over: bool =
     by_cell: dict[tuple[int, str], dict[int, list[Try]]] = {}  # and by status
     for tried in log.tries.values():
         by_cell.setdefault((tried["call"], tried["fault"]), {}).setdefault(tried["status"], []).append(tried)
-    rows, exits = [], [_dated(row, log, at) for row in exits]
+    rows, exits = [], [_with_last_hit(_dated(row, log, at), log, at) for row in exits]
     for call in log.calls.values():
         arrow = log.arrows[call["arrow"]]
         cell, results = _Cell(call, arrow, at, exits, is_over=is_over), []
@@ -138,10 +138,20 @@ def _unverified(tried: Try) -> str:
     return tried.get("unverified", "")
 
 
+def _hits_of(service: str, log: CallLog) -> list[Try]:
+    own = {id for id, call in log.calls.items() if log.arrows[call["arrow"]]["service"] == service}
+    return [tried for tried in log.tries.values() if tried["is_hit"] and tried["call"] in own]
+
+
+def _with_last_hit(exited: Json, log: CallLog, at: At) -> Json:
+    """Adds when the last try on a call of that service began, before its exit."""
+    starts = (at(tried["began"]) for tried in _hits_of(exited["service"], log))
+    return exited | {"hit_at": max((start for start in starts if start <= exited["at"]), default=0.0)}
+
+
 def _dated(exited: Json, log: CallLog, at: At) -> Json:
     """A service that shuts down for good makes no more calls. Its exit belongs to the last one that a fault hit."""
-    own = {id for id, call in log.calls.items() if log.arrows[call["arrow"]]["service"] == exited["service"]}
-    hits = [at(tried["ended"]) for tried in log.tries.values() if tried["is_hit"] and tried["call"] in own]
+    hits = [at(tried["ended"]) for tried in _hits_of(exited["service"], log)]
     if (
         exited.get("worker")
         or exited.get("back_at")
@@ -237,8 +247,10 @@ class _Cell:
             )
 
     def _crash(self, tried: Try) -> Json | None:
+        """Another service's exit is not this try's if a fault has hit a call of that service since."""
         began, ended = self._at(tried["began"]), self._at(tried["ended"]) + SEEN_LATE
         own = (row for row in self._exits if began <= row["at"] <= ended)
+        own = (row for row in own if row["service"] == self._arrow["service"] or row["hit_at"] <= began)
         return next(
             (row for row in own if row["service"] != self._arrow["dependency"] and is_crash(row)), None
         )

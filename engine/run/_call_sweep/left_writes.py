@@ -11,6 +11,7 @@ from engine.run._call_sweep.arrows import Arrow, exchanges
 from engine.run._call_sweep.tracing import Traced
 from engine.run._call_sweep.visitor import POLL_INTERVAL
 from engine.target.disturbances import REQUEST_LOST, SERVER_ERROR
+from engine.wire import _grpc
 
 # These use POST to ask something.
 _ASKS = re.compile(
@@ -31,10 +32,19 @@ def note_earlier_writes(calls: Sequence[Traced]) -> None:
 def _is_write_before(write: Traced, later: Traced) -> bool:
     """A call that is still open, as the one that led to the later call, has not succeeded yet."""
     call = write.call
-    is_write = call["writes"] and call["protocol"] in ("http", grpc.PROTOCOL) and not _ASKS.search(write.name)
     is_over = call["took"] is not None and call["at"] + call["took"] <= later.call["at"]
     is_required = not write.arrow.spec["is_optional"]
-    return is_write and is_over and is_required and write.request == later.request and not write.is_shared
+    is_before = is_over and write.request == later.request
+    return is_before and is_required and _surely_writes(write) and not write.is_shared
+
+
+def _surely_writes(traced: Traced) -> bool:
+    """A POST for a journey that changes nothing only asks something."""
+    if traced.call["protocol"] == grpc.PROTOCOL:
+        return _grpc.surely_writes(traced.name)
+    is_for_change = traced.visitor is not None and traced.visitor.journey.changes_data
+    is_http_write = traced.call["protocol"] == "http" and traced.call["writes"]
+    return is_for_change and is_http_write and not _ASKS.search(traced.name)
 
 
 class LeftWrites:

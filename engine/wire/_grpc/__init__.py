@@ -8,6 +8,10 @@ _READS = re.compile(
     r"(Batch|Server|Stream)?(Calculate|Check(?!In|Out)|Compute|Convert|Count|Describe|Echo|Estimate|Fetch|Find|Get|Has|Is"
     r"|List|Lookup|Ping|Query|Quote|Range|Read|Recommend|Reflection|Resolve|Search|Validate|Watch)(?![a-z])"
 )
+_WRITES = re.compile(
+    r"(Batch)?(Add|Append|Book|Cancel|Capture|Charge|Commit|Create|Credit|Debit|Delete|Deposit|Empty|Insert|Make|Pay|Place"
+    r"|Publish|Put|Register|Remove|Reserve|Save|Send|Set|Ship|Store|Submit|Transfer|Update|Upsert|Withdraw|Write)(?![a-z])"
+)
 _ALSO_WRITES = re.compile(r"[a-z](Or|And)[A-Z]")  # GetOrCreate
 
 
@@ -18,5 +22,14 @@ def path_of(method: str) -> str:
 
 
 def writes(path: str) -> bool:
-    method = "".join(word[:1].upper() + word[1:] for word in path.rpartition("/")[2].split("_"))
+    """Whether it may write. That includes a name without a known verb, such as `Nearby`."""
+    method = _method(path)
     return not _READS.match(method) or bool(_ALSO_WRITES.search(method))
+
+
+def surely_writes(path: str) -> bool:
+    return bool(_WRITES.match(_method(path)))
+
+
+def _method(path: str) -> str:
+    return "".join(word[:1].upper() + word[1:] for word in path.rpartition("/")[2].split("_"))

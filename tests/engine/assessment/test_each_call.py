@@ -291,3 +291,11 @@ def test_a_server_error_is_not_handled_if_one_of_its_statuses_fails_the_request(
     tries = [{"status": 503}, {"status": 429, "first": FAILED, "again": GOOD}]
     cell = traced_run(PLAN, {("POST /charges", "server-error"): tries}).result.traced_calls[1].results[3]
     assert (cell.label, cell.status) == ("Clean error", 429)
+
+
+def test_an_exit_does_not_mark_the_call_of_another_service_that_was_tried_just_before():
+    cells = {("INSERT INTO orders", LOST[1]): [{"began": 1.0, "ended": 1.08}]}
+    cells[LOST] = [{"began": 1.09, "ended": 6.0, "is_cut_short": True}]
+    exits = [{"service": "worker", "at": 1.17, "status": 2}]
+    run = traced_run(PLAN, cells, exits=exits, only=cells, callers=("api", "worker"))
+    assert [row.results[0].label for row in run.result.traced_calls] == ["Handled", "Crash"]

@@ -32,13 +32,20 @@ def plan_with_calls():
     return replace(plan, steps=(step, *plan.steps))
 
 
-def traced_run(plan, cells=None, *, run="1", calls=CALLS, exits=(), steady=True, only=None, unread=""):
+def traced_run(
+    plan, cells=None, *, run="1", calls=CALLS, exits=(), steady=True, only=None, unread="", callers=()
+):
     """`cells` has the tries of a call and fault, as changes to a sound one. With `only`, no other cell is tried."""
     log, ids, cells = CallLog(), count(1), cells or {}
     for i, (dependency, name, protocol) in enumerate(calls):
         faults = [fault for fault in CALL_FAULTS if only is None or (name, fault) in only]
         faults = [fault for fault in faults if not (unread and fault == SERVER_ERROR)]
-        arrow = {"id": f"f{i}", "service": "api", "dependency": dependency, "is_optional": False}
+        arrow = {
+            "id": f"f{i}",
+            "service": callers[i] if callers else "api",
+            "dependency": dependency,
+            "is_optional": False,
+        }
         call = {"id": i, "arrow": f"f{i}", "journey": "order", "name": name, "number": 1, "repeats": 1}
         call |= {
             "protocol": protocol,
