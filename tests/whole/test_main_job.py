@@ -70,6 +70,9 @@ def test_the_main_job(board: Board, server: Server, page: Page, tmp_path: Path) 
     page.get_by_role("button", name="Save").click()
 
     page.get_by_role("link", name="New experiment").click()
+    expect(page.locator("#start")).to_have_attribute(
+        "aria-busy", "false"
+    )  # its summary has chosen the users' request
     page.get_by_role("button", name="Open editor").click()
     page.get_by_label("Name", exact=True).fill("the shop dies")
     page.get_by_label("for", exact=True).fill("4s")
@@ -102,7 +105,7 @@ def test_the_main_job(board: Board, server: Server, page: Page, tmp_path: Path) 
     expect(page.locator("#logs-new")).to_contain_text(LOGGED)
     page.locator("#chart-logs").scroll_into_view_if_needed()
     expect(page.locator("#chart-logs .point").first).to_be_attached()
-    expect(page.get_by_role("heading", level=1)).to_have_text("Health checks fail")
+    expect(page.get_by_role("heading", level=1)).to_have_text("Users are getting errors")
     expect(page.locator("[data-strip=Users] .track-note")).to_have_text("down")
     before = last_event(page)
     until(lambda: last_event(page) > before)
