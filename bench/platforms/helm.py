@@ -8,7 +8,7 @@ import argparse
 import re
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Literal
 
 from engine.json_object import Json
@@ -103,27 +103,37 @@ def uninstall(release: Release) -> Iterator[Line]:
 PARTS = {"assess": assess, "uninstall": uninstall}
 
 
+def shown(lines: Iterable[Line]) -> int:
+    """Prints each line as it comes, and returns the exit status."""
+    wrong = 0
+    for is_right, text in lines:
+        print(f"{'ok' if is_right else 'WRONG':<6}{text}", flush=True)
+        wrong += not is_right
+    return int(wrong > 0)
+
+
+def chosen_parts(description: str, parts: Collection[str]) -> list[str]:
+    """Reads them from the command line."""
+    parser, names = argparse.ArgumentParser(description=description), " or ".join(parts)
+    parser.add_argument("parts", nargs="*", metavar="PART", help=f"{names}; default: both")
+    wanted = parser.parse_args().parts or list(parts)
+    if unknown := set(wanted) - set(parts):
+        parser.error(f"Unknown part {min(unknown)}. Use {names}.")
+    return wanted
+
+
 def main(names: list[str]) -> int:
     if why := real.missing():
         print(f"Skipped: {why}.")
         return 0
-    wrong = 0
     with real.running() as cluster, cluster.joined():
         cluster.add_engine_image()
         shop.deploy(cluster, "weak")
         release = Release(cluster, shop.NAMESPACE)
         release.provide()
         release.apply()
-        for is_right, text in (line for name in PARTS if name in names for line in PARTS[name](release)):
-            print(f"{'ok' if is_right else 'WRONG':<6}{text}", flush=True)
-            wrong += not is_right
-    return int(wrong > 0)
+        return shown(line for name in PARTS if name in names for line in PARTS[name](release))
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description="From `helm install` to findings on a real cluster.")
-    parser.add_argument("parts", nargs="*", metavar="PART", help="assess or uninstall; default: both")
-    wanted = parser.parse_args().parts or list(PARTS)
-    if unknown := set(wanted) - PARTS.keys():
-        parser.error(f"Unknown part {min(unknown)}. Use assess or uninstall.")
-    sys.exit(main(wanted))
+    sys.exit(main(chosen_parts("From `helm install` to findings on a real cluster.", PARTS)))

@@ -5,7 +5,6 @@
 It takes root and Go.
 """
 
-import argparse
 import os
 import sys
 import threading
@@ -19,7 +18,7 @@ from itertools import count, zip_longest
 import httpx
 
 from bench.platforms import _checkout as shop
-from bench.platforms.helm import Line, finished, set_up
+from bench.platforms.helm import Line, chosen_parts, finished, set_up, shown
 from engine.json_object import Json
 from tests.support.kubernetes import real
 from tests.support.kubernetes.chart import Board, Release
@@ -78,12 +77,12 @@ def traffic(cluster: real.RealCluster, board: Board, service: int) -> Iterator[L
 
 def _wrong_cells(report: Json) -> Iterator[str]:
     """A row that is missing counts, and so does one too many."""
-    shown = {
+    seen_rows = {
         (row["journey"], row["call"]): [cell["result"] for cell in row["results"]] for row in report["calls"]
     }
     expected = {(JOURNEY["name"], call): outcomes for call, outcomes in CELLS.items()}
-    for key in sorted(shown.keys() | expected.keys()):
-        for place, (seen, true) in enumerate(zip_longest(shown.get(key, ()), expected.get(key, ())), 1):
+    for key in sorted(seen_rows.keys() | expected.keys()):
+        for place, (seen, true) in enumerate(zip_longest(seen_rows.get(key, ()), expected.get(key, ())), 1):
             if seen != true:
                 yield f"{key[1]}, fault {place}: {seen} in place of {true}"
 
@@ -140,21 +139,12 @@ def main(names: list[str]) -> int:
     if why := real.missing():
         print(f"Skipped: {why}.")
         return 0
-    wrong = 0
     with real.running() as cluster:
         shop.install(cluster)
         with cluster.joined():
             board, service = start(cluster)
-            for is_right, text in (line for name in names for line in PARTS[name](cluster, board, service)):
-                print(f"{'ok' if is_right else 'WRONG':<6}{text}", flush=True)
-                wrong += not is_right
-    return int(wrong > 0)
+            return shown(line for name in names for line in PARTS[name](cluster, board, service))
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description="A gRPC application on a real cluster.")
-    parser.add_argument("parts", nargs="*", metavar="PART", help="assess or traffic; default: both")
-    wanted = parser.parse_args().parts or list(PARTS)
-    if unknown := set(wanted) - PARTS.keys():
-        parser.error(f"Unknown part {min(unknown)}. Use assess or traffic.")
-    sys.exit(main(wanted))
+    sys.exit(main(chosen_parts("A gRPC application on a real cluster.", PARTS)))

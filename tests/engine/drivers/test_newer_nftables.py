@@ -57,7 +57,7 @@ def test_new_rules_are_refused_where_the_library_would_crash(space):
 
 
 def test_a_trial_that_never_ends_refuses_nothing(space):
-    """As when other faults change the rules faster than libnftables reads them."""
+    """The sleep stands for libnftables while other faults change the rules faster than it reads them. It is cut off."""
     endless = "nft._TRIAL, nft._TRIAL_TIMEOUT = 'import time; time.sleep(600)', 0.1"
     checked = inside(space, f"{endless}\nnft.refuse_unreadable()")
     assert checked.returncode == 0, checked.stderr
