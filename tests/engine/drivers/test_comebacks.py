@@ -90,6 +90,7 @@ def test_the_master_of_haproxy_comes_back_with_its_worker(
     file = tmp_path / "own.pid"
     subprocess.run([HAPROXY.get(), "-W", "-D", "-p", str(file), "-f", "own.cfg"], check=True)
     worker = listening(port)
+    until(lambda: file.read_text().strip())  # haproxy listens before it writes the file
     first = int(file.read_text())
     healed = kill_and_heal(state, port, **{way: port if way == "port" else str(file)})
     assert healed.state == "clean", healed.text
