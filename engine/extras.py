@@ -32,7 +32,7 @@ class Missing(Refused):
 
     def __init__(self, name: str, why: str = "") -> None:
         self.is_installable = why in ("", _venv.IN_PROGRESS)
-        remedy = f"Run `{install_command(name)}`."
+        remedy = _venv.FULL_IMAGE if _venv.is_small_image() else f"Run `{install_command(name)}`."
         if self.is_installable:
             remedy = "" if why else "The next run installs it, and so does Test connection."
         super().__init__(

@@ -9,6 +9,7 @@ on:
   schedule:
     - cron: "23 2 * * *"
   workflow_dispatch:
+  workflow_call:  # by release.yml
 
 permissions:
   contents: read
@@ -84,3 +85,22 @@ jobs:
         run: >-
           sudo -H env CI=true PYTHON=/usr/bin/python3 CONDA_EXE="$CONDA/bin/conda"
           make -C /opt/chaosboard-tests --no-print-directory test-systems PHASE=${{ matrix.phase }}
+
+  kernel:
+    name: Each fault on the runner's kernel
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: Install what the cases need
+        run: |
+          sudo apt-get update
+          sudo apt-get install --yes --no-install-recommends nftables passt podman postgresql redis-server uidmap \
+            "linux-modules-extra-$(uname -r)"
+      - name: Install chaosboard where the units of deploy/systemd expect it
+        run: |
+          sudo cp -r . /opt/chaosboard
+          sudo -H make -C /opt/chaosboard --no-print-directory install PYTHON=/usr/bin/python3
+      - run: sudo -H env -C /opt/chaosboard .venv/bin/python -m bench.guest --native

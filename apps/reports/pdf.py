@@ -82,6 +82,8 @@ def laid_out(template: str, context: dict[str, object], more_style: str = "") ->
     """The pages of a template that puts `style` into its head. Raises Refused as `as_pdf` does."""
     if why := _venv.provide("weasyprint", "WeasyPrint for PDF reports", lambda: find_spec("weasyprint")):
         remedy = PENDING.get(why, "Run `make install`, or print the page.")
+        if _venv.is_small_image():
+            remedy = f"{_venv.FULL_IMAGE} Or print the page."
         raise Refused(f"Can't create PDF: WeasyPrint is not installed. {why}", remedy)
     why_no_pango = _fetch_pango()
     _load_fetched_pango()

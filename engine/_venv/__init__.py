@@ -22,6 +22,7 @@ from engine._venv.pins import MANUAL, name_of, pinned, unfinished
 from engine._venv.visitors import IN_PROGRESS, SIGN_IN, is_anonymous, is_in_progress, perform, serving
 
 __all__ = [
+    "FULL_IMAGE",
     "IN_PROGRESS",
     "MANUAL",
     "NOTICES",
@@ -31,6 +32,7 @@ __all__ = [
     "is_in_progress",
     "is_off",
     "is_own",
+    "is_small_image",
     "name_of",
     "obstacle",
     "perform",
@@ -45,6 +47,7 @@ __all__ = [
 
 SWITCH = "CHAOSBOARD_FETCH"
 NOTICES = "logs/installs.log"  # in the state directory: the supervisor prints its lines
+FULL_IMAGE = "Use the full image, whose tag ends in -full."
 RETRY_AFTER = 60.0  # seconds; without a network, each attempt would wait for the installer
 
 _attempts: dict[str, tuple[float, str]] = {}  # by package: when the installer ended, and why it failed
@@ -60,8 +63,15 @@ def is_own() -> bool:
     return (venv / ".board").exists() and venv.samefile(sys.prefix)
 
 
+def is_small_image() -> bool:
+    """Whether this process runs in the image that lacks what deploy/trim.py removes."""
+    return (ROOT / ".small-image").exists()
+
+
 def obstacle(package: str) -> str:
     """Why `provide` would not install the package now, as a sentence; "" if it would."""
+    if is_small_image():
+        return "The small image goes without it."
     if not is_own():
         return "chaosboard installs packages only into the .venv that `make` creates in a clone."
     if package != MANUAL and package not in pinned():

@@ -154,7 +154,7 @@ def follow(target: Target) -> Target:
 
 def driver_for(node: Node, needs: Needs) -> tuple[str, Driver]:
     """The driver of `node` that offers all of `needs`, with its name; raises Refused saying why none does."""
-    refused, ways = None, list(ways_of(needs))
+    refused, deferred, ways = None, None, list(ways_of(needs))
     if node.portless:
         ways = [way for way in ways if INCOMING.isdisjoint(way)]
         if not ways:
@@ -165,9 +165,14 @@ def driver_for(node: Node, needs: Needs) -> tuple[str, Driver]:
     for wanted in ways:
         for name, driver in drivers_of(node):
             if all(driver.offers(capability) for capability in wanted):
-                if (missing := next(filter(driver.why_not_offered, wanted), None)) is None:
+                if missing := next(filter(driver.why_not_offered, wanted), None):
+                    refused = driver, missing
+                elif any(map(driver.defers, wanted)):
+                    deferred = deferred or (name, driver)
+                else:
                     return name, driver
-                refused = driver, missing
+    if deferred:
+        return deferred
     if refused:
         raise refused[0].error_for(node, refused[1])
     for wanted in ways if (own := control(node)) else ():

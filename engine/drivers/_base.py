@@ -15,7 +15,7 @@ from engine.parameters import Privilege, build
 from engine.registry import Registry
 from engine.target import Node
 from engine.target.capabilities import Captured, Needs, ReadBack
-from engine.target.disturbances import LinkDisturbance
+from engine.target.disturbances import LinkDisturbance, PacketDisturbance
 from engine.text import join
 
 
@@ -84,6 +84,14 @@ class Driver:
 
     def why_not_offered(self, capability: type) -> str:
         """Why an offered capability does not work on this host (no root, no engine, …); "" where it works."""
+        return ""
+
+    def defers(self, capability: type) -> bool:
+        """Whether the capability is used only where the node has no other way to inject the fault."""
+        return False
+
+    def mechanism_for(self, how: PacketDisturbance) -> str:
+        """What disturbs the traffic, for the report: `link proxy`; "" for a driver that disturbs none."""
         return ""
 
     def error_for(self, node: Node, capability: type) -> Refused:

@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from engine.host import nft
-from engine.host.packet_queue import CHAIN, MAX_COPY
+from engine.host.packet_queue import CHAIN
 from engine.target.disturbances import PacketDisturbance
 
-PARTS = 1_000_000  # of which a share is counted out
+RANDOM = 1 << 32  # the numbers of `meta random` are below this
 SHAPED = {"latency", "jitter", "duplicate", "reorder", "corrupt", "rate"}  # what traffic control does
 BETWEEN = ("peers", "clients", "all")
 
@@ -31,6 +31,7 @@ class Place:
     endpoints: tuple[tuple[str, int], ...] = ()  # servers that chaosboard itself uses: never cut
     theirs: tuple[int, ...] = ()  # ports at which peers are reached, where `ports` says which of the node's
     coordinators: tuple[int, ...] = ()  # ports that the node calls at any address, and that count as peers
+    forwarded: tuple[int, ...] = ()  # ports at which clients arrive on the loopback device of its own network
 
 
 @dataclass(frozen=True)
@@ -49,7 +50,11 @@ def rules(
     if shaper is None:
         return {"inet": _filter(place, how, seconds, _choice(how), _ANSWERS[how.get("answer", "silence")])}
     leaves: PacketDisturbance = {**how, "direction": "from-node"}
-    tables = {"inet": _filter(place, leaves, seconds, "goto hit;", f"meta priority set {shaper.number};")}
+    tables = {
+        "inet": _filter(
+            place, leaves, seconds, _past_handshakes("hit"), f"meta priority set {shaper.number};"
+        )
+    }
     return tables | {"netdev": _forward(place, how, seconds, shaper)}
 
 
@@ -88,24 +93,27 @@ def queue_rules(place: Place, between: str, direction: str, rank: int, peer_port
     arriving, leaving = to_node, from_node
     if place.shared:  # both ends of a connection may be here
         arriving = leaving = [*_spared(place), *to_node, *from_node, *of_peers]
-    # The queue cuts longer packets off, so the actor can't send them again. They are queued when they arrive.
-    too_long = f'oifname "lo" meta length > {MAX_COPY} return'
+    else:  # both directions leave and arrive on the loopback device
+        ends = {"to-node": "d", "from-node": "s"}.get(direction, "ds")
+        arriving = [*_forwarded(place, "iifname", ends), *arriving]
+        leaving = [*_forwarded(place, "oifname", ends), *leaving]
     lines = [
         nft.lease(in_container.LEASE),
         *_sets(place.peers),
         f" chain {CHAIN} {{ }}",
-        f" chain hurt {{ tcp flags & syn == 0 goto {CHAIN}; meta l4proto udp goto {CHAIN}; }}",
+        f" chain hurt {{ {_past_handshakes(CHAIN)} }}",
         f" chain sent {{ {' '.join(leaving)} }}",
         " chain arrives { type filter hook input priority 200;",
-        f'  iifname "lo" meta length <= {MAX_COPY} return; {" ".join(arriving)}',
+        f"  {held.WAS_SHORT} return; {' '.join(arriving)}",
         " }",
-        *held.leaving(rank, [too_long, "goto sent"]),
+        *held.leaving(rank, [held.SKIP_LONG, "goto sent"]),
     ]
     return "\n".join(lines)
 
 
 def _forward(place: Place, how: PacketDisturbance, seconds: float, shaper: Shaper) -> str:
-    lines = [nft.lease(seconds), *_sets(place.peers), f' chain hurt {{ {_COUNT} fwd to "{shaper.device}"; }}']
+    lines = [nft.lease(seconds), *_sets(place.peers), f' chain hit {{ {_COUNT} fwd to "{shaper.device}"; }}']
+    lines.append(f" chain hurt {{ {_past_handshakes('hit')} }}")
     for i, device in enumerate(shaper.devices):
         lines.append(f' chain arrives{i} {{ type filter hook ingress device "{device}" priority -300;')
         lines += [
@@ -127,6 +135,7 @@ def _filter(place: Place, how: PacketDisturbance, seconds: float, choice: str, v
     lines += [f" chain hit {{ {_COUNT} {verdict} }}", f" chain hurt {{ {choice} }}"]
     for name, hook, end in ways:
         lines.append(f" chain {name} {{ type filter hook {hook} priority -300;")
+        lines += _forwarded(place, "iifname", "d") if end == "s" else _forwarded(place, "oifname", "s")
         lines += [f"  {rule}" for rule in _picked(place, how.get("between", "peers"), end)]
         lines.append(" }")
     return "\n".join(lines)
@@ -150,11 +159,19 @@ def _choice(how: PacketDisturbance) -> str:
     """The rules that send a packet on to the chain `hit`."""
     if how.get("cut"):
         return "goto hit;" if how.get("answer", "silence") == "silence" else f"{_TOLD} goto hit;"
-    if "loss" in how:
-        return f"numgen random mod {PARTS} < {round(how['loss'] * PARTS)} goto hit;"
-    # beside others there is no queue of its own: what is too much is dropped
-    rate = max(1, round(how["rate"]))
-    return f"limit rate over {rate} bytes/second burst {max(3000, rate // 10)} bytes goto hit;"
+    # Every kernel with nftables has `meta random`. That of Docker Desktop lacks `numgen`.
+    return "goto hit;" if how["loss"] >= 1 else f"meta random < {int(how['loss'] * RANDOM)} goto hit;"
+
+
+def _past_handshakes(chain: str) -> str:
+    """The rules that send on all TCP and UDP packets but those that open a connection."""
+    return f"tcp flags & syn == 0 goto {chain}; meta l4proto udp goto {chain};"
+
+
+def _forwarded(place: Place, device: str, ends: str) -> list[str]:
+    """Rules for the clients on the loopback device. `ends` has d for packets to the node, and s for those from it."""
+    matches = (match for end in ends for match in _at(place.forwarded, end) if match)
+    return [f'{device} "lo" {nft.LEASED} {match}goto hurt;' for match in matches]
 
 
 def _picked(place: Place, between: str, end: str) -> list[str]:

@@ -1,4 +1,4 @@
-"""Delays, duplicates or reorders the packets of a node in a netfilter queue, which needs neither netem nor a link.
+"""Delays, duplicates, reorders or corrupts the packets of a node in a netfilter queue, which needs neither netem nor a link.
 
 The fault's actor (`engine.proxy.delayed`) holds the packets. Without it, the rules let all of them pass.
 """
@@ -21,7 +21,8 @@ from engine.target.capabilities import Captured, Effect, Queueing, ReadBack
 from engine.target.disturbances import LinkDisturbance
 from engine.text import join
 
-QUEUED = frozenset({"delay", "duplicate", "reorder"})  # the keys of LinkDisturbance that a queue can do
+# The keys of LinkDisturbance that a queue can do
+QUEUED = frozenset({"delay", "duplicate", "reorder", "corrupt", "rate"})
 
 
 @dataclass(frozen=True)
@@ -52,7 +53,15 @@ class QueuedPackets(Driver):
         peer_ports = traffic.peer_ports if traffic else ()
         table = queue_rules(place, captured["between"], direction, delayed.rank(mark), peer_ports)
         delayed.serve_table(
-            entry, table, mark, how, alive, actor.acting, includes=traffic.includes if traffic else None
+            entry,
+            table,
+            mark,
+            how,
+            alive,
+            actor.acting,
+            includes=traffic.includes if traffic else None,
+            ports=place.ports or place.forwarded,
+            mends_checksums=captured["between"] == "clients",
         )
 
     def queue_effect(self, captured: Captured, mark: str) -> Effect:

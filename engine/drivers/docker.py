@@ -33,7 +33,7 @@ class Docker(Driver):
     container: str = param(help="Container name or ID.")
     base_url: str = param(
         "",
-        help="Docker address, for example tcp://host:2376. Default: DOCKER_HOST or the local socket.",
+        help="Docker address, for example tcp://host:2376. Default: DOCKER_HOST, the context or a local socket.",
     )
     shows_effect: ClassVar[bool] = True
     finder: ClassVar[type[Selector] | None] = Containers
@@ -47,7 +47,7 @@ class Docker(Driver):
         info, why = containers.about(self._url())
         if capability is Contained and not why:
             return self._why_not_here()
-        if capability is Limit and not why and not (info.get("CpuCfsQuota") or info.get("MemoryLimit")):
+        if capability is Limit and not why and not limits.controllers(info):
             return f"the Docker engine at {self._url()} has no control groups to limit resources with."
         return why
 
@@ -292,17 +292,16 @@ class Docker(Driver):
     def why_not_limit(self, cpu: float | None, memory: int | None) -> str:
         try:
             with self._found() as (_, attrs):
-                if not _writable_groups(attrs):
+                groups = _writable_groups(attrs)
+                limits.refuse_missing(self._url(), groups, cpu, memory)
+                if not groups:
                     limits.lower(limits.of(attrs), cpu, memory)
         except EngineError as error:
             return str(error)
         return ""
 
     def limit(self, captured: Captured, mark: str, cpu: float | None, memory: int | None) -> None:
-        info, _ = containers.about(captured["engine"])
-        for wish, group, what in ((cpu, "CpuCfsQuota", "computing time"), (memory, "MemoryLimit", "memory")):
-            if wish is not None and info and not info.get(group):
-                raise Refused(f"The Docker engine at {captured['engine']} has no control group for {what}.")
+        limits.refuse_missing(captured["engine"], captured["groups"], cpu, memory)
         limits.refuse_more(captured["limits"], cpu, memory)
         with _there(captured) as (api, _):
             if captured["groups"]:

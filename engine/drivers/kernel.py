@@ -4,7 +4,7 @@ import contextlib
 import ipaddress
 import time
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass
 from typing import ClassVar
 
 from engine.drivers import _peer_connections, control
@@ -21,6 +21,7 @@ from engine.text import join
 
 WEB_PORTS = (80, 443)  # other programs of a host call them too
 _ON_CALLS = "Inject the fault into another service's calls to it instead."
+_NO_QUEUE = "Load the module nft_queue, and restart chaosboard."
 _CANNOT_CHANGE = f"this kernel can't change the packets of a node. {_ON_CALLS}"
 
 
@@ -35,7 +36,17 @@ class Kernel(QueuedPackets):
     def why_not_offered(self, capability: type) -> str:
         if why := super().why_not_offered(capability):
             return why
-        return _CANNOT_CHANGE if capability is Shaping and "netem" not in shaping.kinds() else ""
+        has_netem = capability is not Shaping or ("netem" in shaping.kinds() and shaping.can_shape())
+        return "" if has_netem else _CANNOT_CHANGE
+
+    def defers(self, capability: type) -> bool:
+        """Not every kernel has netem, so the packet queue comes first: a fault is then the same on all of them."""
+        return capability is Shaping and packet_queue.available()
+
+    def mechanism_for(self, how: PacketDisturbance) -> str:
+        if shaping.NETEM_EFFECTS & set(how):
+            return "netem"
+        return "traffic control" if "rate" in how else "firewall rules"
 
     def why_not_inject(self, node: Node) -> str:
         own = control(node)
@@ -73,6 +84,7 @@ class Kernel(QueuedPackets):
             "alike": _sharing(node.name, alike) if alike else "",
             "ports": networks.listening(pids, pids[0]) if shared else [],
             "port": _own_port(node),
+            "forwarded": not shared and networks.is_forwarded(place, resolved(node)),
             "theirs": sorted({_own_port(peer) for peer in peers}),
             "bound": _bound([pids]),
             "bound_there": _bound(seen.values()) if all(seen.values()) else None,
@@ -97,17 +109,14 @@ class Kernel(QueuedPackets):
     def capture_queue(
         self, node: Node, peers: Sequence[Node], between: str, how: LinkDisturbance
     ) -> Captured | None:
-        """None where netem does the same, since that needs no process."""
+        """None where traffic control can limit the bandwidth: it carries far higher rates than a process does."""
         if QUEUED.isdisjoint(how) or not packet_queue.available():
             return None
         captured = self.capture_packets(node, peers)
-        is_plain = not how.keys() & {"direction", "distribution"}
-        if is_plain and not captured["shared"] and "netem" in shaping.kinds():
+        if "rate" in how and _is_shapeable(captured):
             return None
         by_process = "members" in captured and between == "peers"
         place = _place(captured, {"between": "all" if by_process else between})
-        if between == "clients" and not place.shared:  # spares the calls that the node makes
-            place = replace(place, ports=(*captured["bound"], *(to for _, to in captured["redirected"])))
         kept: Captured = {key: captured[key] for key in ("name", "namespace", "members") if key in captured}
         return {**kept, "between": between, "place": asdict(place)}
 
@@ -131,8 +140,8 @@ class Kernel(QueuedPackets):
 
     def disturb_packets(self, captured: Captured, mark: str, how: PacketDisturbance, until: float) -> None:
         place = _place(captured, how)
-        shaped = bool(SHAPED & set(how)) and not captured["shared"]
-        _refuse_shape(captured["name"], how, shaped)
+        if shaped := bool(SHAPED & set(how)):
+            _refuse_shape(captured, how)
         if not (entry := networks.path(captured["namespace"])):
             raise Unreachable(f"The network of {captured['name']} is gone.", "It may have ended.")
         if _by_connection(captured, how):
@@ -245,18 +254,31 @@ def _drop(mark: str) -> None:
     shaping.drop(mark)
 
 
-def _refuse_shape(name: str, how: PacketDisturbance, shaped: bool) -> None:
-    if shaping.NETEM_EFFECTS & set(how) and not shaped:
+def _is_shapeable(captured: Captured) -> bool:
+    """Whether traffic control reaches the node's packets alone, and replaces no queueing discipline of others."""
+    if captured["shared"] or captured["forwarded"] or not shaping.can_shape():
+        return False
+    entry = networks.path(captured["namespace"])
+    return bool(entry) and networks.inside(entry, shaping.is_free)
+
+
+def _refuse_shape(captured: Captured, how: PacketDisturbance) -> None:
+    """Raises Refused where traffic control would inject another fault than the packet queue does."""
+    name = captured["name"]
+    if captured["shared"]:
         raise Refused(
-            f"{name} shares its network with others, and all of them would get the fault.",
-            _ON_CALLS,
+            f"{name} shares its network with others, and all of them would get the fault.", _NO_QUEUE
         )
-    if shaped and how.get("direction", "both") != "both":
+    if captured.get("forwarded"):
+        raise Refused(f"Clients reach {name} through its loopback device, which can't be shaped.", _NO_QUEUE)
+    if "corrupt" in how and how.get("between") == "clients":
+        raise Refused("Checksums would discard what netem corrupts.", _NO_QUEUE)
+    if how.get("direction", "both") != "both":
         raise Refused("This kernel can't delay one direction alone.", "Remove `direction`.")
     if how.get("distribution", "uniform") != "uniform" and how.get("jitter"):
         raise Refused("This kernel supports only uniform jitter.", "Remove `distribution`.")
-    if shaped and "htb" not in shaping.kinds():
-        raise Refused("This kernel can't limit bandwidth.", "Load the module sch_htb.")
+    if not shaping.can_shape():
+        raise Refused("This kernel can't shape the traffic of a node.", _NO_QUEUE)
 
 
 def _pids_or_none(peer: Node) -> list[int]:
@@ -304,6 +326,12 @@ def _sharing(name: str, alike: list[str]) -> str:
     )
 
 
+def _served(captured: Captured) -> tuple[int, ...]:
+    """The port of the node's address; all its ports where that is one that the container's engine has published."""
+    port, bound = captured["port"], captured["bound"]
+    return (port,) if port in bound or not bound else tuple(bound)
+
+
 def _place(captured: Captured, how: PacketDisturbance) -> Place:
     """Whose packets to disturb. Raises Refused where those of node, peers and clients look the same."""
     theirs = sorted({a for addresses in captured["peers"].values() for a in addresses})
@@ -311,10 +339,14 @@ def _place(captured: Captured, how: PacketDisturbance) -> Place:
     endpoints = tuple((a, p) for a, p in (*captured.get("endpoints", ()), *captured.get("names", ())))
     coordinators = tuple(sorted({split_address(a)[1] for a in captured.get("coordinators", ())}))
     if not captured["shared"]:
+        spares_own_calls = how.get("between") == "clients" and not how.get("cut")
+        reaches_clients = captured.get("forwarded") and how.get("between", "peers") != "peers"
+        meant = _served(captured) if spares_own_calls else asked
         return Place(
             peers=tuple(theirs),
             own=tuple(captured["mine"]),
-            ports=asked + tuple(proxy for port, proxy in captured.get("redirected", ()) if port in asked),
+            ports=meant + tuple(proxy for port, proxy in captured.get("redirected", ()) if port in meant),
+            forwarded=(asked or _served(captured)) if reaches_clients else (),
             spared=spared,
             shared=False,
             endpoints=endpoints,

@@ -8,7 +8,7 @@ from engine import state
 from engine.drivers._local.node_pids import pids_of
 from engine.drivers.process import Process, _dropping
 from engine.errors import EngineError, Refused, Unreachable
-from engine.host import processes, respawn
+from engine.host import processes, respawn, shaping
 from engine.host.managers import patroni
 from engine.host.processes import Identity
 from engine.installation import ENGINE
@@ -91,6 +91,10 @@ class Lab(Process):
     def disturb_packets(self, captured: Captured, mark: str, how: PacketDisturbance, until: float) -> None:
         what = how.copy()
         between, direction = what.pop("between", "peers"), what.pop("direction", "both")
+        if (
+            what.get("behind") == shaping.REORDER_DELAY
+        ):  # the switch of an older release does not know the key
+            del what["behind"]
         self._ask(
             captured,
             {
@@ -103,6 +107,9 @@ class Lab(Process):
                 "direction": direction,
             },
         )
+
+    def mechanism_for(self, how: PacketDisturbance) -> str:
+        return "lab switch"
 
     def packet_effect(self, captured: Captured, mark: str, how: PacketDisturbance) -> Effect:
         answer = self._ask(captured, {"do": "read"})

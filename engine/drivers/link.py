@@ -11,7 +11,7 @@ from engine.errors import EngineError, Refused, Unreachable
 from engine.host import processes
 from engine.target import Node, split_address
 from engine.target.capabilities import Effect, ReadBack
-from engine.target.disturbances import LinkDisturbance
+from engine.target.disturbances import LINK_PROXY, LinkDisturbance, PacketDisturbance
 
 RESET_TIME = 0.2  # seconds for the proxy to meet all connections of a link
 
@@ -68,6 +68,9 @@ class Link(Driver):
             proxy.call(state.root(), {"do": "close", "listen": node.address})
         except EngineError:
             return  # no proxy, no link
+
+    def mechanism_for(self, how: PacketDisturbance) -> str:
+        return LINK_PROXY
 
     def disturb(self, node: Node, mark: str, how: LinkDisturbance, until: float) -> None:
         message: proxy.Order = {

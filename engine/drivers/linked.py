@@ -14,7 +14,7 @@ from engine.errors import EngineError, Refused, Unreachable
 from engine.parameters import param
 from engine.target import Node, split_address
 from engine.target.capabilities import Captured, Effect, ReadBack
-from engine.target.disturbances import LinkDisturbance, PacketDisturbance
+from engine.target.disturbances import LINK_PROXY, LinkDisturbance, PacketDisturbance
 
 ARROW = "->"
 CLIENTS = ""  # the link proxy's name for everybody who is no member
@@ -114,6 +114,9 @@ class Linked(Process):
     def _tell_apart(self, captured: Captured) -> None:
         for listen in (*captured["doors"], *_theirs(captured)):
             proxy.call(state.root(), {"do": "tell_apart", "listen": listen, "members": captured["members"]})
+
+    def mechanism_for(self, how: PacketDisturbance) -> str:
+        return LINK_PROXY
 
     def disturb_packets(self, captured: Captured, mark: str, how: PacketDisturbance, until: float) -> None:
         between, way, what = how.get("between", "peers"), how.get("direction", "both"), _on_links(how)

@@ -23,7 +23,7 @@ from engine.proxy import exec as relays
 from engine.target import Node
 from engine.target.capabilities import Calls, Captured, Effect, ReadBack
 from engine.target.destination import Destination
-from engine.target.disturbances import LinkDisturbance
+from engine.target.disturbances import LINK_PROXY, PACKET_QUEUE, LinkDisturbance
 
 
 class Way(Protocol):
@@ -122,6 +122,13 @@ class Outgoing(Driver):
         if unread and not (total and total.hits):
             return unread
         return total or next((each for each in effects if each.text), Effect(False))
+
+    def calls_mechanism(self, captured: Captured, how: LinkDisturbance) -> str:
+        if captured["way"] != "kernel":
+            return "chaosboard exec" if captured["way"] == "exec" else LINK_PROXY
+        from engine.proxy.outgoing.packets import needs_proxy  # only Linux can import it
+
+        return LINK_PROXY if needs_proxy(how) else PACKET_QUEUE
 
     def why_not_decrypted(self, node: Node, to: Destination) -> str:
         """What allows faults to read the node's HTTPS calls to `to`; "" if they may. Raises Unreachable."""

@@ -20,13 +20,12 @@ from engine.drivers import _systemd_dependents as dependents
 from engine.drivers._found_process import TRACE_ROOM as TRACE_ROOM
 from engine.drivers._found_process import FoundProcess
 from engine.drivers._host_nodes import Servers
-from engine.drivers._local import systemctl
+from engine.drivers._local import process_limits, systemctl
 from engine.drivers._processes import wait_until, why_not_node
 from engine.drivers._started_output import keep_masked_end
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import (
     cgroups,
-    group_limits,
     holding,
     managers,
     networks,
@@ -44,7 +43,6 @@ from engine.host.processes import SIGNALS, Identity, describe, identity, short, 
 from engine.host.wrapping import MAX_GRACE
 from engine.target import Node
 from engine.target.capabilities import Captured, Limit, ReadBack, Usage
-from engine.text import join
 
 SUPERVISOR_POLL_INTERVAL = 0.05  # seconds
 
@@ -422,6 +420,8 @@ class Process(FoundProcess):
             answer = ReadBack(
                 False, f"{short(pid)} is running, but has not written its pid file", returning=True
             )
+        if answer.gone and not answer.untouched:
+            answer = process_limits.lost_scope((captured["how"] or {}).get("scope"), pid) or answer
         answer = _former_leaders.read_back(captured, answer)
         answer = dependents.read_back(captured.get("dependents"), answer)
         return replace(answer, own_wait=captured.get("own_wait", 0.0))
@@ -492,29 +492,19 @@ class Process(FoundProcess):
         return ReadBack(True, f"{short(main)} is running again")
 
     def capture_limits(self, node: Node) -> Captured:
-        family = self.capture(node)["family"]
-        return {"family": family, "cgroups": cgroups.capture([process["pid"] for process in family])}
+        return process_limits.capture(self.capture(node)["family"])
 
     def limit(self, captured: Captured, mark: str, cpu: float | None, memory: int | None) -> None:
-        def living() -> set[int]:
-            return {process["pid"] for process in processes.grown(captured["family"])}
-
-        cgroups.limit(captured["cgroups"], mark, living, cpu, memory)
+        process_limits.limit(captured, mark, cpu, memory)
 
     def usage(self, captured: Captured, mark: str) -> Usage | None:
-        return group_limits.usage(cgroups.left(mark))
+        return process_limits.usage(captured, mark)
 
     def unlimit(self, captured: Captured, mark: str) -> None:
-        cgroups.unlimit(captured["cgroups"], mark)
+        process_limits.unlimit(captured, mark)
 
     def unlimited(self, captured: Captured, mark: str) -> ReadBack:
-        if left := cgroups.left(mark):
-            replaced = status(captured["family"][0]) == "gone"
-            return ReadBack(False, f"{join(left)} is still there", replaced=replaced)
-        alive = [process["pid"] for process in captured["family"] if status(process) != "gone"]
-        if astray := cgroups.astray(captured["cgroups"], alive):
-            return ReadBack(False, f"{short(astray[0])} is not in the control groups that it was in")
-        return ReadBack(True, f"{short(captured['family'][0]['pid'])} is in its own control groups again")
+        return process_limits.unlimited(captured, mark)
 
 
 def _count_wait(captured: Captured, waited: float) -> None:

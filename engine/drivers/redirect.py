@@ -8,7 +8,7 @@ from typing import ClassVar, TypeVar
 
 from engine import proxy, state
 from engine.drivers import control
-from engine.drivers._queued_packets import QUEUED, QueuedPackets
+from engine.drivers._queued_packets import QUEUED, QueuedPackets, resolved
 from engine.drivers.kernel import Kernel
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import actor, networks, nft, packet_queue, processes
@@ -71,6 +71,7 @@ class Redirect(QueuedPackets):
             "process": processes.identity(pids[0]),
             "name": node.name,
             "port": port,
+            "forwarded": networks.is_forwarded(f"/proc/{pids[0]}/ns/net", resolved(node)),
             "upstream": f"[{inside}]:{port}" if ":" in inside else f"{inside}:{port}",
         }
 
@@ -99,20 +100,32 @@ class Redirect(QueuedPackets):
 
     def redirect(self, captured: Captured, how: LinkDisturbance, alive: Callable[[], bool]) -> None:
         place, port, mark = _place(captured), captured["port"], os.environ[state.MARK]
+        forwarded = captured.get("forwarded", False)
         if captured.get("queued"):
             from engine.proxy import delayed
 
-            delayed.serve(place, port, mark, how, alive, actor.acting)
+            delayed.serve(place, port, mark, how, alive, actor.acting, forwarded=forwarded)
         else:
             from engine.proxy import redirected
 
-            redirected.serve(place, port, captured["upstream"], mark, how, alive, actor.acting)
+            redirected.serve(
+                place, port, captured["upstream"], mark, how, alive, actor.acting, forwarded=forwarded
+            )
 
     def stand(self, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
         from engine.proxy import redirected
 
         port, mark, moved = captured["port"], os.environ[state.MARK], _Follower(node, captured).moved
-        redirected.stand(_place(captured), port, captured["upstream"], mark, moved, alive, actor.acting)
+        redirected.stand(
+            _place(captured),
+            port,
+            captured["upstream"],
+            mark,
+            moved,
+            alive,
+            actor.acting,
+            forwarded=captured.get("forwarded", False),
+        )
 
     # `captured["through"]` is the mark of a standing redirect; without it, the fault has an actor of its own.
 

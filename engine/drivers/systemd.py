@@ -312,6 +312,8 @@ class Systemd(Driver):
         )
         for path in {*written, *_at_run_time(self._show())}:
             Path(path).unlink(missing_ok=True)
+            with contextlib.suppress(OSError):  # the folder has other files
+                Path(path).parent.rmdir()
         self._order("daemon-reload")
 
     def unlimited(self, captured: Captured, mark: str) -> ReadBack:

@@ -12,7 +12,7 @@ from engine.json_object import Json
 from engine.parameters import param
 from engine.target import Node, split_address
 from engine.target.capabilities import ReadBack
-from engine.target.disturbances import LinkDisturbance
+from engine.target.disturbances import LinkDisturbance, PacketDisturbance
 
 NAME_PREFIX = "chaosboard-"  # how the names of our toxics begin
 # as they are called there
@@ -84,6 +84,9 @@ class Toxiproxy(Driver):
         if why := self.why_not_inject(node):
             raise Refused(why)
         return False
+
+    def mechanism_for(self, how: PacketDisturbance) -> str:
+        return "Toxiproxy"
 
     def disturb(self, node: Node, mark: str, how: LinkDisturbance, until: float) -> None:
         for toxic in _toxics(f"{NAME_PREFIX}{mark}", how):

@@ -101,13 +101,14 @@ class ExperimentReader(Reader):
                 self.bad(f"journeys.{i}", f"{service!r} is not described under `targets`")
         steady = self.steady_states(data.get("steady_state") or _beside_journeys(journeys, inline, target))
         watch = None if data.get("watch") is None else self.watches(data["watch"])
-        for service in dict.fromkeys(
-            [*(w.service for w in watch or ()), *(s.service for s in steady if s.service)]
-        ):
+        named = {s.service: "steady_state" for s in steady if s.service}
+        for service, key in ({**named, **{w.service: "watch" for w in watch or ()}}).items():
             if inline and service not in {DEPENDENTS, *(t.name for t in inline)}:
-                self.bad("watch", f"{service!r} is not described under `targets`")
-            if service == target:
-                self.bad("watch", f"{service!r} is the target, which is always watched")
+                self.bad(key, f"{service!r} is not described under `targets`")
+            if service == target and key == "watch":
+                self.bad(key, f"{service!r} is the target, which is always watched")
+            elif service == target:
+                self.bad(key, f"{service!r} is the target. Remove `service` from its probe.")
         placed = self._placed_steps(data.get("faults"), target)
         steps, recovery = _by_time(placed), self.recovery(data.get("recovery", {}))
         for where, step in placed.items():

@@ -228,6 +228,10 @@ class Fault(ABC):
         restarted = now.gone and not now.untouched and ends_node(self.required(), driver)
         return Effect(not (now.gone or now.replaced), now.text, ended=now.replaced or restarted)
 
+    def mechanism_of(self, driver: Any, captured: Captured) -> str:
+        """What injects the fault, where hosts differ in that: `packet queue`, `netem`. The report names it."""
+        return ""
+
     def follow_outer(self, captured: Captured, hits: int | None, *, is_over: bool) -> bool:
         """With `outlasts`: learns what the outer fault has hit so far, and returns whether that may end now."""
         return True

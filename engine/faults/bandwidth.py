@@ -1,23 +1,33 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
 from engine import units
 from engine.faults import FaultTrait, Wording
-from engine.faults._links.link_faults import _PacketFault
+from engine.faults._links.link_faults import _PacketFault, _ShapingFault
 from engine.parameters import param
+from engine.target.capabilities import Needs
 from engine.target.disturbances import LinkDisturbance, PacketDisturbance
 from engine.text import join
 
 
 @dataclass(frozen=True)
-class Bandwidth(_PacketFault):
-    """Limit the bandwidth between clients and the node, per connection and direction."""
+class Bandwidth(_ShapingFault):
+    """Limit the bandwidth between clients and the node, in each direction.
+
+    Behind a link proxy each connection gets the rate. Without one, all connections share it.
+    """
 
     title = "Low bandwidth"
     wording = Wording(of_nodes="throttled", of_calls="throttled")
     traits = FaultTrait.SLOWS | FaultTrait.ONLY_DELAYS
 
     rate: float = param(100_000.0, unit="size", help="Bytes per second.", least=1.0)
+
+    needs: ClassVar[Needs] = _PacketFault.needs
+
+    def required(self) -> Needs:
+        return _PacketFault.required(self)
 
     def line(self, nodes: Sequence[str]) -> str:
         if self.between != "clients":

@@ -3,22 +3,25 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from engine import units
-from engine.faults._links.link_faults import _PacketFault
+from engine.faults._links.link_faults import _ShapingFault
 from engine.parameters import param
-from engine.target.capabilities import Either, Needs, Network, Redirect, Shaping
+from engine.target.capabilities import Either, Needs, Network, Packets, Queueing, Redirect, Shaping
 from engine.target.disturbances import LinkDisturbance, PacketDisturbance
 from engine.text import join
 
 
 @dataclass(frozen=True)
-class Corrupt(_PacketFault):
-    """Flip bits in the traffic between clients and the node."""
+class Corrupt(_ShapingFault):
+    """Flip bits in the traffic between clients and the node.
+
+    Programs read the changed data. With `between: peers` or `all`, checksums discard the changed packets.
+    """
 
     title = "Corrupted traffic"
 
     share: float = param(0.01, unit="share", help="Share of corrupted chunks.", most=1.0)
 
-    needs: ClassVar[Needs] = Either((Network, Shaping, Redirect))
+    needs: ClassVar[Needs] = Either((Network, Redirect, Shaping, (Packets, Queueing)))
 
     def line(self, nodes: Sequence[str]) -> str:
         if self.to or self.between != "clients":

@@ -25,4 +25,4 @@ class Reorder(_ShapingFault):
         return {"reorder": self.share, "behind": self.delay}
 
     def packets(self) -> PacketDisturbance:
-        return {"reorder": self.share}
+        return {"reorder": self.share, "behind": self.delay}

@@ -31,7 +31,7 @@ MIN_QUOTA = 1_000  # microseconds; the kernel takes no less
 MIN_MEMORY = 2**20
 MOVE_TIMEOUT = 5.0  # seconds to move all processes into a group or out of it, though they fork
 # What a new group of v2 takes over from the one that its processes were in
-INHERITED_LIMITS = ("cpu.weight", "cpu.max", "memory.max", "memory.high", "memory.swap.max")
+INHERITED_LIMITS = ("cpu.weight", "cpu.max", "memory.max", "memory.high", "memory.swap.max", "pids.max")
 UNLIMITED = {  # the files of a group of v2 without limits
     "cpu.max": f"max {PERIOD}",
     "cpu.weight": "100",
@@ -111,6 +111,11 @@ def unlimit(captured: Captured, mark: str) -> None:
             _switch_off(controller, captured["off"].get(controller, []))
 
 
+def _switch_on(controller: str, groups: list[str]) -> None:
+    for group in groups:
+        _write(Path(group, "cgroup.subtree_control"), f"+{controller}")
+
+
 def _switch_off(controller: str, groups: list[str]) -> None:
     """Disables the controller for the children of groups of v2 where `limit` enabled it, unless a child uses it."""
     for group in map(Path, reversed(groups)):
@@ -177,8 +182,7 @@ def around(mark: str, memory: int) -> Iterator[None]:
 
 
 def _make(captured: Captured, controller: str, mark: str) -> Path:
-    for group in captured["off"].get(controller, ()):
-        _write(Path(group, "cgroup.subtree_control"), f"+{controller}")
+    _switch_on(controller, captured["off"].get(controller, []))
     made = Path(captured["bases"][controller], PREFIX + mark)
     try:
         made.mkdir()

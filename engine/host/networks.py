@@ -1,6 +1,7 @@
 """Network namespaces of this host: which process is in which, their ports and addresses, and work inside one."""
 
 import contextlib
+import fcntl
 import ipaddress
 import os
 import shutil
@@ -21,6 +22,7 @@ from engine.state import CONTAINER, PART
 T = TypeVar("T")
 _NAMED_NAMESPACES = ("run/netns", "run/docker/netns")  # folders of namespaces that exist without processes
 _NET_ADMIN = 12  # the capability's number
+_NS_GET_USERNS = 0xB701  # see ioctl_ns(2)
 REMEDY = "Run chaosboard as root, or inside the user namespace of the node."
 
 
@@ -216,6 +218,22 @@ def name_servers() -> list[tuple[str, int]]:
             ):
                 servers.append((address, 53))
     return servers
+
+
+def is_forwarded(place: str, reached_at: Iterable[str]) -> bool:
+    """Whether clients arrive on the loopback device of the namespace at `place`.
+
+    Rootless Podman and Docker forward a port of the host's loopback address that way.
+    """
+    if not any(map(_loopback, reached_at)):
+        return False
+    with (
+        contextlib.suppress(OSError),
+        open(place) as namespace,
+        open(fcntl.ioctl(namespace, _NS_GET_USERNS)) as owner,
+    ):
+        return os.fstat(owner.fileno()).st_ino != os.stat("/proc/self/ns/user").st_ino
+    return False
 
 
 def is_hosts(namespace: int) -> bool:

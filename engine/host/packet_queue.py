@@ -91,9 +91,10 @@ class Queue:
             mark = int.from_bytes(values.get(_MARK, b""), "big")
             yield Packet(id, hook == OUTPUT, values.get(_PAYLOAD, b""), hook, mark)
 
-    def accept(self, packet: Packet, mark: int = 0) -> None:
-        """With a `mark`, later rules see it on the packet."""
-        self._judge(packet, _ACCEPT, attribute(_MARK, struct.pack("!I", mark)) if mark else b"")
+    def accept(self, packet: Packet, mark: int = 0, data: bytes = b"") -> None:
+        """With a `mark`, later rules see it on the packet. `data` replaces the packet."""
+        marked = attribute(_MARK, struct.pack("!I", mark)) if mark else b""
+        self._judge(packet, _ACCEPT, marked + (attribute(_PAYLOAD, data) if data else b""))
 
     def drop(self, packet: Packet) -> None:
         self._judge(packet, _DROP)

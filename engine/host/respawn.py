@@ -16,6 +16,7 @@ import psutil
 from engine import ROOT
 from engine.errors import EngineError, Refused, Unreachable, _NotStarted
 from engine.host import restartable, standing, start_directory, under_exec
+from engine.host._groups import scopes
 from engine.host._processes import command_check, descriptors
 from engine.host.command_lines import REMEDY, _Hidden, given
 from engine.host.processes import Identity, describe, identity, link, status, wait_for_exec
@@ -37,6 +38,7 @@ class Launch(TypedDict, total=False):
     output: str  # the files that it writes to; "" where these are none
     errors: str
     standing: standing.Standing
+    scope: scopes.Scope
 
 
 def capture(pid: int, restart_command: list[str] | None = None, login: tuple[str, str] = ("", "")) -> Launch:
@@ -82,6 +84,8 @@ def capture(pid: int, restart_command: list[str] | None = None, login: tuple[str
     launch["output"] = _regular(f"/proc/{pid}/fd/1")
     launch["errors"] = _regular(f"/proc/{pid}/fd/2")
     launch["standing"] = standing.capture(pid)
+    if scope := scopes.of(pid):
+        launch["scope"] = scope
     return launch
 
 
@@ -172,6 +176,8 @@ def start(launch: Launch, pid_file: Path | None = None) -> Identity:
     started = identity(child.pid)
     _children.append((started, child))
     threading.Thread(target=_reap, args=[child], daemon=True).start()
+    if "scope" in launch:
+        scopes.restore(launch["scope"], child.pid)
     return started
 
 

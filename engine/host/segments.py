@@ -1,5 +1,6 @@
 """TCP segments in IPv4 and IPv6 packets: read, and made up in answer to others (RFC 9293)."""
 
+import random
 import socket
 import struct
 from typing import NamedTuple
@@ -91,6 +92,22 @@ def read_datagram(packet: bytes) -> tuple[Ends, bytes] | None:
     return Ends(source, source_port, destination, destination_port), packet[start + _UDP.size : end]
 
 
+def flipped(packet: bytes, *, mend: bool) -> bytes:
+    """The packet with one bit of its data flipped, and with `mend` a checksum that fits; empty where it has no data."""
+    protocol, start, end = carried(packet)
+    segment = read(packet)
+    ends, data = (segment.ends, segment.payload) if segment else read_datagram(packet) or (None, b"")
+    if not ends or not data or end > len(packet):
+        return b""
+    changed = bytearray(packet)
+    changed[random.randrange(end - len(data), end)] ^= 1 << random.randrange(8)
+    if mend:
+        at = start + (16 if segment else 6)
+        changed[at : at + 2] = bytes(2)
+        changed[at : at + 2] = _checksum(ends, protocol, bytes(changed[start:end]))
+    return bytes(changed)
+
+
 def make_datagram(ends: Ends, data: bytes) -> bytes:
     head = _UDP.pack(ends.source_port, ends.destination_port, _UDP.size + len(data))
     return _packet(ends, socket.IPPROTO_UDP, head + data, 6)
@@ -122,12 +139,17 @@ def unreachable_for(segment: Segment, packet: bytes) -> bytes:
 def _packet(ends: Ends, protocol: int, body: bytes, checksum_at: int) -> bytes:
     """The kernel fills in the length and the checksum of an IPv4 head."""
     addresses = ends.source + ends.destination
-    pseudo = b"" if protocol == socket.IPPROTO_ICMP else addresses + struct.pack("!HH", protocol, len(body))
-    checksum = -int.from_bytes(pseudo + body + bytes(len(body) % 2), "big") % 0xFFFF  # RFC 1071
-    body = body[:checksum_at] + checksum.to_bytes(2, "big") + body[checksum_at + 2 :]
+    body = body[:checksum_at] + _checksum(ends, protocol, body) + body[checksum_at + 2 :]
     if ends.family == socket.AF_INET:
         return struct.pack("!B7xBB2x", 0x45, _TTL, protocol) + addresses + body
     return struct.pack("!B3xHBB", 0x60, len(body), protocol, _TTL) + addresses + body
+
+
+def _checksum(ends: Ends, protocol: int, body: bytes) -> bytes:
+    """Of a body that has zeros in its place (RFC 1071)."""
+    addresses = ends.source + ends.destination
+    pseudo = b"" if protocol == socket.IPPROTO_ICMP else addresses + struct.pack("!HH", protocol, len(body))
+    return (-int.from_bytes(pseudo + body + bytes(len(body) % 2), "big") % 0xFFFF).to_bytes(2, "big")
 
 
 class Sender:

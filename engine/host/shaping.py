@@ -16,7 +16,7 @@ from typing import Any, Literal
 
 from engine import state
 from engine.errors import EngineError, Refused
-from engine.host import namespaces
+from engine.host import namespaces, nft
 from engine.target.disturbances import PacketDisturbance
 
 _OURS = "chaosboard"
@@ -26,9 +26,10 @@ BURST = 0.01  # seconds of the rate that pass at once
 MAX_WAIT = 0.2  # seconds for which a packet may wait for the rate
 UNLIMITED_RATE = 125_000_000_000  # bytes a second: no limit
 NETEM_LIMIT = 100_000  # packets that netem may hold
-REORDER_DELAY = 0.01  # seconds that others are held so that a packet can overtake them
+REORDER_DELAY = 0.01  # seconds for which a reordered packet is held, unless the fault says
+_IN_ORDER_RATE = 1 << 31  # bytes a second; with any rate, netem's jitter keeps packets in order
 _ROOT = 0xFFFFFFFF
-_Share = Literal["duplicate", "reorder", "corrupt", "loss"]
+_Share = Literal["duplicate", "corrupt", "loss"]
 NETEM_EFFECTS = {"latency", "jitter", "duplicate", "reorder", "corrupt"}
 
 
@@ -50,6 +51,34 @@ def kinds() -> frozenset[str]:
     with contextlib.suppress(OSError):
         return frozenset() if absent() else namespaces.in_thread(try_all)
     return frozenset()
+
+
+@cache
+def can_shape() -> bool:
+    """Whether this kernel has htb and ifb, and nftables can forward to a device, which that of WSL2 can't."""
+
+    def attempt() -> bool:
+        from pyroute2 import IPRoute
+        from pyroute2.netlink.exceptions import NetlinkError
+
+        namespaces.unshare(namespaces.NETWORK)
+        with contextlib.suppress(NetlinkError), IPRoute() as ip:
+            ip.link("add", ifname="trial", kind="ifb")
+            nft.order('table netdev trial { chain arrives { fwd to "trial"; }; }')
+            return True
+        return False
+
+    with contextlib.suppress(OSError, EngineError):
+        return "htb" in kinds() and namespaces.in_thread(attempt)
+    return False
+
+
+def is_free() -> bool:
+    """Whether all devices have the kernel's own queueing disciplines, which `make` may replace."""
+    from pyroute2 import IPRoute
+
+    with IPRoute() as ip:
+        return not any(_foreign(ip, index) for index in _devices(ip).values())
 
 
 def _has(kind: str, options: Mapping[str, float]) -> bool:
@@ -127,7 +156,8 @@ def _burst(rate: float) -> int:
 
 def _netem(effects: PacketDisturbance) -> dict[str, float]:
     """Microseconds and percents, as pyroute2 wants them."""
-    held = effects.get("latency", 0.0) or (REORDER_DELAY if "reorder" in effects else 0.0)
+    held = effects.get("behind", REORDER_DELAY) if "reorder" in effects else 0.0
+    held = effects.get("latency", 0.0) or held
     options: dict[str, float] = {
         "delay": int(held * 1e6),
         "jitter": int(effects.get("jitter", 0.0) * 1e6),
@@ -135,12 +165,15 @@ def _netem(effects: PacketDisturbance) -> dict[str, float]:
     }
     words: dict[_Share, str] = {
         "duplicate": "duplicate",
-        "reorder": "prob_reorder",
         "corrupt": "prob_corrupt",
         "loss": "loss",
     }
     options |= {word: effects[key] * 100 for key, word in words.items() if key in effects}
-    return options | ({"rate": int(effects["rate"])} if "rate" in effects else {})
+    if "reorder" in effects:  # netem takes the share of the packets that it does not hold
+        options |= {"prob_reorder": (1 - effects["reorder"]) * 100, "gap": 1}
+    if "rate" in effects or options["jitter"]:
+        options["rate"] = int(effects.get("rate", _IN_ORDER_RATE))
+    return options
 
 
 def _devices(ip: Any) -> dict[str, int]:
@@ -152,14 +185,21 @@ def _devices(ip: Any) -> dict[str, int]:
     }
 
 
-def _refuse_foreign(ip: Any, name: str, index: int) -> None:
+def _foreign(ip: Any, index: int) -> str:
+    """The kind of the device's queueing discipline; "" where the kernel has set it by itself."""
     for discipline in ip.get_qdiscs(index=index):
-        kind = discipline.get_attr("TCA_KIND")
+        kind: str = discipline.get_attr("TCA_KIND")
         if discipline["parent"] == _ROOT and (kind not in DEFAULT_QDISCS or discipline["handle"]):
-            raise Refused(
-                f"{name} has a queueing discipline already ({kind}), which chaosboard did not make.",
-                f"See `tc qdisc show dev {name}`; it is not replaced.",
-            )
+            return kind
+    return ""
+
+
+def _refuse_foreign(ip: Any, name: str, index: int) -> None:
+    if kind := _foreign(ip, index):
+        raise Refused(
+            f"{name} has a queueing discipline already ({kind}), which chaosboard did not make.",
+            "Load the module nft_queue, and restart chaosboard: its packet queue leaves that one alone.",
+        )
 
 
 def _alias(mark: str) -> str:

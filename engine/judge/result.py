@@ -80,6 +80,7 @@ class Fault(JsonObject):
     ] = None
     connections_hit: Annotated[int, "0 if the fault counts none, or only estimates them"] = 0
     hit_nothing: Annotated[bool, "whether a fault with `may_miss` found nothing to hit"] = False
+    mechanism: Annotated[str, "what injected a network fault, such as `packet queue`; else empty"] = ""
 
     def __post_init__(self) -> None:
         if self.untested and not self.untested_cause:

@@ -1,20 +1,21 @@
-"""Delays, duplicates or reorders the packets that rules send to a queue. It needs no netem, and resets no connection."""
+"""Delays, duplicates, reorders or corrupts the packets of a queue. It needs no netem, and resets no connection."""
 
 import random
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 from engine.clock import NS
 from engine.host import nft, packet_queue, segments
 from engine.host.namespaces import enter_network
-from engine.host.packet_queue import CHAIN, Packet
+from engine.host.packet_queue import CHAIN, MAX_COPY, Packet
 from engine.host.segments import Ends
 from engine.host.watchdog import Watchdog
 from engine.proxy import Answer, Order, distributions, in_container
+from engine.proxy._pacing import Pacer
 from engine.proxy.held import MAX_HELD as MAX_HELD
 from engine.proxy.held import RANKS as RANKS
 from engine.proxy.held import RESENT as RESENT
-from engine.proxy.held import Held, leaving
+from engine.proxy.held import SKIP_LONG, WAS_LONG, Held, leaving
 from engine.proxy.in_container import LEASE, MAX_HANG
 from engine.proxy.loop import Loop
 from engine.target.disturbances import LinkDisturbance
@@ -31,9 +32,12 @@ def serve(
     how: LinkDisturbance,
     alive: Callable[[], bool],
     ready: Callable[[], None],
+    *,
+    forwarded: bool = False,
 ) -> None:
     """Moves this process into the network namespace at `place`, and delays the packets of `port` while `alive()`."""
-    serve_table(place, rules(port, rank(mark), how.get("direction", "both")), mark, how, alive, ready)
+    table = rules(port, rank(mark), how.get("direction", "both"), forwarded=forwarded)
+    serve_table(place, table, mark, how, alive, ready)
 
 
 def serve_table(
@@ -45,11 +49,16 @@ def serve_table(
     ready: Callable[[], None],
     *,
     includes: Callable[[Ends], bool] | None = None,
+    ports: Collection[int] = (),
+    mends_checksums: bool = False,
 ) -> None:
-    """As `serve`, for the packets that the rules of `table` queue. `includes` chooses among those of TCP."""
+    """As `serve`, for the packets that the rules of `table` queue. `includes` chooses among those of TCP.
+
+    `ports` are as in `Pacer`. With `mends_checksums`, corrupted data reaches the program that reads it.
+    """
     enter_network(place)
     loop = Loop()
-    delay = _Delay(loop, mark, how, includes)
+    delay = _Delay(loop, mark, how, includes, ports, mends_checksums)
     nft.make(mark, {"inet": table})
     delay.queue.attach(mark)
     loop.priority.update(delay, True)
@@ -60,14 +69,21 @@ def rank(mark: str) -> int:
     return zlib.crc32(mark.encode()) % RANKS
 
 
-def rules(port: int, rank: int, direction: str = "both") -> str:
-    """The body of the nftables table. As through a link proxy, connecting takes no longer."""
+def rules(port: int, rank: int, direction: str = "both", *, forwarded: bool = False) -> str:
+    """The body of the nftables table. As through a link proxy, connecting takes no longer.
+
+    With `forwarded`, clients also arrive on the loopback device.
+    """
     meant = f"{nft.LEASED} tcp flags & syn == 0"
     requests, responses = [], []
     if direction != "from-node":
         requests.append(f'  iifname != "lo" {meant} tcp dport {port} goto {CHAIN};')
     if direction != "to-node":
         responses.append(f'oifname != "lo" {meant} tcp sport {port} goto {CHAIN}')
+    for end in {"to-node": "d", "from-node": "s"}.get(direction, "ds") if forwarded else "":
+        queued = f"{meant} tcp {end}port {port} goto {CHAIN}"
+        requests.append(f"  {WAS_LONG} {queued};")
+        responses += [SKIP_LONG, f'oifname "lo" {queued}']
     return "\n".join(
         (
             nft.lease(LEASE),
@@ -82,8 +98,16 @@ def rules(port: int, rank: int, direction: str = "both") -> str:
 
 class _Delay:
     def __init__(
-        self, loop: Loop, mark: str, how: LinkDisturbance, includes: Callable[[Ends], bool] | None
+        self,
+        loop: Loop,
+        mark: str,
+        how: LinkDisturbance,
+        includes: Callable[[Ends], bool] | None,
+        ports: Collection[int],
+        mends_checksums: bool,
     ) -> None:
+        self._pacer = Pacer(how["rate"], ports) if "rate" in how else None
+        self._mends_checksums = mends_checksums
         self.queue = packet_queue.Queue()
         self._loop, self._mark, self._how, self._includes = loop, mark, how, includes
         self._delay, self._jitter = how.get("delay", 0.0), how.get("jitter", 0.0)
@@ -101,17 +125,37 @@ class _Delay:
             segment = segments.read(packet.data)
             if not self._active or (segment and self._includes and not self._includes(segment.ends)):
                 self.queue.accept(packet)
+            elif self._pacer:
+                self._pace(
+                    packet, self._pacer.due(packet, self._loop.now), segment.ends if segment else packet.id
+                )
+            elif "corrupt" in self._how:
+                self._corrupt(packet)
             elif segment:
                 self._disturb(packet, segment.ends)
             else:  # a long datagram waits in the kernel, since a raw socket would not fragment it
                 is_resent = packet.leaves and len(packet.data) <= _MIN_MTU
                 self._disturb(packet._replace(leaves=is_resent), packet.id)
 
+    def _pace(self, packet: Packet, due: int | None, flow: object) -> None:
+        """The packet waits in the kernel, which slows a local sender down as a slow device would."""
+        self._hits += due is None or due > self._loop.now
+        if due is None:
+            self.queue.drop(packet)
+        else:
+            self._held.hold(packet._replace(leaves=False), due, flow)
+
+    def _corrupt(self, packet: Packet) -> None:
+        is_hit = len(packet.data) < MAX_COPY and random.random() < self._how["corrupt"]
+        changed = segments.flipped(packet.data, mend=self._mends_checksums) if is_hit else b""
+        self._hits += bool(changed)
+        self.queue.accept(packet, data=changed)
+
     def _disturb(self, packet: Packet, flow: object) -> None:
         delay = max(0.0, self._draw(self._delay, self._jitter)) if self._jitter else self._delay
         if random.random() < self._how.get("reorder", 0.0):
             delay, flow = self._how["behind"], packet.id
-        if random.random() < self._how.get("duplicate", 0.0) and len(packet.data) < packet_queue.MAX_COPY:
+        if random.random() < self._how.get("duplicate", 0.0) and len(packet.data) < MAX_COPY:
             self._hits += 1
             self._held.sender.send(packet.data)
         if delay or self._jitter:

@@ -10,6 +10,12 @@ from engine.proxy.loop import Loop
 MAX_HELD = 256 << 20  # bytes; packets beyond that are dropped
 RESENT = 0x0CB00000  # plus the rank of a process: the priority of the packets that it sends again
 RANKS = 4096
+# The queue cuts longer packets off, so they can't be sent again. They exist only on the loopback device, and are queued
+# when they arrive. A priority marks them, because the device may split them into shorter ones.
+_LONG = f"{RESENT + RANKS + 1:#x}"
+SKIP_LONG = f'oifname "lo" meta length > {packet_queue.MAX_COPY} meta priority set {_LONG} return'
+WAS_LONG = f'iifname "lo" meta priority {_LONG}'
+WAS_SHORT = f'iifname "lo" meta priority != {_LONG}'
 
 
 class Held:

@@ -30,6 +30,7 @@ RECONNECT_TIMEOUT = 2.0  # seconds for the clients of reset connections to come 
 POLL_INTERVAL = 0.05  # seconds
 MAX_POLL_SHARE = 0.2  # of a processor, for finding a container that is down
 _ORIGINAL_DST = 80  # SO_ORIGINAL_DST
+_UNKNOWN_USER = 65534  # the kernel's overflowuid
 
 
 def serve(
@@ -40,9 +41,11 @@ def serve(
     how: LinkDisturbance,
     alive: Callable[[], bool],
     ready: Callable[[], None],
+    *,
+    forwarded: bool = False,
 ) -> None:
     """Moves this process into the network namespace at `place`, and disturbs what connects to `port` while `alive()`."""
-    redirect = _Redirect(port, upstream, mark, stands=False)
+    redirect = _Redirect(port, upstream, mark, stands=False, forwarded=forwarded)
     redirect.answer({"do": "disturb", "mark": mark, "how": how, "until": math.inf})
     redirect.enter(place)
     in_container.run(redirect.loop, mark, redirect, alive, ready)
@@ -56,12 +59,14 @@ def stand(
     moved: Callable[[], str],
     alive: Callable[[], bool],
     ready: Callable[[], None],
+    *,
+    forwarded: bool = False,
 ) -> None:
     """As `serve`, but undisturbed until faults give their orders. It is ready when the clients have connected again.
 
     `moved` is called in this host's network. It returns the place of the container's new network, or "".
     """
-    redirect = _Redirect(port, upstream, mark, stands=True)
+    redirect = _Redirect(port, upstream, mark, stands=True, forwarded=forwarded)
     loop = redirect.loop
 
     def follow() -> None:
@@ -101,13 +106,14 @@ class _Link(Link):
 
 
 class _Redirect:
-    def __init__(self, port: int, upstream: str, mark: str, *, stands: bool) -> None:
+    def __init__(self, port: int, upstream: str, mark: str, *, stands: bool, forwarded: bool) -> None:
         file_limit.raise_limit()
         self.loop = Loop()
         self.link = _Link(mark, ":0", upstream, self.loop, Resolver(self.loop))
         self._port = port
         self._mark = mark
         self._stands = stands
+        self._forwarded = forwarded
         self._table: nft.OwnTable | None = None
 
     def enter(self, place: str) -> int:
@@ -116,10 +122,11 @@ class _Redirect:
         self.link.listen = ":0"
         self.link.start()
         proxy_port = split_address(self.link.listen)[1]
+        table = partial(rules, self._port, proxy_port, forwarded=self._forwarded)
         try:
-            self._table = nft.OwnTable(self._mark, rules(self._port, proxy_port, if_listening=True))
+            self._table = nft.OwnTable(self._mark, table(if_listening=True))
         except EngineError:  # the kernel has no socket expression
-            self._table = nft.OwnTable(self._mark, rules(self._port, proxy_port))
+            self._table = nft.OwnTable(self._mark, table())
         return tcp_resets.reset(self._port)
 
     def move(self, place: str) -> None:
@@ -148,13 +155,19 @@ class _Redirect:
             self._table = None
 
 
-def rules(port: int, proxy_port: int, *, if_listening: bool = False) -> str:
+def rules(port: int, proxy_port: int, *, if_listening: bool = False, forwarded: bool = False) -> str:
     """The body of the nftables table that redirects what others send to `port`.
 
-    With `if_listening`, connections are refused as usual while nothing listens on `port`.
+    With `if_listening`, connections are refused as usual while nothing listens on `port`. With `forwarded`,
+    so are those on the loopback device, except the proxy's own: a rootless container does not know the host's root.
     """
     outside = f'iifname != "lo" {nft.LEASED}'
     listens = "socket transparent { 0, 1 } " if if_listening else ""  # matches wherever there is a socket
+    inside = (
+        " chain forwarded { type nat hook output priority -100;",
+        f'  oifname "lo" {nft.LEASED} meta skuid != {_UNKNOWN_USER} tcp dport {port} redirect to :{proxy_port};',
+        " }",
+    )
     return "\n".join(
         (
             nft.lease(LEASE),
@@ -164,5 +177,6 @@ def rules(port: int, proxy_port: int, *, if_listening: bool = False) -> str:
             " chain goes_on { type filter hook input priority 0;",
             f"  {outside} tcp dport {port} tcp flags & rst == 0 counter reject with tcp reset;",
             " }",
+            *(inside if forwarded else ()),
         )
     )

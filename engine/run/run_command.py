@@ -242,6 +242,7 @@ def _in_words(event: Event) -> str:
     if event.kind == "fault":
         effect = data.get("effect", "") if data["state"] not in ("active", "healing") else ""
         parts = [shown(data["state"]), data["text"], effect and f"effect: {effect}"]
+        parts.append(effect and data.get("mechanism") and f"mechanism: {data['mechanism']}")
         return f"{data['line']}: {', '.join(filter(None, parts))}"
     if event.kind == "leader":
         sees = f"leader is {data['sees']}" if data["sees"] else "no leader"

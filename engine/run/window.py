@@ -121,6 +121,11 @@ class FaultWindow:
         return 0 if self._total.estimated else hits
 
     @property
+    def mechanism(self) -> str:
+        """What has injected it, as far as its samples tell."""
+        return ", ".join(sorted({s.figure.mechanism for s in self.samplers if s.figure} - {""}))
+
+    @property
     def hit_nothing(self) -> bool:
         """Whether a fault with `may_miss` found nothing to hit on any node. Remote hosts send that as a fixed text."""
         return self.effect == open_connections.NOTHING_TO_HIT

@@ -91,6 +91,7 @@ class Effect:
     estimated: bool = False  # the hits are a share of what was counted
     calls: Sequence[Json] = ()  # readings of the meters on a node's outgoing calls
     unread: bool = False  # TLS kept the fault from the calls, and `text` has the remedy
+    mechanism: str = ""  # see `Fault.mechanism_of`
 
     @classmethod
     def counted(cls, holds: bool, hits: int, unit: str, *, estimated: bool = False) -> "Effect":
@@ -278,7 +279,7 @@ class Shaping(Protocol):
 
 @runtime_checkable
 class Queueing(Protocol):
-    """Delay, duplicate or reorder the packets of a node in a queue. `between` is as in PacketDisturbance.
+    """Delay, duplicate, reorder or corrupt a node's packets in a queue. `between` is as in PacketDisturbance.
 
     `capture_queue` returns None where the driver has a better way. `queue_packets` works as long as `alive()`, in a
     process of its own that may be killed.

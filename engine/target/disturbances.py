@@ -13,6 +13,7 @@ REQUEST_LOST, RESPONSE_LOST, RESPONSE_CUT, SERVER_ERROR = CALL_FAULTS = (
     "response-cut",
     "server-error",
 )
+LINK_PROXY, PACKET_QUEUE = "link proxy", "packet queue"  # mechanisms that several drivers use
 
 
 class LinkDisturbance(TypedDict, total=False):
@@ -64,5 +65,6 @@ class PacketDisturbance(TypedDict, total=False):
     loss: float  # shares of the packets
     duplicate: float
     reorder: float
+    behind: float  # for how long reordered packets are held back
     corrupt: float
     rate: float  # bytes a second

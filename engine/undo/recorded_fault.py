@@ -101,7 +101,8 @@ def effect(record: UndoRecord) -> Effect:
             return driver.effect_remote(record)
         if not fault.measures_effect(driver, node):
             return Effect(None)
-        return fault.effect(driver, node, record.captured, record.id)
+        measured = fault.effect(driver, node, record.captured, record.id)
+        return replace(measured, mechanism=fault.mechanism_of(driver, record.captured))
     except Exception as error:
         return Effect(None, _in_words(error))
 

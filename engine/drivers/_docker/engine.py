@@ -5,6 +5,7 @@ What an engine tells of a container (`attrs`) is the mapping of its inspect call
 
 import os
 import re
+import shutil
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -14,6 +15,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from engine import _in_run
+from engine.drivers._docker import addresses
 from engine.errors import EngineError, Refused, Unreachable, _TimedOut
 from engine.host import processes
 from engine.json_object import Json
@@ -21,7 +23,7 @@ from engine.state import PART
 from engine.target.capabilities import ReadBack
 from engine.text import count
 
-USUAL = "unix:///var/run/docker.sock"
+USUAL = addresses.USUAL
 READ_TIMEOUT = 15.0  # seconds for an engine to answer, also on a busy host
 ACT_TIMEOUT = 30.0  # seconds for an engine to stop or start a container
 FREEZE_TIMEOUT = 5.0  # seconds for the kernel to freeze all processes of a container
@@ -41,8 +43,8 @@ _versions: dict[str, str] = {}  # of the API, by the address of the engine
 
 
 def usual_engine() -> str:
-    """The address of the engine that the environment names, or of the usual one."""
-    return os.environ.get("DOCKER_HOST") or USUAL
+    """The address of the engine that the command `docker` would use, or else of one that this user can reach."""
+    return os.environ.get("DOCKER_HOST") or addresses.of_context() or addresses.first_listening()
 
 
 def refuse_ssh(url: str) -> None:
@@ -86,10 +88,13 @@ def engine(url: str, patience: float) -> Iterator[Any]:
 
 
 def _way(url: str) -> dict[str, object]:
-    """How to reach `url`: with the certificates that the environment names, where it is the usual engine."""
+    """How to reach `url`: with the certificates that the environment names for it, or else those of its context."""
     import docker
 
-    return {**(docker.utils.kwargs_from_env() if url == usual_engine() else {}), "base_url": url}
+    if url == (os.environ.get("DOCKER_HOST") or USUAL):
+        return {**docker.utils.kwargs_from_env(), "base_url": url}
+    tls = addresses.certificates(url)
+    return {"base_url": url, "tls": docker.tls.TLSConfig(**tls) if tls else False}
 
 
 def _silent(url: str, error: BaseException) -> Unreachable:
@@ -103,9 +108,12 @@ def _silent(url: str, error: BaseException) -> Unreachable:
     ):
         if sign in text:
             text = why
-    return Unreachable(
-        f"The Docker engine at {url} can't be reached: {text}.", "Start it, or change base_url."
-    )
+    remedy = "Start it, or change base_url."
+    if "PermissionError" in str(error):
+        remedy = "Add this user to the group docker, or run chaosboard as root."
+    if url == USUAL and shutil.which("podman"):
+        remedy += f" For Podman, run `systemctl{' --user' if os.geteuid() else ''} start podman.socket`."
+    return Unreachable(f"The Docker engine at {url} can't be reached: {text}.", remedy)
 
 
 def about(url: str) -> tuple[Attrs, str]:

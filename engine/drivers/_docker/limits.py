@@ -8,9 +8,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from engine import units
+from engine.drivers._docker import engine
 from engine.errors import Refused
 from engine.host import container_flags, group_limits
-from engine.target.capabilities import Usage
+from engine.target.capabilities import Captured, Usage
 
 Limits = dict[str, int]
 
@@ -21,6 +22,26 @@ PERIOD = 100_000  # microseconds: the kernel's own, where none is set
 def of(attrs: Mapping[str, Any]) -> Limits:
     """What the engine holds the container to; 0 where there is no limit."""
     return {name: attrs["HostConfig"].get(name) or 0 for name in NAMES}
+
+
+def controllers(info: Mapping[str, Any]) -> set[str]:
+    """Which of cpu and memory an engine can limit. With control groups v2, Podman denies the first although it can."""
+    has = {
+        "cpu": info.get("CpuCfsQuota") or info.get("CgroupVersion") == "2",
+        "memory": info.get("MemoryLimit"),
+    }
+    return {controller for controller, is_there in has.items() if is_there}
+
+
+def refuse_missing(url: str, groups: Captured, cpu: float | None, memory: int | None) -> None:
+    """Raises Refused where the container's `groups`, or without those its engine, can't limit what is asked."""
+    info = {} if groups else engine.about(url)[0]
+    for controller, amount, what in (("cpu", cpu, "computing time"), ("memory", memory, "memory")):
+        if amount is not None and (groups or info) and controller not in (groups or controllers(info)):
+            raise Refused(
+                f"The Docker engine at {url} has no control group for {what}.",
+                f"Enable the controller {controller}. For a rootless engine, add it to Delegate= of user@.service.",
+            )
 
 
 def refuse_more(old: Limits, cpu: float | None, memory: int | None) -> None:

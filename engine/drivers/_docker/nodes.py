@@ -32,7 +32,7 @@ class Containers(Selector):
         [], unit="names", help="For example pg1, pg2. Default: all services of the project."
     )
     labels: dict[str, str] = param({}, help="For example {app: cache}.")
-    base_url: str = param("", help="Default: DOCKER_HOST or the local socket.")
+    base_url: str = param("", help="Default: DOCKER_HOST, the context or a local socket.")
 
     def __post_init__(self) -> None:
         if not self.project and not self.labels:

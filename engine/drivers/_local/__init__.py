@@ -1,3 +1,11 @@
 """The processes of a node on this host: their ids, exits, managers and calls."""
 
-__all__ = ["calls_in_kernel", "exit_watch", "node_pids", "node_supervision", "restarters", "systemctl"]
+__all__ = [
+    "calls_in_kernel",
+    "exit_watch",
+    "node_pids",
+    "node_supervision",
+    "process_limits",
+    "restarters",
+    "systemctl",
+]

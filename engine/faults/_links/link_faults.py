@@ -39,7 +39,7 @@ from engine.target.capabilities import (
     ways_of,
 )
 from engine.target.destination import Destination
-from engine.target.disturbances import LinkDisturbance, PacketDisturbance
+from engine.target.disturbances import LINK_PROXY, PACKET_QUEUE, LinkDisturbance, PacketDisturbance
 from engine.text import join
 
 BETWEEN = ("clients", "peers", "all")
@@ -49,6 +49,11 @@ _TURNED = {"to-node": "from-node", "from-node": "to-node"}
 @runtime_checkable
 class _Decrypts(Protocol):
     def why_not_decrypted(self, node: Node, to: Destination) -> str: ...
+
+
+@runtime_checkable
+class _NamesWay(Protocol):
+    def calls_mechanism(self, captured: Captured, how: LinkDisturbance) -> str: ...
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -175,6 +180,15 @@ class _LinkFault(Fault):
         )
         return effect
 
+    def mechanism_of(self, driver: Any, captured: Captured) -> str:
+        if "calls" in captured:
+            return (
+                driver.calls_mechanism(captured["calls"], self.how()) if isinstance(driver, _NamesWay) else ""
+            )
+        if "redirect" in captured:
+            return PACKET_QUEUE if captured["redirect"].get("queued") else LINK_PROXY
+        return str(driver.mechanism_for({}))
+
     def why_not_extend(self, captured: Captured) -> str:
         if "packets" not in captured:
             return ""
@@ -279,6 +293,11 @@ class _PacketFault(_LinkFault):
         effect: Effect = driver.packet_effect(captured["packets"], mark, self._disturbance())
         return effect
 
+    def mechanism_of(self, driver: Any, captured: Captured) -> str:
+        if "packets" not in captured:
+            return super().mechanism_of(driver, captured)
+        return str(driver.mechanism_for(self._disturbance()))
+
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
         if "packets" not in captured:
             return super().heal(driver, node, captured, mark)
@@ -303,7 +322,7 @@ class _PacketFault(_LinkFault):
 
 @dataclass(frozen=True)
 class _ShapingFault(_PacketFault):
-    """A fault that a packet queue can inject where netem can't: `captured["queue"]` is there in that case."""
+    """A fault that a packet queue can inject: `captured["queue"]` is there in that case."""
 
     needs: ClassVar[Needs] = Either((Network, Shaping, Queueing))
 
@@ -351,6 +370,9 @@ class _ShapingFault(_PacketFault):
             return super().effect(driver, node, captured, mark)
         effect: Effect = driver.queue_effect(captured["queue"], mark)
         return effect
+
+    def mechanism_of(self, driver: Any, captured: Captured) -> str:
+        return PACKET_QUEUE if "queue" in captured else super().mechanism_of(driver, captured)
 
     def prolong(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
         if "queue" not in captured:  # else its actor reads the new end from the undo record

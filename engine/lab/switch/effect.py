@@ -11,7 +11,7 @@ from engine.lab.switch.frames import corrupted, is_unicast
 from engine.proxy.distributions import DISTRIBUTIONS
 from engine.proxy.hits import Hits
 
-REORDER_DELAY = 10_000_000  # ns that a reordered packet is held, so that later ones overtake it
+REORDER_DELAY = 10_000_000  # ns that a reordered packet is held, unless the fault says
 MAX_QUEUE_TIME = 0.5  # seconds that packets may wait for a limited rate; packets beyond that are dropped
 MIN_QUEUE = 256 * 1024  # bytes that may wait however low the rate is
 MIN_WAIT = 1_000_000  # ns; a packet that waits for less has not reached the limited rate
@@ -35,6 +35,7 @@ class Effect:
     corrupt: float = 0.0
     rate: float = 0.0
     hits: Hits = field(default_factory=Hits, compare=False)  # the packets that it has changed
+    behind: float = REORDER_DELAY / NS  # for how long a reordered packet is held
 
     @property
     def singles_out(self) -> bool:
@@ -101,7 +102,7 @@ class _Carrier:
             delay = max(self._draw(delay, effect.jitter), 0.0)
         due += int(delay * NS)
         held = effect.reorder and random.random() < effect.reorder
-        return max(due, monotonic_ns()) + REORDER_DELAY if held else due
+        return max(due, monotonic_ns()) + int(effect.behind * NS) if held else due
 
     def _sent(self, due: int, size: int) -> int | None:
         if not self._effect.rate:

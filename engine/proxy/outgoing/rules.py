@@ -8,7 +8,7 @@ import zlib
 from collections.abc import Collection, Iterable, Sequence
 
 from engine.host import nft
-from engine.host.packet_queue import CHAIN, MAX_COPY
+from engine.host.packet_queue import CHAIN
 from engine.host.segments import Ends, text_of
 from engine.proxy import held
 from engine.proxy.in_container import LEASE
@@ -33,8 +33,6 @@ def chosen(mark: str) -> int:
 def table(mark: str, log: int, proxy_port: int) -> str:
     """`proxy_port` is where new calls are redirected to; 0 for nowhere."""
     first = 2 * rank(mark) - 20_000
-    # The queue would cut these packets off. They exist on the loopback device only, and are queued when they arrive.
-    whole = f'oifname "lo" meta length > {MAX_COPY} return'
     lines = [
         nft.lease(LEASE),
         *(
@@ -62,11 +60,11 @@ def table(mark: str, log: int, proxy_port: int) -> str:
             f"{_ENDS_OR_PUSHES} log group {log} return",
             f"meta length > {_LONGEST_HEAD} log group {log}",
         ),
-        *_chain("sent {", "jump copied", whole, "goto hurt"),
+        *_chain("sent {", "jump copied", held.SKIP_LONG, "goto hurt"),
         *held.leaving(rank(mark), [f"{_OPENS} return", *_calls("d", "s", "goto sent")]),
         *_chain(
             "large { type filter hook prerouting priority -310;",
-            *_calls("d", "s", "goto hurt", f'iifname "lo" meta length > {MAX_COPY}'),
+            *_calls("d", "s", "goto hurt", held.WAS_LONG),
         ),
         *_chain(  # after address translation has restored what the caller knows
             "arrives { type filter hook input priority 200;",

@@ -1,8 +1,10 @@
 """The kernel driver: packets are lost and narrowed as was said, measured from node to node."""
 
+import shlex
 import socket
 import threading
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -12,7 +14,7 @@ from engine.drivers.kernel import Kernel
 from engine.errors import Refused
 from engine.faults.bandwidth import Bandwidth
 from engine.faults.loss import Loss
-from engine.host import networks
+from engine.host import networks, packet_queue, shaping
 from engine.target import Target
 from engine.target.capabilities import Packets, Shaping
 from tests.support.harness.deadline import until
@@ -97,31 +99,56 @@ def speed(sender: Space, receiver: Space, count: int) -> float:
         return got / (time.monotonic() - start)
 
 
-def test_a_foreign_queueing_discipline_is_refused_and_left_alone(
+@pytest.fixture
+def foreign(net: Network) -> Iterator[Space]:
+    space = net.spaces[0]
+    run(space.path, *shlex.split("tc qdisc add dev eth0 root tbf rate 1gbit burst 1mb limit 1mb"))
+    yield space
+    assert "tbf" in run(space.path, "tc", "qdisc", "show", "dev", "eth0")
+    run(space.path, "tc", "qdisc", "del", "dev", "eth0", "root")
+
+
+def test_a_foreign_queueing_discipline_stays_and_the_packet_queue_limits_the_bandwidth(
+    net: Network, three: Target, state: Path, foreign: Space
+) -> None:
+    [record] = inject(state, three, Bandwidth(nodes=["n1"], rate=100_000.0, between="peers"))
+    try:
+        assert faster(net.spaces[1], foreign, 100_000, than=50_000) < 110_000
+        assert undo.effect(record).mechanism == "packet queue"
+    finally:
+        assert [healed.state for healed in undo.heal_all(state)] == ["clean"]
+    assert tables(foreign) == ""
+
+
+def test_without_a_packet_queue_a_foreign_queueing_discipline_is_refused(
+    three: Target, state: Path, foreign: Space, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(packet_queue, "available", lambda: False)
+    with pytest.raises(Refused, match=r"queueing discipline already \(tbf\).*nft_queue"):
+        inject(state, three, Bandwidth(nodes=["n1"], between="peers"))
+    assert undo.records(state) == []
+    assert tables(foreign) == ""
+
+
+def test_a_kernel_that_cannot_forward_to_a_device_takes_the_packet_queue(
+    three: Target, state: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for can_shape, mechanism in ((True, "traffic control"), (False, "packet queue")):
+        monkeypatch.setattr(shaping, "can_shape", lambda can_shape=can_shape: can_shape)
+        [record] = inject(state, three, Bandwidth(nodes=["n1"]))
+        named = undo.effect(record).mechanism
+        assert [healed.state for healed in undo.heal_all(state)] == ["clean"]
+        assert named == mechanism
+
+
+def test_all_packets_of_clients_are_lost_and_none_of_the_calls_that_the_node_makes(
     net: Network, three: Target, state: Path
 ) -> None:
-    space = net.spaces[0]
-    run(
-        space.path,
-        "tc",
-        "qdisc",
-        "add",
-        "dev",
-        "eth0",
-        "root",
-        "tbf",
-        "rate",
-        "1gbit",
-        "burst",
-        "1mb",
-        "limit",
-        "1mb",
-    )
+    node = net.spaces[0]
+    inject(state, three, Loss(nodes=["n1"], share=1.0))
     try:
-        with pytest.raises(Refused, match=r"queueing discipline already \(tbf\)"):
-            inject(state, three, Bandwidth(nodes=["n1"], between="peers"))
-        assert "tbf" in run(space.path, "tc", "qdisc", "show", "dev", "eth0")
-        assert undo.records(state) == []
-        assert tables(space) == ""
+        with pytest.raises(TimeoutError):
+            networks.inside(net.hub.path, lambda: socket.create_connection((node.address, 80), 0.3))
+        assert speed(node, net.hub, 100_000) > 0
     finally:
-        run(space.path, "tc", "qdisc", "del", "dev", "eth0", "root")
+        assert [healed.state for healed in undo.heal_all(state)] == ["clean"]

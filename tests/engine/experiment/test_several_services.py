@@ -45,6 +45,11 @@ def test_both_keys_are_written_back_only_where_they_say_something() -> None:
         ([{**PAUSE, "service": ["db", "api"]}], {}, "faults.0.service: Enter the name of one"),
         ([ON_DB], {"targets": [API.to_dict()]}, "faults.0.service: 'db' is not described"),
         ([{**ON_DB, "until": "new leader"}], {}, "Make db the target"),
+        (
+            [PAUSE],
+            {"steady_state": [{"service": "api", "probe": "tcp"}], "watch": []},
+            "steady_state: 'api' is the target. Remove `service`",
+        ),
     ],
 )
 def test_a_mistake_is_named_at_its_place(faults: list[Json], more: Json, error: str) -> None:

@@ -1,0 +1,3 @@
+"""Keeps a process in its own control group, with that group's limits, through a fault."""
+
+__all__ = ["in_place", "scopes"]

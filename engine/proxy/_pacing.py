@@ -1,0 +1,46 @@
+"""A link of limited bandwidth in a packet queue: when each packet has passed it."""
+
+from collections import deque
+from collections.abc import Collection
+
+from engine.clock import NS
+from engine.host import segments
+from engine.host.packet_queue import Packet
+
+BURST = NS // 100  # of the rate that passes at once
+MIN_BURST = 3000  # bytes
+MAX_BACKLOG = 2 * NS  # packets that would wait longer are dropped
+MIN_BACKLOG = 256 << 10  # bytes that may wait, however low the rate is
+
+
+class Pacer:
+    """All connections share the rate, in each direction. `ports` are the node's, where both ends may be on this host."""
+
+    def __init__(self, rate: float, ports: Collection[int]) -> None:
+        self._rate, self._ports = rate, ports
+        self._burst = max(BURST, self._time(MIN_BURST))
+        self._backlog = max(MAX_BACKLOG, self._time(MIN_BACKLOG))
+        self._free_at = {True: 0, False: 0}  # in monotonic ns, by whether the packets go to the node
+        self._waiting: dict[bool, deque[tuple[int, object]]] = {True: deque(), False: deque()}
+        self._segments: set[object] = set()  # that wait
+
+    def due(self, packet: Packet, now: int) -> int | None:
+        """None for a packet to drop: the backlog is full, or TCP has repeated a segment that still waits."""
+        segment = segments.read(packet.data)
+        ends, data = (segment.ends, b"") if segment else segments.read_datagram(packet.data) or (None, b"")
+        size = segment.size if segment else len(data)
+        if not size or not ends:
+            return now
+        is_inbound = ends.destination_port in self._ports if self._ports else not packet.leaves
+        waiting, key = self._waiting[is_inbound], (ends, segment.sequence) if segment else packet.id
+        while waiting and waiting[0][0] <= now:
+            self._segments.discard(waiting.popleft()[1])
+        if key in self._segments or self._free_at[is_inbound] - now > self._backlog:
+            return None
+        due = self._free_at[is_inbound] = max(self._free_at[is_inbound], now - self._burst) + self._time(size)
+        waiting.append((due, key))
+        self._segments.add(key)
+        return due
+
+    def _time(self, size: int) -> int:
+        return int(size / self._rate * NS)
