@@ -4,7 +4,7 @@ FROM python:3.13-slim AS base
 # Network faults make rules of nftables. The command `laptop` starts its own Redis.
 RUN apt-get update \
  && apt-get install -y --no-install-recommends libnftables1 redis-server \
- && rm -rf /var/lib/apt/lists/* \
+ && apt-get clean && rm -rf /var/lib/apt/lists/* \
  && useradd --uid 10001 --home-dir /var/lib/chaosboard --create-home chaosboard \
  && chmod 700 /var/lib/chaosboard
 WORKDIR /opt/chaosboard
@@ -38,7 +38,7 @@ FROM base AS full
 # Pango lays out the text of PDF reports.
 RUN apt-get update \
  && apt-get install -y --no-install-recommends libpangoft2-1.0-0 \
- && rm -rf /var/lib/apt/lists/*
+ && apt-get clean && rm -rf /var/lib/apt/lists/*
 COPY --from=packages /packages /
 COPY --from=source /opt/chaosboard .
 USER 10001
@@ -46,6 +46,6 @@ USER 10001
 FROM base AS small
 COPY --from=trimmed /packages /
 COPY --from=source /opt/chaosboard .
-# Messages then name the full image as the remedy for a missing part.
-RUN touch .small-image
+# With that file, messages name the full image as the remedy for a missing part.
+RUN python deploy/trim.py && touch .small-image
 USER 10001

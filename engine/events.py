@@ -313,6 +313,10 @@ class Note(TypedDict):
     text: str
     by: Annotated[NotRequired[str], "the person who wrote it"]
     alert: Annotated[NotRequired[str], "the name of the alert that arrived"]
+    alerting: Annotated[
+        NotRequired[dict[str, Any]],
+        "in a run that expects an alert or none: `name`, `labels`, `state` and `expected`",
+    ]
     until: Annotated[NotRequired[float], "the end of a time without checks"]
     node: Annotated[NotRequired[str], "the node that ended or started"]
     service: Annotated[NotRequired[str], "the name of its service"]
@@ -327,7 +331,8 @@ class Fact(TypedDict):
     """Something that was found out."""
 
     name: Annotated[
-        str, "versions, recovered, left_down, effect, or calls with the changed rows of `traced_calls`"
+        str,
+        "versions, recovered, left_down, effect, alerts, or calls with the changed rows of `traced_calls`",
     ]
     value: Any
     text: str

@@ -32,6 +32,8 @@ SECRETS = (  # variables of the board's own, which no process gets that is not a
     "EMAIL_URL",
     "CHAOSBOARD_SEAL_KEY",
     "GRAFANA_TOKEN",
+    "ALERTMANAGER_URL",
+    "ALERTMANAGER_TOKEN",
     "OIDC_CLIENT_SECRET",
     "OTEL_EXPORTER_OTLP_HEADERS",
     "OTEL_EXPORTER_OTLP_TRACES_HEADERS",

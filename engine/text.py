@@ -58,6 +58,7 @@ WORDS = {
 }
 
 EXPECTATIONS = {  # whose names are not those of what is measured
+    "alert": "Time to alert",
     "clean": "Rollback",
     "detects": "Time to detect",
     "gives up": "Longest wait for a call",

@@ -24,13 +24,14 @@ from apps.experiments.choices import (
     takes_destination,
 )
 from apps.experiments.watched_draft import compared
-from engine import units
+from apps.targets._applications import objectives
+from engine import _alerts, units
 from engine.errors import Problem
 from engine.experiment import DEPENDENTS
 from engine.experiment import STEP_KEYS as STEP_KEYS
 from engine.experiment.documents import ExperimentDocument, SteadyStateDocument
 from engine.experiment.load import LoadCommand
-from engine.experiment.parts import TARGET_LIMITS, USER_LIMITS, WATCHED_LIMITS
+from engine.experiment.parts import ALERT_LIMITS, TARGET_LIMITS, USER_LIMITS, WATCHED_LIMITS
 from engine.experiment.sizes import MAX_ENTRIES
 from engine.faults import REGISTRY as FAULTS
 from engine.json_object import Json
@@ -56,7 +57,7 @@ PATHS = {
     "abort_when": "abort_when",
     **{
         f"expect_{key}": f"expect.{key}"
-        for key in (*USER_LIMITS, *WATCHED_LIMITS, "lost_writes", *TARGET_LIMITS)
+        for key in (*USER_LIMITS, *WATCHED_LIMITS, "lost_writes", *TARGET_LIMITS, *ALERT_LIMITS)
     },
 }
 SECTION_FIELDS = {  # a problem of a whole section is shown at its first field
@@ -123,6 +124,8 @@ class Draft:
                 draft.values[name] = "yes" if value else ""
             elif isinstance(value, str | int | float):
                 draft.values[name] = str(value)
+        if isinstance(labels := _at(document, PATHS["expect_alert_labels"]), dict):
+            draft.values["expect_alert_labels"] = _alerts.labels.line(labels)
         draft._take_family("probe", _at(document, PATHS["probe"]), PROBES)
         draft._take_family("workload", document.get("workload"), WORKLOADS)
         if isinstance(load := document.get("load"), dict):
@@ -170,6 +173,9 @@ class Draft:
 
     def aim(self, target: Target) -> None:
         """Selects a target and the probe of its kind, and replaces faults and nodes that do not fit it."""
+        limit = "expect_users_recover_within"
+        if not self.base and self.values.get(limit) == _usual_outage(self.values.get("drawn_for", "")):
+            self.values[limit] = _usual_outage(target.name)
         self.values["target"] = self.values["drawn_for"] = target.name
         self.watch = [DEPENDENTS]
         self.values["probe"] = target.kind if target.kind in PROBES else "tcp"
@@ -201,7 +207,8 @@ class Draft:
                 self.values[to] = self._before(step, "to") or default_destination(kind, service)
         workload, drawn = self.values.get("workload", ""), self.values.get("drawn_workload", "")
         if _counts_lost_writes(workload) != _counts_lost_writes(drawn):
-            self.values["expect_lost_writes"] = "0" if _counts_lost_writes(workload) else ""
+            allowed = objectives.of_service(target.name).lost_writes or 0
+            self.values["expect_lost_writes"] = str(allowed) if _counts_lost_writes(workload) else ""
 
     def _before(self, step: str, parameter: str) -> str:
         """What was chosen for the step when it had another fault."""
@@ -410,6 +417,12 @@ def _at(document: Any, place: str) -> Any:
         else:
             document = document.get(key) if isinstance(document, dict) else None
     return document
+
+
+def _usual_outage(service: str) -> str:
+    """The limit of a new experiment: the objective of the service's application, if there is one."""
+    downtime = objectives.of_service(service).downtime if service else None
+    return units.show(downtime, "duration") if downtime else DEFAULTS["expect_users_recover_within"]
 
 
 def _counts_lost_writes(workload: str) -> bool:

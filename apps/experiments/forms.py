@@ -29,7 +29,7 @@ from apps.targets.services import named
 from engine.errors import BadInput, Problem
 from engine.experiment.documents import ExperimentDocument
 from engine.experiment.load import LoadCommand
-from engine.experiment.parts import TARGET_LIMITS, USER_LIMITS
+from engine.experiment.parts import ALERT_LIMITS, TARGET_LIMITS, USER_LIMITS
 from engine.faults import REGISTRY as FAULTS
 from engine.faults import named as named_fault
 from engine.inspection import catalogue
@@ -81,8 +81,12 @@ TEXTS = {  # name: label, help, placeholder
     ),
     "expect_call_factor": ("call factor", "How many times the usual number of calls is allowed.", "5"),
     "expect_gives_up_within": ("gives up within", "Longest wait for one answer of the dependency.", "3s"),
+    "expect_alert_within": ("alert within", "An alert must fire in this time from the first fault.", "60s"),
+    "expect_alert_labels": ("alert labels", "Only alerts with these labels count.", "severity=page"),
+    "expect_alert_for": ("for of the rule", "A shorter fault can't show that an alert is missing.", "30s"),
 }
 _USER_FIELDS = tuple(f"expect_{key}" for key in USER_LIMITS)
+_ALERT_FIELDS = tuple(f"expect_{key}" for key in ALERT_LIMITS)
 CALL_LIMITS = ("expect_calls_per_pass", "expect_call_factor", "expect_gives_up_within")
 NODE_LIMITS = tuple(name for key in TARGET_LIMITS if (name := f"expect_{key}") not in CALL_LIMITS)
 MAX_OPTIONS = 4  # parameters of a fault that are shown; the others are folded
@@ -151,6 +155,12 @@ class EditorForm(forms.Form):
         )
         for name, (label, help_text, example) in TEXTS.items():
             self.fields[name] = text_field(label, help_text, example)
+        self.fields["expect_no_alerts"] = forms.ChoiceField(
+            label="no alert may fire",
+            choices=[("", "No"), ("yes", "Yes")],
+            required=False,
+            help_text="For a fault that should wake no one.",
+        )
         self.fields["together"] = forms.ChoiceField(
             label="overlapping faults",
             choices=[("", "No"), ("yes", "Yes")],
@@ -354,7 +364,7 @@ class EditorForm(forms.Form):
         return self._fields("load-")
 
     def expectations(self) -> list[BoundField]:
-        return self._fields("expect_", but=(*_USER_FIELDS, *NODE_LIMITS, *CALL_LIMITS))
+        return self._fields("expect_", but=(*_USER_FIELDS, *NODE_LIMITS, *CALL_LIMITS, *_ALERT_FIELDS))
 
     def user_limits(self) -> list[BoundField]:
         return [self[name] for name in self.fields if name in _USER_FIELDS]
@@ -370,6 +380,10 @@ class EditorForm(forms.Form):
     def call_limits(self) -> dict[str, object]:
         """Likewise those on outgoing calls."""
         return self._folded(CALL_LIMITS)
+
+    def alert_limits(self) -> dict[str, object]:
+        """Likewise those on alerts."""
+        return self._folded(_ALERT_FIELDS)
 
     def _folded(self, names: tuple[str, ...]) -> dict[str, object]:
         fields = [self[name] for name in self.fields if name in names]

@@ -44,6 +44,7 @@ EXPECTATIONS = {
     "expect_calls_per_pass": "calls per request ≤ ",
     "expect_call_factor": "call factor ≤ ",
     "expect_gives_up_within": "wait for a call ≤ ",
+    "expect_alert_within": "alert within ",
 }
 PHASES = {
     "baseline": "baseline ",
@@ -78,7 +79,8 @@ def _expectations(values: Mapping[str, str]) -> str:
         for name, text in EXPECTATIONS.items()
         if (value := values.get(name, "").strip())
     )
-    return _joined([IMPACT_CONDITIONS.get(values.get("expect_impact", ""), ""), *limits])
+    quiet = "no alert" if values.get("expect_no_alerts") else ""
+    return _joined([IMPACT_CONDITIONS.get(values.get("expect_impact", ""), ""), *limits, quiet])
 
 
 def _steady_state(values: Mapping[str, str]) -> str:

@@ -6,6 +6,7 @@ from itertools import groupby, starmap
 from typing import Any
 
 from apps.axis import Tick, anchor, percent
+from engine import _alerts
 from engine.experiment import Expect, Experiment, SteadyState
 from engine.experiment.plan import Plan, PlannedPhase, PlannedStep
 from engine.inspection import catalogue
@@ -242,6 +243,7 @@ def expectations(experiment: Experiment) -> str:
 
 
 def _conditions(expect: Expect) -> list[str]:
+    labeled = f" with {_alerts.labels.line(dict(expect.alert_labels))}" if expect.alert_labels else ""
     times = {
         "recovery time for users": expect.users_recover_within,
         "recovery of users after rollback": expect.users_recover_after_rollback,
@@ -251,6 +253,7 @@ def _conditions(expect: Expect) -> list[str]:
         "time to a new leader": expect.new_leader_within,
         "replica catch-up": expect.catch_up_within,
         "wait for a call": expect.gives_up_within,
+        f"time to an alert{labeled}": expect.alert_within,
     }
     compared = {
         " for users": (expect.users_p99,),
@@ -268,6 +271,7 @@ def _conditions(expect: Expect) -> list[str]:
         "" if expect.calls_per_pass is None else f"calls per request ≤ {expect.calls_per_pass}",
         "" if expect.call_factor is None else f"call factor ≤ {expect.call_factor}",
         _lost(expect.lost_writes),
+        f"no alert{labeled}" if expect.no_alerts else "",
         "linearizable" if expect.linearizable else "",
     ]
     return [text for text in texts if text]

@@ -49,7 +49,7 @@ def figures(result: Result) -> list[Figure]:
         *_judged(result),
         *_evidence(result),
         *_recovery(result.recovery, "recovery", _slowest(result)),
-        *_alert(result.time_to_alert),
+        *_alert(result),
         *_services(result),
         *_journeys(result.journeys),
         *_calls(result.calls),
@@ -64,9 +64,11 @@ def as_dicts(result: Result) -> list[dict[str, object]]:
     return [asdict(figure) for figure in figures(result)]
 
 
-def _alert(after: float | None) -> Iterator[Figure]:
-    if after is not None:
+def _alert(result: Result) -> Iterator[Figure]:
+    if (after := result.time_to_alert) is not None:
         yield Figure("time_to_alert", "Time to alert", after, seconds(after))
+    if result.alerting and (after := result.alerting.resolved_after) is not None:
+        yield Figure("alerting.resolved_after", "Time to resolve alert", after, seconds(after))
 
 
 def _verdict(result: Result) -> Iterator[Figure]:

@@ -1,20 +1,23 @@
 """What people ask of a run while it goes on: stored here, fetched by the run's recorder, answered by the engine."""
 
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from django.utils import timezone
 
 from apps.experiments._faults import other_services
 from apps.runs.models import Intervention, Run
 from apps.targets.guard_rails import why_too_long
+from engine._alerts import Sighting
 from engine.errors import BadInput, Problem, Refused
 from engine.run import interventions
 from engine.units import parse
 
+MAX_ALERT_MESSAGES = 5000  # of one run
 KINDS: dict[str, type[interventions.Intervention]] = {
     "note": interventions.Note,
     "alert": interventions.Alert,
+    "alerts": interventions.AlertMessage,
     "extension": interventions.Extension,
 }
 
@@ -33,6 +36,14 @@ def alert(run: Run, name: str) -> None:
     """Notes when an alert arrived first; Alertmanager sends it again while it fires."""
     if not run.interventions.filter(kind="alert", by=name).exists():
         Intervention.objects.create(run=run, kind="alert", by=name, data={"arrived": time.time()})
+
+
+def alert_message(run: Run, alerts: Sequence[Sighting]) -> None:
+    """Passes a webhook on to a run that expects an alert, or none."""
+    if run.interventions.filter(kind="alerts").count() < MAX_ALERT_MESSAGES:
+        Intervention.objects.create(
+            run=run, kind="alerts", by="", data={"arrived": time.time(), "alerts": alerts}
+        )
 
 
 def extend(run: Run, what: str, seconds: str | float, by: str) -> None:

@@ -25,10 +25,18 @@ def measured(run: Run, result: Result) -> dict[str, object]:
         "verdict": result.verdict.value,
         "ending": result.ending,
         **of_users(result),
+        "lost_writes": _lost_writes(result),
         "evidence": evidence(result),
         "shared": outcomes.is_shared(result),
         "is_scheduled": run.trigger.startswith("schedule "),
     }
+
+
+def _lost_writes(result: Result) -> int | None:
+    """The most that the workload or one effect of a journey has lost."""
+    counts = [effect.lost for journey in result.journeys for effect in journey.effects if effect.acknowledged]
+    counts += [result.operations.lost] if result.operations and result.operations.acknowledged else []
+    return max((lost for lost in counts if lost is not None), default=None)
 
 
 def of_users(result: Result) -> dict[str, object]:

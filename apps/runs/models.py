@@ -375,6 +375,7 @@ class Figures(models.Model):
     broken = models.BooleanField(default=False, help_text="whether a reading was out of tolerance")
     availability = models.FloatField(null=True)
     readings = models.PositiveIntegerField(default=0, help_text="that the availability is a share of")
+    lost_writes = models.PositiveIntegerField(null=True, help_text="null where the run did not count them")
     evidence = models.JSONField(null=True, help_text="what the run says for the score of its service")
     shared = models.BooleanField(
         default=False,

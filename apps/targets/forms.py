@@ -230,6 +230,18 @@ class TargetForm(forms.Form):
         initial=14,
         help_text="Warns this many days before a TLS certificate expires.",
     )
+    max_downtime = forms.CharField(
+        required=False,
+        label="Max downtime",
+        help_text="How long users of the application may get errors after a failure.",
+        widget=forms.TextInput(attrs={"placeholder": "30s", "autocomplete": "off"}),
+    )
+    max_lost_writes = forms.CharField(
+        required=False,
+        label="Max lost writes",
+        help_text="How many acknowledged writes a failure may lose.",
+        widget=forms.TextInput(attrs={"placeholder": "0", "inputmode": "numeric", "autocomplete": "off"}),
+    )
     dashboard = forms.CharField(
         required=False,
         label="Dashboard",
@@ -341,6 +353,9 @@ class TargetForm(forms.Form):
             "incident_checks": self.cleaned_data["incident_checks"],
             "incident_nodes": self.cleaned_data["incident_nodes"],
             "certificate_days": self.cleaned_data["certificate_days"],
+            **{
+                key: self.cleaned_data[key] for key in ("max_downtime", "max_lost_writes") if key in self.data
+            },
             "dashboard": self.cleaned_data["dashboard"],
             **({"connection": connection} if (connection := self._connection()) is not None else {}),
             "nodes": [] if driver else [row.to_node() for row in self.rows],
@@ -415,6 +430,8 @@ def _initial(instance: Target | None) -> dict[str, object]:
         "incident_checks": instance.incident_checks,
         "incident_nodes": instance.incident_nodes,
         "certificate_days": instance.certificate_days,
+        "max_downtime": instance.max_downtime and units.show(instance.max_downtime, "duration"),
+        "max_lost_writes": instance.max_lost_writes,
         "dashboard": instance.dashboard,
         "team": instance.team.name if instance.team else "",
     }

@@ -123,6 +123,10 @@ class Target(models.Model):
         db_default=14,
         help_text="days before a certificate expires, from which on it is a warning",
     )
+    max_downtime = models.FloatField(
+        null=True, blank=True, help_text="seconds: an objective of its application"
+    )
+    max_lost_writes = models.PositiveIntegerField(null=True, blank=True, help_text="likewise")
     dashboard = models.CharField(
         max_length=1000,
         blank=True,

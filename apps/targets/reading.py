@@ -7,6 +7,7 @@ from typing import Any, TypedDict
 from apps.accounts import teams
 from apps.accounts.models import Team
 from apps.targets import dashboard
+from apps.targets._applications import objectives
 from apps.targets.models import Target
 from engine import probes, units
 from engine.errors import BadInput, Problem
@@ -22,6 +23,8 @@ BOARD_KEYS = {
     "incident_checks",
     "incident_nodes",
     "certificate_days",
+    "max_downtime",
+    "max_lost_writes",
     "dashboard",
     "team",
 }
@@ -39,6 +42,7 @@ class OwnFields(TypedDict, total=False):
     incident_checks: int | None
     incident_nodes: int | None
     certificate_days: int | None
+    objectives: dict[str, float | None]  # those that were given, by their keys
     dashboard: str | None
     team: Team | None  # absent: as it is
 
@@ -85,6 +89,7 @@ def read(data: object, instance: Target | None) -> tuple[EngineTarget, OwnFields
         own["incident_checks"] = _threshold("incident_checks", data)
         own["incident_nodes"] = _threshold("incident_nodes", data)
         own["certificate_days"] = _threshold("certificate_days", data)
+        own["objectives"] = objectives.read(data)
         if data.get("team") is not None:
             own["team"] = teams.named(str(data["team"]))
         own["dashboard"] = None if data.get("dashboard") is None else dashboard.check(str(data["dashboard"]))

@@ -38,6 +38,8 @@ def store(
     target.incident_checks = own["incident_checks"] or target.incident_checks
     target.incident_nodes = own["incident_nodes"] or target.incident_nodes
     target.certificate_days = own["certificate_days"] or target.certificate_days
+    for key, limit in own.get("objectives", {}).items():
+        setattr(target, key, limit)
     if own["dashboard"] is not None:
         target.dashboard = own["dashboard"]
     if "team" in own:

@@ -31,6 +31,7 @@ class Overview(Schema):
     more_changes: int = Field(alias="changes.more")
     comparison: str
     applications: list[_overview.ApplicationRow] = Field(alias="applications.rows")
+    objectives: list[_overview.ObjectiveRow]
     more_applications: int = Field(alias="applications.more")
     fix_first: list[_overview.DefectRow]
     needs_attention: list[dict[str, str]] = Field(alias="needs")

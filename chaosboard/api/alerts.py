@@ -1,9 +1,7 @@
 from contextlib import suppress
-from datetime import UTC, datetime
 from typing import Any
 
 from django.http import HttpRequest
-from django.utils import timezone
 from ninja import Router, Schema
 
 from apps.runs import interventions, services
@@ -11,13 +9,20 @@ from apps.runs.models import Run
 from apps.targets import hidden
 from apps.targets.services import watched_by
 from chaosboard.api.answers import body, request_schema
+from engine import _alerts
 from engine.errors import BadInput, Problem
+from engine.experiment import Expect
 
 router = Router()
 MAX_ALERTS = 20  # of one message that are noted in a run
+MAX_SIGHTINGS = 200  # the same, in a run that expects an alert or none
+STATES = (_alerts.FIRING, _alerts.RESOLVED)
 LABELS = {"type": "object", "additionalProperties": {"type": "string"}}
 MOMENT = {"type": "string", "format": "date-time"}
-ALERT = {"type": "object", "properties": {"status": {"type": "string"}, "labels": LABELS, "startsAt": MOMENT}}
+ALERT = {
+    "type": "object",
+    "properties": {"status": {"type": "string"}, "labels": LABELS, "startsAt": MOMENT, "endsAt": MOMENT},
+}
 
 
 class Aborted(Schema):
@@ -38,29 +43,42 @@ def receive(request: HttpRequest, abort: bool = True) -> Any:
         isinstance(alert, dict) and isinstance(alert.get("labels", {}), dict) for alert in alerts
     ):
         raise BadInput([Problem("alerts", "must be a list of alerts, as Alertmanager sends them")])
-    firing = [(alert.get("labels", {}), _began(alert)) for alert in alerts if alert.get("status") == "firing"]
+    sightings = [_alerts.of_webhook(alert) for alert in alerts if alert.get("status") in STATES]
     aborted = []
     for run in Run.objects.filter(state__in=Run.ACTIVE).select_related("target", "version"):
-        watched = _services_of(run)
+        watched, expect = _services_of(run), _expectations(run)
+        if expect.is_about_alerts:
+            interventions.alert_message(run, _visible(run, sightings)[:MAX_SIGHTINGS])
         names = [
-            watched[labels["service"]] or str(labels.get("alertname") or "unnamed")[:100]
-            for labels, began in firing
-            if labels.get("service") in list(watched) and began >= (run.started_at or run.created_at)
+            watched[labels["service"]] or labels.get("alertname", "")[:100] or "unnamed"
+            for labels in _new(run, sightings)
+            if labels.get("service") in watched and not expect.covers_alert(labels, watched)
         ]
-        for name in names[:MAX_ALERTS]:
+        for name in () if expect.is_about_alerts else names[:MAX_ALERTS]:
             interventions.alert(run, name)
         if names and abort and services.abort(run, f"alert {names[0]}"):
             aborted.append(run.pk)
     return {"aborted": aborted}
 
 
-def _began(alert: dict[str, Any]) -> datetime:
-    """When the alert began to fire: each message repeats those that fired before. Without a time, it is new."""
-    with suppress(ValueError):
-        began = datetime.fromisoformat(str(alert.get("startsAt")))
-        if began.year > 1:  # Go writes a missing time as the year 1
-            return began if began.tzinfo else began.replace(tzinfo=UTC)
-    return timezone.now()
+def _new(run: Run, sightings: list[_alerts.Sighting]) -> list[dict[str, str]]:
+    """The labels of those that began during the run: each message repeats older ones. Without a time, one is new."""
+    began = (run.started_at or run.created_at).timestamp()
+    firing = (alert for alert in sightings if alert["state"] == _alerts.FIRING)
+    return [alert["labels"] for alert in firing if (alert["starts"] or began) >= began]
+
+
+def _expectations(run: Run) -> Expect:
+    with suppress(BadInput):  # a plug-in of the experiment is missing here
+        return run.version.to_engine().expect
+    return Expect()
+
+
+def _visible(run: Run, sightings: list[_alerts.Sighting]) -> list[_alerts.Sighting]:
+    """Without the alerts of other teams' services."""
+    with hidden.as_team_of(run.target):
+        names = hidden.known().hidden
+    return [alert for alert in sightings if alert["labels"].get("service") not in names]
 
 
 def _services_of(run: Run) -> dict[str, str]:

@@ -73,6 +73,14 @@ SERVICE = request_schema(
             "type": "integer",
             "description": "days before a TLS certificate expires, from which on there is a warning",
         },
+        "max_downtime": {
+            "type": ["string", "number", "null"],
+            "description": "objective of its application: how long it may be down, as in 30s; null removes it",
+        },
+        "max_lost_writes": {
+            "type": ["integer", "null"],
+            "description": "objective of its application: how many writes it may lose; null removes it",
+        },
         "dashboard": {
             **TEXT,
             "description": "address of your dashboard, with {from_ms}, {to_ms} and {service}; runs link to it",
@@ -121,6 +129,8 @@ class Service(Schema):
     incident_checks: int
     incident_nodes: int
     certificate_days: int
+    max_downtime: float | None = None
+    max_lost_writes: int | None = None
     dashboard: str
     team: str
     paused: bool
@@ -276,6 +286,8 @@ def _without_journeys(target: Target) -> Json:
         "incident_checks": target.incident_checks,
         "incident_nodes": target.incident_nodes,
         "certificate_days": target.certificate_days,
+        "max_downtime": target.max_downtime,
+        "max_lost_writes": target.max_lost_writes,
         "dashboard": target.dashboard,
         "team": target.team.name if target.team else "",
         "paused": target.paused,

@@ -45,6 +45,10 @@ class LimitsDocument(TypedDict, total=False):
     users_p99: str
     users_recover_within: str
     users_recover_after_rollback: str
+    alert_within: str
+    alert_labels: dict[str, str]
+    alert_for: str
+    no_alerts: bool
 
 
 class WatchDocument(TypedDict):

@@ -5,12 +5,14 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
 
+from engine import _alerts
 from engine.clients import sealed_options
 from engine.errors import BadInput, Problem, suggest
 from engine.experiment import _turns
 from engine.experiment.journey_reader import JourneyReader
 from engine.experiment.load import LoadCommand
 from engine.experiment.parts import (
+    ALERT_LIMITS,
     COMPARED_LIMITS,
     COUNT_LIMITS,
     DEPENDENTS,
@@ -214,7 +216,7 @@ class ExperimentReader(Reader):
             if service in [watch.service for watch in watches]:
                 self.bad(f"{where}.service", f"{service!r} is listed twice")
             expect = self.expect(data["expect"], f"{where}.expect") if "expect" in data else None
-            for key in TARGET_LIMITS:
+            for key in (*TARGET_LIMITS, *ALERT_LIMITS):
                 if getattr(expect, key, None) is not None:
                     self.bad(f"{where}.expect.{key}", "Measured only for the target. Move it to `expect`.")
             for key in USER_LIMITS:
@@ -434,7 +436,21 @@ class ExperimentReader(Reader):
         if impact is not None and impact not in IMPACTS:
             self.bad(f"{where}.impact", f"{impact!r} is unknown. Use unaffected, slower, errors or down.")
             impact = None
+        limits |= self.alerts(data, where)
         return Expect(**limits, linearizable=linearizable, isolation=isolation, impact=impact)
+
+    def alerts(self, data: Json, where: str) -> Json:
+        none = self.yes_no(data.get("no_alerts"), f"{where}.no_alerts")
+        labels = self.part(
+            partial(_alerts.labels.read, data.get("alert_labels") or {}), f"{where}.alert_labels"
+        )
+        if none and "alert_within" in data:
+            self.bad(f"{where}.no_alerts", "An alert must fire, and none may. Remove one of the two.")
+        if labels and not none and "alert_within" not in data:
+            self.bad(f"{where}.alert_labels", "These only select alerts. Add `alert_within` or `no_alerts`.")
+        if "alert_for" in data and "alert_within" not in data:
+            self.bad(f"{where}.alert_for", "This belongs to an expected alert. Add `alert_within`.")
+        return {"no_alerts": none or None, "alert_labels": tuple(labels.items()) if labels else None}
 
     def whole_number(self, value: object, where: str) -> int | None:
         if value is None:

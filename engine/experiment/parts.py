@@ -1,6 +1,7 @@
 """The parts of an experiment: steady state, steps, abort conditions, expectations, watched services."""
 
 import random
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
@@ -31,6 +32,8 @@ DURATION_LIMITS = (
     "gives_up_within",
     "users_recover_within",
     "users_recover_after_rollback",
+    "alert_within",
+    "alert_for",
 )
 COUNT_LIMITS = ("lost_writes", "leader_changes", "crashes", "calls_per_pass", "call_factor")
 COMPARED_LIMITS = {  # with the measure that each compares
@@ -42,6 +45,7 @@ COMPARED_LIMITS = {  # with the measure that each compares
     "users_p99": "p99",
 }
 USER_LIMITS = ("impact", "users_p99", "users_recover_within", "users_recover_after_rollback")
+ALERT_LIMITS = ("alert_within", "alert_labels", "alert_for", "no_alerts")
 IMPACTS = ("unaffected", "slower", "errors", "down")  # on users, from the best to the worst
 WATCHED_LIMITS = (  # that count for watched services, too
     "recover_within",
@@ -253,6 +257,20 @@ class Expect:
     users_p99: Comparison | None = None
     users_recover_within: float | None = None
     users_recover_after_rollback: float | None = None
+    alert_within: float | None = None
+    alert_labels: tuple[tuple[str, str], ...] | None = None  # that an alert must have to count
+    alert_for: float | None = None  # the `for` of its rule
+    no_alerts: bool | None = None
+
+    @property
+    def is_about_alerts(self) -> bool:
+        return self.alert_within is not None or bool(self.no_alerts)
+
+    def covers_alert(self, labels: Mapping[str, str], services: Collection[str]) -> bool:
+        """Without `alert_labels`, any alert counts whose label `service` names no other one than `services`."""
+        if self.alert_labels:
+            return all(labels.get(name) == value for name, value in self.alert_labels)
+        return self.is_about_alerts and ("service" not in labels or labels["service"] in services)
 
     @property
     def has_user_limits(self) -> bool:

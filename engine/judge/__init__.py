@@ -14,6 +14,7 @@ from engine.judge import (
     _call_table,
     _ended_by_restart,
     _stopped,
+    _team_alerts,
     _users,
     journeys,
     load_command,
@@ -125,6 +126,8 @@ def _judged(
     )
     excused = partial(doubts.excused, met=met)
     stated, restored = excused(stated), excused(restored)
+    alerting, by_alerts = _team_alerts.judged(run, doubts.marked(met))
+    stated, met = [*by_alerts, *stated], replace(met, alerting=alerting)
     main = next(state for state in states if state.name == figures.probe)
     coverage = [*([measured(run.gaps, run.at(run.end))] if run.gaps else []), *lacking.values()]
     coverage += untested.not_scraped(run)
@@ -156,7 +159,7 @@ def _judged(
         duration=run.at(run.end),
         phases=tuple(run.phases),
         unmeasured=tuple(run.gaps),
-        time_to_alert=_time_to_alert(run),
+        time_to_alert=alerting.fired_after if alerting and faults else None,
         phases_measured=_phases_measured(run, main),
         leadership=tuple(views),
         leader_changes=tuple(leader_changes(views)),
@@ -259,13 +262,6 @@ def _verdict(
     lasting = [j for j in expected if j.name in ("clean", "lost writes", AT_ONCE) or is_of_effect(j)]
     is_violated = any(judgement.verdict is Verdict.VIOLATED for judgement in (*lasting, *counted))
     return Verdict.VIOLATED if is_violated else Verdict.UNKNOWN
-
-
-def _time_to_alert(run: Recording) -> float | None:
-    """An alert from before the first injection is not about the faults."""
-    began = min((fault.injected_at for fault in run.faults), default=float("inf"))
-    alerts = (event.at for event in run.events if event.kind == "note" and "alert" in event.data)
-    return min((round(at - began, 6) for at in alerts if at >= began), default=None)
 
 
 def _phases_measured(run: Recording, main: Instrument) -> tuple[result.PhaseFigures, ...]:

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from engine import text
+from engine import _alerts, text
 from engine._causes import Cause, aborts, cause_of, subject_of
 from engine.judge import _journey_words, _users
 from engine.judge._passed_headline import passed
@@ -37,6 +37,7 @@ RANKS = (  # of what is wrong, from the worst; OTHER stands for all that are not
     "nodes recovered",
     "crashes",
     "new leader",
+    *_alerts.JUDGEMENTS,
     *_users.LIMITS,
     "recovers",
     "writes resume",
@@ -93,7 +94,11 @@ def headline(
         return _early(run, ending, ending_reason)
     if verdict is Verdict.UNKNOWN:
         return _fitting([_untested(expected, counted)])
-    return _fitting(*passed(run, met, recovery, operations))
+    line = _fitting(*passed(run, met, recovery, operations))
+    if run.experiment.expect.alert_within and met.alerting:
+        after = text.seconds(met.alerting.fired_after)
+        return _fitting([f"{line}, and an alert fired after {after}", f"{line}, alert after {after}", line])
+    return line
 
 
 def missed(result: Result) -> list[Judgement]:

@@ -228,6 +228,30 @@ class Users(JsonObject):
 
 
 @dataclass(frozen=True)
+class Alert(JsonObject):
+    """An alert of your own monitoring."""
+
+    name: str
+    fired_at: Annotated[float, "0 if it fired before the run"]
+    resolved_at: Annotated[float | None, "null if the run did not see that"] = None
+    labels: dict[str, str] = field(default_factory=dict, hash=False)
+    muted: Annotated[str, "`silenced`, `inhibited` or `muted` if Alertmanager held it back; else empty"] = ""
+    expected: Annotated[bool, "whether it has the labels of the expectation"] = True
+
+
+@dataclass(frozen=True)
+class Alerting(JsonObject):
+    """What your own monitoring did. The times count from the first injection, for the first alert that counts."""
+
+    alerts: tuple[Alert, ...] = ()
+    fired_after: float | None = None
+    resolved_after: float | None = None
+    is_silent_outage: Annotated[
+        bool, "whether users were down for longer than allowed, and no alert was sent"
+    ] = False
+
+
+@dataclass(frozen=True)
 class Cause(JsonObject):
     """A probe's first error under the fault with its longest outage, or that of the workload's writes or reads."""
 
@@ -464,6 +488,7 @@ class Result(JsonObject):
         "the part of the recovery time that the service controls: all after that start or rollback",
     ] = None
     outage_end_text: Annotated[str, "who ended the outage and when, in words; may be empty"] = ""
+    alerting: Annotated[Alerting | None, "null if no alert arrived and none was expected"] = None
 
     @property
     def user_recovery(self) -> Recovery:

@@ -1,6 +1,7 @@
 """What a run does when people ask for something while it goes on."""
 
 import time
+from collections.abc import Callable
 
 from engine.errors import EngineError, Refused
 from engine.run.injector import Injector
@@ -8,6 +9,7 @@ from engine.run.interventions import (
     MAX_EXTENSION,
     RECOVERY,
     Alert,
+    AlertMessage,
     Extension,
     Intervention,
     Interventions,
@@ -25,6 +27,7 @@ class InterventionHandler:
     ) -> None:
         self.recovering = False
         self.recovery_timeout = recovery_timeout  # seconds, with all extensions
+        self.on_alerts: Callable[[AlertMessage], None] = lambda message: None
         self._new = new
         self._injector = injector
         self._report = report
@@ -39,6 +42,9 @@ class InterventionHandler:
             now = self._report.at()
             at = now if intervention.at is None else min(max(intervention.at, 0.0), now)
             self._report.log.add("note", at, level="person", text=intervention.text, by=intervention.by)
+            return
+        if isinstance(intervention, AlertMessage):
+            self.on_alerts(intervention)
             return
         if isinstance(intervention, Alert):
             age = max(time.time() - intervention.arrived, 0.0)

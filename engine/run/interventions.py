@@ -6,6 +6,8 @@ The caller of a run passes in a function that returns the new interventions. The
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from engine._alerts import Sighting
+
 RECOVERY = "recovery"
 MAX_EXTENSION = 600.0  # seconds by which one run may be extended in total
 MAX_NOTE_LENGTH = 1000  # characters
@@ -37,7 +39,16 @@ class Alert:
     arrived: float
 
 
-Intervention = Note | Extension | Alert
+@dataclass(frozen=True)
+class AlertMessage:
+    """A webhook for a run that expects an alert, or none. Even without `alerts` it shows that the sender works."""
+
+    by: str
+    arrived: float
+    alerts: list[Sighting]
+
+
+Intervention = Note | Extension | Alert | AlertMessage
 Interventions = Callable[[], list[Intervention]]
 
 

@@ -21,6 +21,7 @@ from engine.inspection.checks import TIMEOUT, NodeSeen, unreachable
 from engine.judge.result import Result
 from engine.probes import Probe
 from engine.run import _exited_nodes, _host_watch, _own_resets, refusals, unused_addresses
+from engine.run._alert_watch import AlertWatch
 from engine.run._call_sweep.conducting import Conductor
 from engine.run._idle import Idle
 from engine.run._left_down import LeftDown
@@ -233,6 +234,9 @@ class _Run:
         self.interventions = InterventionHandler(
             interventions, self.injector, self.report, experiment.recovery.timeout
         )
+        self.alerts = AlertWatch(experiment.expect, [service.name for service in self.services], self.report)
+        self.interventions.on_alerts = self.alerts.receive
+        self.has_webhook = interventions is not no_interventions
         self.redirects = Redirects(state, run_id, self.report)
         self.redirects.on_calls = self.metrics.calls.record
         self.prepared: list[tuple[Node, Any]] = []  # nodes that their drivers started for this run
@@ -255,6 +259,7 @@ class _Run:
             self.baseline()
             self.faults()
             self.recovery()
+            self.await_alerts()
             self.load.wait(lambda text: self.report.emit("note", level="info", text=text), self.tick)
         except _Ended as end:
             ending, reason = end.ending, end.reason
@@ -267,6 +272,7 @@ class _Run:
             self.injector.close()
         if reason and self.report.started is not None:  # else the headline has it
             self.report.emit("note", level="error" if ending == "failed" else "warn", text=reason)
+        self.alerts.close()
         self.report.phase("judging", "checking written data")
         self.end_observers(finished=ending == "finished")
         self.release_target()
@@ -301,6 +307,7 @@ class _Run:
         if halt := files.halted(self.state):
             raise _Ended("halted", capitalize(str(halt)))
         self.load.refuse_missing()
+        self.alerts.start(has_webhook=self.has_webhook)
         if self.experiment.fails_each_call and not self.experiment.journeys:
             raise Refused(
                 "Can't fail each call: the experiment has no journey.", "Add one, or remove `each`."
@@ -522,6 +529,17 @@ class _Run:
             "note", level="warn", text=f"{text}: {count(left, 'fault')} left out" if left else text
         )
 
+    def await_alerts(self) -> None:
+        """Until the recovery timeout at most."""
+        end = self.rolled_back + self.interventions.recovery_timeout * 1e9
+        while (
+            self.faults_began
+            and now_ns() < end
+            and self.alerts.is_awaited((now_ns() - self.faults_began) / 1e9)
+        ):
+            self.tick()
+            time.sleep(EMIT_INTERVAL)  # until the next answer or message
+
     def recovers(self, longer: int = 0) -> bool:
         """Whether all is as before within the timeout. It watches at least `longer` ns beyond the stable time."""
         stable, begin = self.experiment.recovery.stable, now_ns()
@@ -591,6 +609,7 @@ class _Run:
         self.share_secrets()
         self.load.check()
         self.follow_nodes()
+        self.alerts.follow()
         if not self.has_told_overload and (evidence := self.host.overload):
             self.has_told_overload = True
             self.report.emit("note", level="warn", text=f"This host is overloaded ({evidence}).")

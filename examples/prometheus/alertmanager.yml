@@ -13,6 +13,6 @@ receivers:
   - name: chaosboard
     webhook_configs:
       - url: http://127.0.0.1:8000/api/v1/alerts
-        send_resolved: false
+        send_resolved: true
         http_config:
           authorization: {credentials_file: chaosboard.token}

@@ -120,6 +120,7 @@ export class Ledger {
   }
 
   _note(data, at) {
+    if (data.alerting || data.alert) this.statuses.alert(data.alerting ?? { name: data.alert, state: 'firing', expected: true }, at)
     if (data.until !== undefined) this.gaps.push({ from: at, to: data.until })
     if (data.node !== undefined) this.turns.push({ at, text: data.text, running: data.running })
   }

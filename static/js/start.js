@@ -37,8 +37,8 @@ async function update(pause = 0) {
   setBusy(true)
   await new Promise((resolve) => setTimeout(resolve, pause))
   const body = new FormData(form)
-  if (isTargetNew) for (const name of ['nodes', 'workload', 'fault']) body.delete(name)
-  if (!isImpactChosen) body.delete('allowed')
+  if (isTargetNew) for (const name of ['nodes', 'workload', 'fault', 'alert']) body.delete(name)
+  if (!isImpactChosen) for (const name of ['allowed', 'outage']) body.delete(name)
   try {
     const response = await fetch(form.dataset.summary, { method: 'POST', body, signal, redirect: 'error' })
     if (!response.ok) throw new Error(response.statusText)

@@ -51,11 +51,24 @@ export class Statuses {
     ].map((row) => ({ ...row, spans: [] }))
   }
 
+  /** Adds the row for alerts with the first one. An alert lasts until it resolves, or is no longer muted. */
+  alert({ name, labels, state, expected }, at) {
+    if (!this.alerts) this.rows.push((this.alerts = { kind: 'alerts', name: 'Alerts', spans: [], firing: new Map() }))
+    const { spans, firing } = this.alerts
+    const key = JSON.stringify([name, Object.entries(labels ?? {}).sort()])
+    if (firing.has(key)) firing.get(key)[2] = at
+    firing.delete(key)
+    if (state === 'resolved') return
+    spans.push([expected && state === 'firing' ? 'down' : 'partly', at, at])
+    firing.set(key, spans.at(-1))
+  }
+
   /** `faulted` says whether a fault had been injected by the end of the interval. */
   add(interval, faulted) {
     const ofProbe = new Map([...this.probes].map(([name, probe]) => [name, probe.of(interval.probes?.[name] ?? {}, interval, faulted)]))
     const { t, width } = interval
-    for (const { name, probes, spans } of this.rows) {
+    for (const span of this.alerts?.firing.values() ?? []) span[2] = Math.max(span[1], t + width)
+    for (const { name, probes, spans } of this.rows.filter((row) => row !== this.alerts)) {
       const status = probes ? combined(probes.map((probe) => ofProbe.get(probe))) : nodeStatus(interval.nodes?.[name])
       const last = spans.at(-1)
       if (!status) continue

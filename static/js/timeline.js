@@ -53,7 +53,7 @@ export class Timeline {
     }
     const element = this.rows.get(row)
     element.hidden = !row.spans.length && this.ledger.intervals.length > 0
-    element.querySelector('.track-note').textContent = NOW[row.spans.at(-1)?.[0]] ?? ''
+    element.querySelector('.track-note').textContent = row.firing ? `${row.firing.size || 'none'} firing` : (NOW[row.spans.at(-1)?.[0]] ?? '')
     for (const [status, bar] of Object.entries(BARS)) {
       set(element.querySelector(`.${status}`), 'd', row.spans.filter(([own]) => own === status).map(([, from, to]) => box(from, to, bar)).join(''))
     }

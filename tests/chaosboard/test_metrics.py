@@ -6,6 +6,7 @@ import pytest
 from django.test import Client
 from prometheus_client.parser import text_string_to_metric_families
 
+from apps.runs import interventions
 from apps.runs.models import Injection
 from chaosboard import metrics
 from tests.support.rows import factories
@@ -87,3 +88,14 @@ def test_an_alert_of_a_watched_service_is_noted_once_and_need_not_abort(admin_cl
             "aborted": []
         }
     assert [alert.by for alert in run.interventions.all()] == ["shop slow"]
+
+
+def test_an_expected_alert_reaches_its_run_and_aborts_nothing(admin_client: Client) -> None:
+    expect = {"alert_within": "1m", "alert_labels": {"severity": "page"}}
+    run = factories.run(factories.experiment(expect=expect), state="running")
+    for severity, aborted in (("page", []), ("ticket", [run.pk])):
+        labels = {"alertname": "Down\x1b\nfor all", "service": "orders", "severity": severity}
+        alerts = {"alerts": [{"status": "firing", "labels": labels}]}
+        assert admin_client.post("/api/v1/alerts", alerts, "application/json").json() == {"aborted": aborted}
+    first, _ = interventions.take(run)
+    assert first.alerts[0]["labels"]["alertname"] == "Down\ufffd for all"

@@ -6,6 +6,7 @@ from apps.dashboard._overview.changes import ChangeRow
 from apps.dashboard._overview.content import IncidentRow, Overview, UpcomingRun, of_page, period_of
 from apps.dashboard._overview.defects import DefectRow
 from apps.dashboard._overview.key_figures import KeyFigures
+from apps.dashboard._overview.objectives import ObjectiveRow
 
 __all__ = [
     "ApplicationRow",
@@ -13,6 +14,7 @@ __all__ = [
     "DefectRow",
     "IncidentRow",
     "KeyFigures",
+    "ObjectiveRow",
     "Overview",
     "UpcomingRun",
     "health",

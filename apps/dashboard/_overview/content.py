@@ -27,6 +27,7 @@ from apps.dashboard._overview.changes import (
 )
 from apps.dashboard._overview.defects import DefectRow, describe
 from apps.dashboard._overview.key_figures import KeyFigures, Tile, of_runs, tiles
+from apps.dashboard._overview.objectives import ObjectiveRow, objective_rows
 from apps.dashboard._overview.services import Service, status_line, visible_services
 from apps.dashboard._overview.snapshots import ServiceScore, Snapshots
 from apps.dashboard.models import Period
@@ -186,6 +187,10 @@ class Overview:
     def applications(self) -> Excerpt[ApplicationRow]:
         rows = self._table.rows(self.listing.rows, self._snapshots, timezone.now())
         return Excerpt(rows, self.listing.total - self.listing.page.end_index())
+
+    @cached_property
+    def objectives(self) -> list[ObjectiveRow]:
+        return objective_rows(self.services)
 
     @cached_property
     def fix_first(self) -> list[DefectRow]:

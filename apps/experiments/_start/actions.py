@@ -23,5 +23,8 @@ DATA = Action(
     "Select a database, cache, queue or worker.",
     "errors",
 )
+ALERTS = Action(
+    "alerts", "Test my alerts", "See whether an outage is noticed.", "Select a service.", "errors"
+)
 ASSESS = Action("assess", "Assess", "Let chaosboard try all faults.", "Select the service that users call.")
-ACTIONS = {action.key: action for action in (KILL, SLOW, CUT, DATA, ASSESS)}
+ACTIONS = {action.key: action for action in (KILL, SLOW, CUT, DATA, ALERTS, ASSESS)}

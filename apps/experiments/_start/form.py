@@ -8,16 +8,18 @@ from django import forms
 
 from apps.experiments._risk import is_store
 from apps.experiments._start import outages
-from apps.experiments._start.actions import ACTIONS, DATA, KILL
+from apps.experiments._start.actions import ACTIONS, ALERTS, CUT, DATA, KILL
 from apps.experiments._start.application import Application
+from apps.targets._applications import objectives
 from apps.targets.models import Target
-from engine import kinds, units
+from engine import _alerts, kinds, units
 from engine.experiment.compatibility import why_not_compatible
 from engine.target import WORKER, blast_radius
 from engine.text import limit
 
-DEFAULTS = {"duration": "10 s", "delay": "500 ms", "slower": "2 s", "outage": "5 s"}
+DEFAULTS = {"duration": "10 s", "delay": "500 ms", "slower": "2 s", "outage": "5 s", "alert": "60 s"}
 STALE_READS = "register"  # the workload that finds them
+BEYOND_ALERT = 15.0  # seconds for which a fault outlasts the time to alert, so that a late alert shows
 JOURNEYS = "journeys"  # in place of a workload: their effects show what a worker loses
 
 
@@ -51,6 +53,18 @@ class PathField(forms.RegexField):
         )
 
 
+class LabelsField(forms.Field):
+    def __init__(self) -> None:
+        attrs = {"aria-label": "Labels", "placeholder": "severity=page", "autocomplete": "off"}
+        super().__init__(label="Labels", required=False, widget=forms.TextInput(attrs))
+
+    def to_python(self, value: Any) -> dict[str, str]:
+        try:
+            return _alerts.labels.read(value or "")
+        except ValueError as error:
+            raise forms.ValidationError(str(error)) from None
+
+
 class StartForm(forms.Form):
     """`target` is the key of a service, or `caller-called` for the calls between two.
 
@@ -69,6 +83,8 @@ class StartForm(forms.Form):
     allowed = forms.ChoiceField(choices=[(key, key) for key in ("none", "slower", "outage", "errors")])
     slower = DurationField("Longest response time", 0.001, 30)
     outage = DurationField("Longest outage", 0.1, 3600)
+    alert = DurationField("Time to alert", 0.1, 3600)
+    labels = LabelsField()
     path = PathField()  # as a person entered it
     found = PathField()  # as the summary showed it
 
@@ -77,26 +93,43 @@ class StartForm(forms.Form):
         keys = [int(key) for key in re.findall(r"[0-9]{1,18}", given.get("target", ""))[:2]]
         self.application = Application(keys)
         self.service, self.called = self._selected(keys)
-        super().__init__({**DEFAULTS, "fault": "kill", **given})
+        self.objectives = (
+            objectives.of_service(self.service.name) if self.service else objectives.Objectives()
+        )
+        self.defaults = dict(DEFAULTS)
+        if (downtime := self.objectives.downtime) is not None:
+            self.defaults |= dict.fromkeys(("outage", "alert"), units.show(downtime, "duration"))
+        super().__init__({**self.defaults, "fault": "pause" if self.action == ALERTS else "kill", **given})
         self.why_outage_lasts = ""
         if self.service:
             self._offer("nodes", self._nodes(self.service))
             self._offer("workload", workloads(self.service))
-            if self.service.kind == WORKER:  # no call goes to it that could be cut off
+            if self.action == ALERTS:
+                self._offer("fault", {"pause": "frozen", "stop": "stopped", "cut": "cut off"})
+            elif self.service.kind == WORKER:  # no call goes to it that could be cut off
                 self._offer("fault", {"kill": "killed"})
             if look:
                 self.why_outage_lasts = outages.why_lasting(
                     self.action, self.application, self.service, self.called, self.data["nodes"]
                 )
         self.is_impact_chosen = "allowed" in given
-        self.data = {"allowed": "errors" if self.why_outage_lasts else self.action.allowed, **self.data}
+        self.data = {"allowed": self._usual_impact(), **self.data}
         unused = {"slower", "outage"} - {self.data["allowed"]}
-        unused |= {"workload", "fault"} if self.action != DATA else set()
+        unused |= {"workload"} if self.action != DATA else set()
+        unused |= {"fault"} if self.action not in (DATA, ALERTS) else set()
+        unused |= {"duration", "slower", "outage"} if self.action == ALERTS else {"alert", "labels"}
         self._unused = unused | ({"delay"} if self.action.key != "slow" else set())
+
+    def _usual_impact(self) -> str:
+        if self.objectives.downtime is not None and self.action in (KILL, CUT, DATA):
+            return "outage"
+        return "errors" if self.why_outage_lasts else self.action.allowed
 
     def clean(self) -> None:
         for name in self._unused:
             self.errors.pop(name, None)
+        if self.action == ALERTS and "alert" in self.cleaned_data:
+            self.cleaned_data |= {"duration": self.cleaned_data["alert"] + BEYOND_ALERT, "allowed": "errors"}
 
     @property
     def selection(self) -> str:
@@ -128,7 +161,8 @@ class StartForm(forms.Form):
         if len(service.nodes) < 2:
             return single
         single = ({"leader": f"the leader ({row.leader})"} if row.leader else {}) | single
-        is_whole = self.action.takes_calls and blast_radius.allowed(service) >= len(service.nodes)
+        is_outage = self.action.takes_calls or self.action == ALERTS
+        is_whole = is_outage and blast_radius.allowed(service) >= len(service.nodes)
         return {"all": "all nodes"} | single if is_whole else single | {"all": "all nodes"}
 
 

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from apps.experiments._start.actions import DATA, KILL, SLOW, Action
+from apps.experiments._start.actions import ALERTS, DATA, KILL, SLOW, Action
 from apps.experiments._start.application import Application
 from apps.experiments._start.form import JOURNEYS, STALE_READS, StartForm
 from apps.targets.models import Target
@@ -29,11 +29,19 @@ class Recipe:
     service: Target
     called: Target | None
     values: Json
+    lost_writes: int = 0  # that the objectives allow
 
     @classmethod
     def of(cls, form: StartForm) -> "Recipe | None":
         if form.service and form.action.allowed and form.is_valid():
-            return cls(form.action, form.application, form.service, form.called, form.cleaned_data)
+            return cls(
+                form.action,
+                form.application,
+                form.service,
+                form.called,
+                form.cleaned_data,
+                form.objectives.lost_writes or 0,
+            )
         return None
 
     @property
@@ -58,6 +66,8 @@ class Recipe:
         service, nodes = self.service.name, self.values["nodes"]
         if self.action == DATA:
             return f"Check {service} for {'stale reads' if self._seeks_stale_reads else 'lost writes'}"
+        if self.action == ALERTS:
+            return f"Test the alerts of {service}"
         if nodes != "all" and len(self.service.nodes.all()) > 1:
             service = f"{'the leader' if nodes == 'leader' else 'one node'} of {service}"
         what = f"calls from {service} to {self.called.name}" if self.called else service
@@ -83,16 +93,20 @@ class Recipe:
         if path:
             document["journeys"] = [self._journey(path)]
         if self.service.kind == WORKER and self.producers:
-            document["expect"] |= {"lost_writes": 0}
+            document["expect"] |= {"lost_writes": self.lost_writes}
         if self.has_workload:
             document["workload"] = {self.values["workload"]: {"clients": 4, "rate": "100/s"}}
-            document["expect"] |= {"linearizable": True} if self._seeks_stale_reads else {"lost_writes": 0}
+            document["expect"] |= (
+                {"linearizable": True} if self._seeks_stale_reads else {"lost_writes": self.lost_writes}
+            )
         return document
 
     def fault(self) -> Json:
         where = {"nodes": [self.values["nodes"]], **({"to": self.called.name} if self.called else {})}
         if self.kills:
             return {"kill": where}
+        if self.action == ALERTS and self.values["fault"] != "cut":
+            return {self.values["fault"]: where}
         if self.action == SLOW:
             direction = "to-node" if self.called else "from-node"  # both would add the delay twice
             return {"latency": {**where, "delay": _time(self.values["delay"]), "direction": direction}}
@@ -105,6 +119,10 @@ class Recipe:
         return {**templates.RECOVERY, "redelivery": _time(max(RESUMING, *brokers))}
 
     def _limits(self) -> Json:
+        if self.action == ALERTS:
+            labels = {"alert_labels": self.values["labels"]} if self.values["labels"] else {}
+            recovery = _time(self.values["duration"] + RESUMING)
+            return {"alert_within": _time(self.values["alert"]), **labels, "recover_within": recovery}
         if not self.has_users:
             return {"recover_within": _time(self.values["duration"] + AFTER_ROLLBACK)}
         match self.values["allowed"]:

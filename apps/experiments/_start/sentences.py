@@ -5,13 +5,17 @@ from collections.abc import Iterator
 from django.utils.html import format_html
 from django.utils.safestring import SafeString
 
-from apps.experiments._start.actions import SLOW
+from apps.experiments._start.actions import ALERTS, SLOW
 from apps.experiments._start.recipe import Recipe
 from engine import drivers
+from engine._alerts import alertmanager
 from engine.target import WORKER
 from engine.text import join, limit
 
 MAX_NAMES = 6
+NO_API = (
+    "ALERTMANAGER_URL is not set, so the run is inconclusive unless a webhook of your monitoring arrives."
+)
 
 
 def describe(recipe: Recipe) -> Iterator[str]:
@@ -24,6 +28,10 @@ def describe(recipe: Recipe) -> Iterator[str]:
     if recipe.kills:
         verb = "Stops" if _stops_gracefully(recipe) else "Kills"
         yield format_html("{} {}. After {}, chaosboard restarts what is still down.", verb, subject, lasts)
+    elif recipe.action == ALERTS and recipe.values["fault"] != "cut":
+        yield format_html(
+            "{} {} for {}.", "Stops" if recipe.values["fault"] == "stop" else "Freezes", subject, lasts
+        )
     else:
         calls = format_html("to {}", subject)
         if recipe.called:
@@ -36,13 +44,16 @@ def describe(recipe: Recipe) -> Iterator[str]:
         spared := [n.name for n in recipe.service.nodes.all() if n.name not in hit]
     ):
         yield f"{_listed(spared)} {'gets' if len(spared) == 1 else 'get'} no fault."
+    if recipe.action == ALERTS:
+        within = limit(recipe.values["alert"], "duration")
+        yield f"The run fails unless an alert fires within {within}. It is a real one, and reaches the person on call."
     if recipe.service.kind == WORKER and recipe.producers:
         yield "The report says whether the writes of the journeys were late, lost or repeated."
 
 
 def data_outside_stores(recipe: Recipe) -> str:
     """What happens to data where no node of a store ends."""
-    if recipe.kills:
+    if recipe.kills or (recipe.action == ALERTS and recipe.values["fault"] == "stop"):
         return "Requests in progress and data in memory are lost, but no file is deleted."
     if recipe.service.leader and recipe.values["nodes"] != "all" and len(recipe.service.nodes.all()) > 1:
         return "No process is stopped. If the leader changes, its latest writes can be lost."
@@ -52,6 +63,8 @@ def data_outside_stores(recipe: Recipe) -> str:
 def warning(recipe: Recipe, why_outage_lasts: str) -> str:
     """What the limit means for a fault of this length."""
     values = recipe.values
+    if recipe.action == ALERTS:
+        return "" if alertmanager.is_set() else NO_API
     if not recipe.has_users:
         return why_outage_lasts
     if values["allowed"] == "outage" and values["outage"] >= values["duration"]:

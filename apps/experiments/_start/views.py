@@ -27,7 +27,16 @@ from engine.json_object import Json
 from engine.target import WORKER
 from engine.text import limit
 
-IN_ADDRESS = ("action", "target", "nodes", "workload", "fault", "allowed", *DEFAULTS)  # a path may be secret
+IN_ADDRESS = (
+    "action",
+    "target",
+    "nodes",
+    "workload",
+    "fault",
+    "allowed",
+    "labels",
+    *DEFAULTS,
+)  # a path may be secret
 OVERHEAD = 5.0  # seconds that a run takes to begin and to be analyzed
 
 
@@ -154,7 +163,7 @@ def _address(form: StartForm) -> str:
     chosen = {
         name: form.data[name]
         for name in IN_ADDRESS
-        if form.data.get(name) not in (None, "", DEFAULTS.get(name))
+        if form.data.get(name) not in (None, "", form.defaults.get(name))
         and (name != "allowed" or form.is_impact_chosen)
     }
     return f"{reverse('experiments:start')}?{urlencode(chosen)}"

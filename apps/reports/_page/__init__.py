@@ -4,4 +4,4 @@ from apps.reports._page.call_map import CallMap, call_map, call_map_of_run
 from apps.reports._page.explanation import explanation
 from apps.reports._page.timeline import timeline
 
-__all__ = ["CallMap", "call_map", "call_map_of_run", "explanation", "outgoing_calls", "timeline"]
+__all__ = ["CallMap", "alerts", "call_map", "call_map_of_run", "explanation", "outgoing_calls", "timeline"]

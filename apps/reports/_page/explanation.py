@@ -6,10 +6,10 @@ from apps.reports._evidence import Entry
 from apps.reports._page.callers import paths_to_callers
 from apps.reports.templatetags.evidence import why
 from apps.runs._access import log_patterns
-from engine import text
+from engine import _alerts, text
 from engine.json_object import Json
 from engine.judge import _journey_words, _users
-from engine.judge.headline import details
+from engine.judge.headline import details, missed
 from engine.judge.result import Cause, Fault, Recovery, Result
 from engine.verdict import Verdict
 
@@ -44,7 +44,8 @@ def explanation(result: Result, summary: Json, excerpt: Entry | None) -> Explana
         heading, reason = "Why it passed", _passed(result)
     more = len(reasons[1:]) + found.more if found else 0
     reason, chain = reason.removesuffix("."), _chain(result, summary)
-    if _wrong_data(result):  # the errors of requests don't explain that
+    is_of_alerts = any(each.name in _alerts.JUDGEMENTS for each in missed(result)[:1])
+    if is_of_alerts or _wrong_data(result):  # the errors of requests don't explain that
         return Explanation(heading, reason, more, chain)
     excerpt = excerpt if result.impact != "unaffected" else None
     return Explanation(heading, reason, more, chain, _error(result), excerpt)

@@ -6,7 +6,7 @@ from math import inf
 from typing import NamedTuple
 
 from apps import axis
-from apps.reports._page import statuses
+from apps.reports._page import alerts, statuses
 from apps.reports._page.callers import paths_to_callers
 from apps.reports._page.statuses import DOWN, PARTLY, UP, Span
 from apps.reports.traces import Point, step_path, thinned
@@ -26,7 +26,7 @@ MOSTLY = 0.5  # share of a time from which a status describes all of it
 
 
 class Row(NamedTuple):
-    kind: str  # users, service or node
+    kind: str  # users, service, node or alerts
     name: str
     spans: list[Span]
     recovery: Recovery | None
@@ -86,7 +86,14 @@ def timeline(result: Result, summary: Json, intervals: Sequence[Interval]) -> Ti
     recovered_at = None if result.user_recovery.in_doubt else result.user_recovery.recovered_at
     return Timeline(
         end=end,
-        strips=[strip(row) for row in _rows(result, summary, intervals, users) if row.spans],
+        strips=[
+            *(strip(row) for row in _rows(result, summary, intervals, users) if row.spans),
+            *(
+                [strip(Row("alerts", "Alerts", alerts.spans(result.alerting, end), None))]
+                if result.alerting
+                else []
+            ),
+        ],
         labels=list(_labels(result.faults, end)),
         windows="".join(box(fault.injected_at, _ended(fault) or end, *WINDOW) for fault in result.faults),
         rollbacks="".join(
@@ -142,6 +149,8 @@ def _rows(
 
 
 def _note(row: Row, result: Result) -> str:
+    if row.kind == "alerts":
+        return alerts.note(result)
     if row.recovery and row.recovery.broken:
         down = row.recovery.out_of_tolerance
         is_brief = (

@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from django import template
 
+from apps.reports._page import alerts
 from apps.reports.templatetags.figures import Judged, by_service, judged
 from engine import text
 from engine.judge._users import LIMITS as USER_LIMITS
@@ -15,6 +16,7 @@ from engine.judge.result import Cause, Result
 from engine.verdict import Verdict
 
 register = template.Library()
+register.filter("alert_rows", alerts.rows)
 MAX_REASONS = MAX_CAUSES = 3  # so that the timeline begins on the first screen
 PASSED = ("held", "clean")
 Groups = list[tuple[str, list[Judged]]]  # rows by service

@@ -1,6 +1,7 @@
 """Applications follow from the service map, and get their names from its projects."""
 
+from apps.targets._applications import objectives
 from apps.targets._applications.names import Application, applications
 from apps.targets._applications.service_map import ServiceMap
 
-__all__ = ["Application", "ServiceMap", "applications"]
+__all__ = ["Application", "ServiceMap", "applications", "objectives"]

@@ -6,7 +6,7 @@ They have no step, so only their own experiment can clear them.
 from collections.abc import Sequence
 from dataclasses import replace
 
-from engine import text
+from engine import _alerts, text
 from engine.assessment import _evidence, kinds, rules, sign
 from engine.assessment._runs import remedies
 from engine.assessment._runs.record import RunRecord
@@ -66,6 +66,7 @@ def missed_by_service(result: Result) -> list[Judgement]:
         return []
     is_sound = result.ending != "failed" and all(fault.state == "clean" for fault in result.faults)
     own = [each for each in missed(result) if each.name.rpartition(": ")[2] not in OF_ROLLBACK]
+    own = [each for each in own if each.name not in _alerts.JUDGEMENTS]  # see `alerts`
     return [each for each in own if is_sound or _is_of_workload(each, result)]
 
 
@@ -140,6 +141,8 @@ def why_not_gone(record: RunRecord, finding: Finding) -> str:
         return SHORTER_FAULT
     if any(no_longer_waits(observation, finding) for observation in record.observations):
         return ""
+    if finding.kind in (kinds.SILENT_OUTAGE, kinds.WRONG_ALERT):
+        return "" if _meets(result, finding.limit) else "The run did not meet the same expectation of alerts."
     if finding.kind == kinds.LOST_WRITES:
         lost = result.operations.lost if result.operations and result.operations.acknowledged else None
         if lost is None:

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from engine import text
 from engine.assessment import _checking, _evidence, kinds, reading, rules
-from engine.assessment._runs import failures
+from engine.assessment._runs import alerts, failures
 from engine.assessment._runs.record import RunRecord
 from engine.assessment.plan_parts import PART, SLOW
 from engine.assessment.plan_scope import RECOVERY_TIMEOUT
@@ -34,6 +34,7 @@ def findings_of(record: RunRecord) -> list[Finding]:
         found.append(limit)
     if (data := failures.of_data(record)) and all(each.key != data.key for each in found):
         found.append(data)
+    found += filter(None, [alerts.finding_of(record)])
     found.sort(key=lambda each: (each.is_risk, -each.harm))
     return [replace(each, experiment=record.experiment_id) for each in found]
 

@@ -56,6 +56,9 @@ def key_figures(result: Result) -> list[str]:
         lines.append(f"Impact on users: not measured ({_why_no_requests(result)})")
     if result.faults:
         lines += [str(tile) for tile in tiles(result).values() if tile.value != NOT_MEASURED]
+    if (alerting := result.alerting) and alerting.fired_after is not None:
+        resolved = alerting.resolved_after and f", resolved after {text.seconds(alerting.resolved_after)}"
+        lines.append(f"Alert: fired after {text.seconds(alerting.fired_after)}{resolved or ''}")
     return [*lines, result.outage_end_text] if result.outage_end_text else lines
 
 

@@ -21,11 +21,11 @@ WELL, DOWN, SLOW = (Status.OK, 0.005), (Status.CONNECTION, 0.001), (Status.OK, 0
 
 def judged(
     folder, db=lambda at: WELL, api=lambda at: WELL, fault=None, injected=5, healed=20, evidence=True,
-    recovered=False, says="connection refused", front=None, **parts,
+    recovered=False, says="connection refused", front=None, more=(), **parts,
 ):  # fmt: skip
     """A run on `db` that watches `api`; each tells the status and latency of its check at a time, or None.
 
-    `front` is a further service, which depends on `api`.
+    `front` is a further service, which depends on `api`. `more` are further events.
     """
     checks = {"db": db, "api": api, **({"front": front} if front else {})}
     targets = [{"name": name, "nodes": [{"name": f"{name}1", "address": "127.0.0.1:1"}]} for name in checks]
@@ -50,6 +50,7 @@ def judged(
         *((at, "fault", {**data, "state": state}) for at, state in ((injected, "active"), (20, "healing"))),
         (healed, "fault", {**data, "state": "clean"}),
         *([(END, "fact", {"name": "recovered", "value": None, "text": ""})] if recovered else []),
+        *more,
         (END, "phase", {"phase": "judging"}),
     ]
     lines = [json.dumps({"n": n, "at": at, "kind": k, "data": d}) for n, (at, k, d) in enumerate(events, 1)]

@@ -37,6 +37,7 @@ JUDGEMENTS = {  # of each limit that a template may promise
     "catch_up_within": "replica catch-up",
     "crashes": "crashes",
     "lost_writes": "lost writes",
+    "alert_within": "alert",
 }
 
 

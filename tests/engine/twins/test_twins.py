@@ -3,12 +3,12 @@
 import pytest
 
 from engine.experiment.templates import templates
-from tests.engine.twins import balancers, clusters, hosts, stores
+from tests.engine.twins import alerts, balancers, clusters, hosts, stores
 from tests.engine.twins.sweep import check
 from tests.engine.twins.weaknesses import CASES
 from tests.support.harness.root import needs_root
 
-TWINS = {**balancers.TWINS, **clusters.TWINS, **hosts.TWINS, **stores.TWINS}
+TWINS = {**alerts.TWINS, **balancers.TWINS, **clusters.TWINS, **hosts.TWINS, **stores.TWINS}
 NAMES = [pytest.param(t.name, marks=[needs_root] if t.name in hosts.TWINS else []) for t in templates()]
 ON_APPLICATIONS = {case.template for case in CASES.values()} - TWINS.keys()  # see test_applications.py
 NAMES = [name for name in NAMES if name.values[0] not in ON_APPLICATIONS]

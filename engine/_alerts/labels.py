@@ -1,0 +1,43 @@
+"""The labels that an expected alert must have, as a mapping and as one line: `severity=page, team="a, b"`."""
+
+import json
+import re
+from collections.abc import Mapping
+
+MAX_LENGTH = 200  # characters of a name or a value
+_PAIR = re.compile(r'\s*([^\s=,"!~{}]+)\s*=(?!~)\s*("(?:[^"\\]|\\.)*"|[^,"=]*?)\s*(?:,|$)')
+_EXAMPLE = "Write them like severity=page, team=shop."
+
+
+def read(given: object) -> dict[str, str]:
+    """Takes a mapping, or a line with or without the braces of Prometheus. Raises ValueError."""
+    pairs = _pairs(given) if isinstance(given, str) else given
+    if not isinstance(pairs, Mapping):
+        raise ValueError(f"These are no labels. {_EXAMPLE}")
+    for name, value in pairs.items():
+        if isinstance(value, bool | list | dict | None) or not str(value):
+            raise ValueError(f"The label {name} needs a text as its value. Put it in quotes.")
+        if max(len(str(name)), len(str(value))) > MAX_LENGTH or not f"{name}{value}".isprintable():
+            raise ValueError(f"A label must have at most {MAX_LENGTH} printable characters. Shorten it.")
+    return {str(name): str(value) for name, value in pairs.items()}
+
+
+def _pairs(line: str) -> dict[str, str]:
+    rest, pairs = line.strip(), {}
+    if rest.startswith("{") and rest.endswith("}"):
+        rest = rest[1:-1].strip()
+    while rest:
+        if not (pair := _PAIR.match(rest)):
+            raise ValueError(f"Can't read {rest!r}: only = compares a label. {_EXAMPLE}")
+        name, value = pair.groups()
+        pairs[name], rest = json.loads(value) if value.startswith('"') else value, rest[pair.end() :]
+    return pairs
+
+
+def line(labels: Mapping[str, object]) -> str:
+    """As `read` takes it."""
+
+    def shown(value: str) -> str:
+        return value if re.fullmatch(r"[\w.:/-]+", value) else json.dumps(value, ensure_ascii=False)
+
+    return ", ".join(f"{name}={shown(str(value))}" for name, value in labels.items())

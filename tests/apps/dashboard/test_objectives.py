@@ -1,0 +1,101 @@
+"""The objectives of an application: on the Overview, and as the limits of new experiments."""
+
+import importlib
+from datetime import UTC, datetime
+from types import SimpleNamespace
+
+import pytest
+from django.apps import apps
+from django.db import connection
+from django.template.loader import render_to_string
+
+from apps.dashboard._overview import Overview
+from apps.experiments.draft import Draft
+from apps.experiments.models import Experiment
+from apps.runs.models import Figures
+from apps.targets.models import Target
+from tests.apps.dashboard.test_overview import nothing_kept, shop, words
+from tests.support.rows import factories
+
+__all__ = ["nothing_kept", "shop"]
+pytestmark = pytest.mark.django_db
+
+
+def ran(service, day, took=None, lost=None, verdict="held", impact="down", **parts):
+    recovery = {"broken": impact != "unaffected", "time_to_recover_from_injected": took, "availability": 0.5}
+    operations = None if lost is None else {"acknowledged": 100, "lost": lost}
+    experiment = factories.experiment(Target.objects.get(name=service), name=f"on day {day}", **parts)
+    began = datetime(2026, 3, day, 12, tzinfo=UTC)
+    result = {"recovery": recovery, "operations": operations}
+    return factories.run(
+        experiment, state="done", verdict=verdict, impact=impact, started_at=began, result=result
+    )
+
+
+def rows():
+    return [
+        (row.objective, row.limit, row.worst, row.is_met, row.at and row.at.day)
+        for row in Overview().objectives
+    ]
+
+
+def test_each_objective_stands_beside_the_worst_value_and_its_date(shop, admin_client):
+    assert "Objectives" not in words(admin_client)
+    Target.objects.filter(name="shop").update(max_downtime=30)
+    Target.objects.filter(name="db").update(max_downtime=60, max_lost_writes=0)
+    assert rows() == [
+        ("Downtime", "30 s", "Not tested", None, None),
+        ("Lost writes", "0", "Not tested", None, None),
+    ]
+    ran("cache", 1, impact="unaffected", lost=0)
+    assert rows() == [("Downtime", "30 s", "No outage", True, 1), ("Lost writes", "0", "0 writes", True, 1)]
+    ran("db", 2, took=41.0, lost=3, verdict="violated")
+    ran("shop", 3, took=12.0)
+    ran("shop", 4, took=99.0, lost=9, verdict="unknown")
+    ran("shop", 5, took=75.0, expect={"alert_within": "60s"})
+    ran("shop", 6, took=80.0, impact="slower")
+    ran(factories.target("other").name, 7, took=500.0)
+    assert rows() == [("Downtime", "30 s", "41.0 s", False, 2), ("Lost writes", "0", "3 writes", False, 2)]
+    paper = render_to_string("dashboard/overview/paper.html", {"overview": Overview(), "paper": True})
+    assert "2 Mar 2026" in paper
+    assert "shop Downtime 30 s 41.0 s Exceeded 2 Mar 2026" in words(admin_client)
+    assert admin_client.get("/api/v1/overview").json()["objectives"][0]["worst"] == "41.0 s"
+    ran("shop", 8, verdict="violated")
+    assert rows()[0] == ("Downtime", "30 s", "Not recovered", False, 8)
+
+
+def test_the_migration_counts_the_lost_writes_of_stored_runs(shop):
+    runs = [ran("db", 1, lost=3), ran("db", 2)]
+    Figures.objects.update(lost_writes=None, evidence={"data": False})
+    migration = importlib.import_module("apps.runs.migrations.0017_lost_writes")
+    migration.count_lost_writes(apps, SimpleNamespace(connection=connection))
+    assert [Figures.objects.get(run=run).lost_writes for run in runs] == [3, None]
+
+
+def test_they_are_the_limits_of_new_experiments_on_each_service_of_the_application(shop, admin_client):
+    Target.objects.filter(name="shop").update(max_downtime=8)
+    db, other = Target.objects.get(name="db"), factories.target("other")
+    for service, action, limit in ((db, "kill", "users_recover_within"), (db, "alerts", "alert_within")):
+        admin_client.post("/experiments/start/", {"target": service.pk, "action": action, "schedule": "yes"})
+        assert Experiment.objects.latest("pk").current.document["expect"][limit] == "8s"
+    draft = Draft.fresh(db.to_engine())
+    assert draft.values["expect_users_recover_within"] == "8s"
+    draft.aim(other.to_engine())
+    assert draft.values["expect_users_recover_within"] == "5s"
+
+
+def test_the_api_sets_keeps_and_removes_them(shop, admin_client):
+    address = f"/api/v1/services/{shop.pk}"
+    service = {"name": "shop", "kind": shop.kind, "nodes": [node.to_dict() for node in shop.to_engine().nodes]}
+
+    def put(**given):
+        answer = admin_client.put(address, service | given, "application/json").json()
+        return answer.get("max_downtime", answer), answer.get("max_lost_writes")
+
+    assert put(max_downtime="2m", max_lost_writes=0) == put() == (120, 0)
+    for wrong, remedy in (
+        ({"max_downtime": "30"}, "with its unit"),
+        ({"max_lost_writes": -1}, "whole number"),
+    ):
+        assert remedy in str(put(**wrong))
+    assert put(max_downtime=None) == (None, 0)

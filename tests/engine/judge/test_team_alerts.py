@@ -1,0 +1,135 @@
+"""Expectations of alerts, on a recording in which a fault lasts from 5 to 20 s."""
+
+from dataclasses import replace
+
+import pytest
+
+from engine._alerts import labels
+from engine.assessment._runs import RunRecord, findings_of, why_not_cleared
+from engine.errors import BadInput
+from engine.experiment import Experiment
+from engine.judge.recording import load
+from tests.engine.judge.test_evidence import DOWN, WELL, judged
+
+PAGE = {"alertname": "Down", "severity": "page"}
+EXPECT = {"alert_within": "10s", "alert_labels": {"severity": "page"}}
+QUIET = {"no_alerts": True}
+
+
+def alert(at, state="firing", given=PAGE):
+    change = {"name": "Down", "labels": given, "state": state, "expected": given == PAGE}
+    return at, "note", {"level": "warn", "text": "", "alerting": change}
+
+
+def source(kind="api", heard=40, gaps=()):
+    value = {"source": kind, "heard": heard, "gaps": gaps, "error": ""}
+    return 40, "fact", {"name": "alerts", "value": value, "text": ""}
+
+
+def run(folder, events, expect=EXPECT, down=False):
+    folder.mkdir(exist_ok=True)
+    check = (lambda at: DOWN if 5 <= at < 20 else WELL) if down else (lambda at: WELL)
+    return judged(folder, db=check, api=check, recovered=True, more=events, expect=expect)
+
+
+def record(folder, result):
+    recording = load(folder)
+    return RunRecord("1", result, recording.experiment, [recording.target], "7")
+
+
+@pytest.mark.parametrize(
+    ("events", "expect", "verdict", "headline"),
+    [
+        ([alert(9), source(gaps=[[10, 40]])], EXPECT, "held", "db was killed, and an alert fired after 4.00 s"),
+        ([alert(17), source()], EXPECT, "violated", "Alert Down fired after 12.0 s (limit 10 s)"),
+        ([source()], EXPECT, "violated", "No alert fired within 10 s"),
+        ([source(gaps=[[25, 40]])], EXPECT, "violated", "No alert fired within 10 s"),
+        ([alert(9, "inhibited"), source()], EXPECT, "violated", "fired after 4.00 s, but was inhibited"),
+        ([alert(7, "silenced"), alert(12), source()], EXPECT, "held", "alert fired after 7.00 s"),
+        ([alert(9, given={}), source("webhook", 9)], EXPECT, "violated", "Down fired without severity=page"),
+        ([alert(1), alert(3, "resolved"), source()], EXPECT, "violated", "No alert fired within 10 s"),
+        ([alert(0), source()], EXPECT, "unknown", "Down was already firing before the fault"),
+        ([source(gaps=[[8, 40]])], EXPECT, "unknown", "Alertmanager did not answer for 32.0 s"),
+        ([source("webhook", 2)], EXPECT, "unknown", "no message reached the webhook"),
+        ([], EXPECT, "unknown", "the run ended early"),
+        ([source()], {"alert_within": "30s"}, "unknown", "the fault lasted 15.0 s, and a rule may wait 30 s"),
+        ([source()], EXPECT | {"alert_for": "1m"}, "unknown", "a rule may wait 1 min"),
+        ([source()], QUIET, "held", "Users noticed nothing"),
+        ([alert(30), source()], QUIET, "violated", "Alert Down fired after 25.0 s, and none may"),
+        ([source(gaps=[[30, 40]])], QUIET, "unknown", "Alertmanager did not answer"),
+        ([source("webhook", 0)], QUIET, "unknown", "no message reached the webhook"),
+    ],
+)
+def test_the_verdict_rests_on_the_alerts_and_on_their_source(tmp_path, events, expect, verdict, headline):
+    result = run(tmp_path, events, expect)
+    assert result.verdict.value == verdict
+    assert headline in result.headline
+    kinds = [finding.kind for finding in findings_of(record(tmp_path, result))]
+    assert kinds == ["wrong-alert"] * (verdict == "violated")
+
+
+def test_both_times_count_from_the_injection(tmp_path):
+    result = run(tmp_path, [alert(9), alert(23, "resolved"), source()])
+    assert (result.time_to_alert, result.alerting.resolved_after) == (4, 18)
+
+
+def test_a_silent_outage_is_a_finding_until_the_same_expectation_is_met(tmp_path):
+    silent = record(tmp_path / "1", run(tmp_path / "1", [source()], down=True))
+    [found] = findings_of(silent)
+    assert (found.kind, found.title, found.severity) == ("silent-outage", "Silent outage", "high")
+    assert found.text.endswith(" for 15.0 s, and no alert fired.")
+    fixed = record(tmp_path / "2", run(tmp_path / "2", [alert(9), source()], down=True))
+    assert (findings_of(fixed), why_not_cleared(fixed, found)) == ([], "")
+    assert why_not_cleared(silent, found)
+    assert why_not_cleared(fixed, replace(found, limit="alert ≤ 2 s"))
+
+
+@pytest.mark.parametrize(
+    ("events", "more"),
+    [
+        ([source()], {"users_recover_within": "20s"}),
+        ([source()], {"alert_for": "20s"}),
+        ([alert(19), source()], {}),
+    ],
+    ids=["allowed", "shorter than the rule", "late"],
+)
+def test_no_outage_is_silent_that_the_team_allows_or_that_a_rule_may_not_see(tmp_path, events, more):
+    result = run(tmp_path, events, EXPECT | more, down=True)
+    assert result.verdict.value != "held"
+    assert "silent-outage" not in [finding.kind for finding in findings_of(record(tmp_path, result))]
+
+
+def read(expect, **more):
+    document = {"name": "x", "target": "db", "steady_state": [{"probe": "tcp"}], "expect": expect}
+    return Experiment.from_dict(document | more)
+
+
+@pytest.mark.parametrize(
+    "given", [{"a": 'x, "y"', "code": 500}, '{a="x, \\"y\\"", code = 500}', 'a="x, \\"y\\"",code=500,']
+)
+def test_labels_are_a_mapping_or_one_line(given):
+    written = read({"alert_within": "1m", "alert_labels": given}).to_document()["expect"]
+    assert written["alert_labels"] == {"a": 'x, "y"', "code": "500"}
+    assert labels.read(labels.line(written["alert_labels"])) == written["alert_labels"]
+
+
+@pytest.mark.parametrize(
+    ("expect", "error"),
+    [
+        ({"alert_within": "1m", "no_alerts": True}, "Remove one of the two"),
+        ({"alert_labels": "a=b"}, "Add `alert_within` or `no_alerts`"),
+        ({"alert_for": "1m"}, "Add `alert_within`"),
+        ({"no_alerts": True, "alert_labels": 'a=~"b.*"'}, "only = compares a label"),
+        ({"no_alerts": True, "alert_labels": "a!=b"}, "only = compares a label"),
+        ({"no_alerts": True, "alert_labels": {"page": True}}, "Put it in quotes"),
+        ({"no_alerts": True, "alert_labels": ["a=b"]}, "These are no labels"),
+    ],
+)
+def test_a_mistake_has_its_remedy(expect, error):
+    with pytest.raises(BadInput, match=error):
+        read(expect)
+
+
+def test_a_watched_service_has_no_alerts_of_its_own():
+    with pytest.raises(BadInput, match="Move it to `expect`"):
+        read({}, watch=[{"service": "api", "expect": {"alert_within": "1m"}}])

@@ -1,0 +1,131 @@
+"""The GitHub Action and the skill file, on a clone of a repository with the tutorial's shop."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+
+from engine import ROOT
+from engine.host import ports
+from tests.support.network.proxies import end_proxies
+from tests.support.runs.wardens import end_warden
+
+pytestmark = pytest.mark.systems
+ACTION = ROOT / ".github/actions/assess"
+WAITS, GIVES_UP = "urlopen(RATINGS)", "urlopen(RATINGS, timeout=1)"
+NEEDS = '    page["ratings"] = ratings()\n'
+FALLS_BACK = f'    try:\n    {NEEDS}    except OSError:\n        page["ratings"] = []\n'
+
+
+def git(folder: Path, *words: str) -> None:
+    subprocess.run(
+        ["git", "-c", "user.name=test", "-c", "user.email=test@example.test", *words], cwd=folder, check=True
+    )
+
+
+def change(repository: Path, old: str, new: str) -> None:
+    source = (repository / "shop.py").read_text()
+    assert old in source
+    (repository / "shop.py").write_text(source.replace(old, new))
+    git(repository, "commit", "-qam", "Change the shop")
+
+
+@pytest.fixture
+def repository(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    """The shop survives without ratings, but has no timeout. The command `chaosboard` is that of this clone."""
+    folder = shutil.copytree(
+        ROOT / "examples/tutorial", tmp_path / "shop", ignore=shutil.ignore_patterns("__*")
+    )
+    free = dict(zip(("8091", "8092", "8093"), map(str, ports.choose(3)), strict=True))
+    for file in (folder / "shop.py", folder / "shop.yaml"):
+        file.write_text(re.sub("809[123]", lambda port: free[port[0]], file.read_text()))
+    git(folder, "init", "-q")
+    git(folder, "add", ".")
+    change(folder, NEEDS, FALLS_BACK)
+    (command := tmp_path / "bin/chaosboard").parent.mkdir()
+    command.write_text(f'#!/bin/sh\nPYTHONPATH={ROOT} exec {sys.executable} -P -m engine "$@"\n')
+    command.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{command.parent}:{Path(sys.executable).parent}:{os.environ['PATH']}")
+    monkeypatch.setenv("CHAOSBOARD_STATE", str(tmp_path / "state"))
+    yield folder
+    for state in (tmp_path / "state", *tmp_path.glob("job-*/chaosboard")):
+        end_warden(state)
+        end_proxies(state)
+
+
+def job(repository: Path, name: str) -> tuple[int, str, Path]:
+    """Runs the action's steps in a clean clone. Returns the exit status, the job's summary and the clone."""
+    (temporary := repository.with_name(f"job-{name}")).mkdir()
+    git(temporary, "clone", "-q", str(repository), "clone")
+    action = yaml.safe_load((ACTION / "action.yml").read_text())
+    inputs = {key: spec.get("default") for key, spec in action["inputs"].items()}
+    inputs |= {"file": "shop.yaml", "baseline": "baseline.json"}
+    summary, began, status = temporary / "summary.md", time.monotonic(), 0
+    runner = {
+        "GITHUB_ACTION_PATH": str(ACTION),
+        "RUNNER_TEMP": str(temporary),
+        "GITHUB_STEP_SUMMARY": str(summary),
+    }
+    for step in action["runs"]["steps"]:
+        own = {
+            key: inputs[re.fullmatch(r"\$\{\{ inputs\.(\w+) }}", value)[1]]
+            for key, value in step.get("env", {}).items()
+        }
+        command = ["bash", "--noprofile", "--norc", "-eo", "pipefail", "-c", step["run"]]
+        status = status or subprocess.call(command, cwd=temporary / "clone", env=os.environ | runner | own)
+    print(f"The job {name} took {time.monotonic() - began:.0f} s.")
+    return status, summary.read_text(), temporary / "clone"
+
+
+def test_the_action_fails_a_commit_that_removes_a_timeout_and_passes_its_fix(repository: Path) -> None:
+    change(repository, WAITS, GIVES_UP)
+    baseline = "chaosboard assess shop.yaml --only hanging --only calls --json baseline.json"
+    subprocess.run(baseline.split(), cwd=repository, check=True)
+    git(repository, "add", "baseline.json")
+    change(repository, GIVES_UP, WAITS)
+
+    status, summary, clone = job(repository, "broken")
+    assert status == 1, summary
+    assert "shop.py:14" in summary
+    [result] = json.loads((clone / "chaosboard-results/assess.sarif").read_text())["runs"][0]["results"]
+    place = result["locations"][0]["physicalLocation"]
+    assert (place["artifactLocation"]["uri"], place["region"]["startLine"]) == ("shop.py", 14)
+    assert "<failure" in (clone / "chaosboard-results/assess.xml").read_text()
+
+    change(repository, WAITS, GIVES_UP)
+    status, summary, _ = job(repository, "fixed")
+    assert status == 0, summary
+
+
+def test_the_commands_of_the_skill_find_a_defect_and_verify_its_fix(repository: Path) -> None:
+    skill = (ROOT / "examples/skills/chaosboard/SKILL.md").read_text()
+    assert set(yaml.safe_load(skill.split("---")[1])) == {"name", "description"}
+    plan, assess, read, verify, heal = re.findall(r"```sh\n(.*?)```", skill, re.S)
+
+    def shell(script: str, status: int = 0) -> str:
+        done = subprocess.run(["bash", "-ec", script], cwd=repository, capture_output=True, text=True)
+        assert done.returncode == status, done.stdout + done.stderr
+        return done.stdout
+
+    assert "ratings" in shell(plan)
+    shell(assess, 1)
+    finding, _ = json.JSONDecoder().raw_decode(printed := shell(read))
+    assert (finding["key"], finding["location"]) == ("no-timeout:shop:ratings", "shop.py:14")
+    assert None not in finding.values()
+    assert not printed.endswith("null\n")
+    change(repository, WAITS, GIVES_UP)
+    printed = shell(verify)
+    assert json.loads(printed[printed.rindex("\n{") :]) == {
+        "fixed": [finding["key"]],
+        "still_open": [],
+        "findings": [],
+    }
+    shell(heal)

@@ -1,0 +1,1 @@
+"""Real monitoring beside a run."""
