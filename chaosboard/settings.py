@@ -249,7 +249,8 @@ CHAOSBOARD_URL_FILE = None if environment.page("CHAOSBOARD_URL") else CHAOSBOARD
 DASHBOARD_URL = environment.page("DASHBOARD_URL")  # of services without one of their own
 GRAFANA_URL = environment.page("GRAFANA_URL").rstrip("/")  # gets the faults of runs as annotations
 OTLP_ENDPOINT = environment.page("OTEL_EXPORTER_OTLP_ENDPOINT")  # the libraries read it themselves
-ALERTMANAGER_URL = environment.page("ALERTMANAGER_URL")  # the engine reads it itself
+ALERTMANAGER_URL = environment.page("ALERTMANAGER_URL")  # the engine reads both itself
+ALERTMANAGER_TOKEN = environment.text("ALERTMANAGER_TOKEN")
 GRAFANA_TOKEN = environment.text("GRAFANA_TOKEN")
 vars().update(environment.mail("EMAIL_URL"))
 CHAOSBOARD_SENDS_MAIL = "console" not in vars()["EMAIL_BACKEND"]

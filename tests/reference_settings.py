@@ -72,6 +72,9 @@ SECTIONS = {
         "CHAOSBOARD_TRACE_URL": "your tracing page, to which failed requests link: `https://jaeger.example.com/trace/{trace_id}`",
         "GRAFANA_URL": "your Grafana, which gets an [annotation](monitoring.md#prometheus-and-grafana) for each fault",
         "GRAFANA_TOKEN": "the token of a service account there",
+        "ALERTMANAGER_URL": "your Alertmanager, which runs ask for [expected alerts](monitoring.md#test-your-alerts). "
+        "It may have a user and a password",
+        "ALERTMANAGER_TOKEN": "a bearer token for it",
         "OTEL_EXPORTER_OTLP_ENDPOINT": "gets [traces and metrics](monitoring.md#prometheus-and-grafana)",
         "CHAOSBOARD_SYSLOG": "the audit log is also sent there: `loghost:514` or `/dev/log`",
         "LOG_LEVEL": "`DEBUG`, `INFO`, `WARNING` or `ERROR`",

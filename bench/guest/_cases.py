@@ -7,10 +7,14 @@ from bench.guest._checks import Check, answers
 from bench.guest._server import BIG, BYSTANDER
 from bench.guest._targets import Target
 
-CONTAINERS = ("docker", "podman", "rootless", "user-podman")
+CONTAINERS = ("docker", "podman", "user-podman")
 PROGRAMS = ("unit", "process", "user-unit", "user-process")
 PROCESSES = ("process", "user-process")
 ALL = (*PROGRAMS, *CONTAINERS)
+ROOTLESS = (
+    *ALL,
+    "rootless",
+)  # root reaches a rootless container through a forwarder, and finds its group elsewhere
 TO = f'to: "{BYSTANDER[0]}:{BYSTANDER[1]}"'
 RESET = (b"ConnectionResetError", b"BrokenPipeError", b"ValueError")
 
@@ -35,14 +39,14 @@ class Case:
         return target.injector != "root" and target.name not in self.users
 
 
-LATENCY = Case("latency: {delay: 100ms}", checks.delayed(0.2), mechanism="packet queue")
-LOSS = Case("loss: {share: 20%}", checks.returned(0.64), mechanism="firewall rules")
-DUPLICATE = Case("duplicate: {share: 20%}", checks.returned(1.44), mechanism="packet queue")
-REORDER = Case("reorder: {share: 20%, delay: 50ms}", checks.reordered, mechanism="packet queue")
-BANDWIDTH = Case("bandwidth: {rate: 200000B}", checks.narrowed)
-PARTITION = Case("partition: {}", checks.silent, mechanism="firewall rules")
-KILL = Case("kill: {}", checks.restarted, (*ALL, "unit-process"), ALL)
-HANG = Case(f"hang: {{{TO}}}", answers("call", b"TimeoutError"))
+LATENCY = Case("latency: {delay: 100ms}", checks.delayed(0.2), ROOTLESS, mechanism="packet queue")
+LOSS = Case("loss: {share: 20%}", checks.returned(0.64), ROOTLESS, mechanism="firewall rules")
+DUPLICATE = Case("duplicate: {share: 20%}", checks.returned(1.44), ROOTLESS, mechanism="packet queue")
+REORDER = Case("reorder: {share: 20%, delay: 50ms}", checks.reordered, ROOTLESS, mechanism="packet queue")
+BANDWIDTH = Case("bandwidth: {rate: 200000B}", checks.narrowed, ROOTLESS)
+PARTITION = Case("partition: {}", checks.silent, ROOTLESS, mechanism="firewall rules")
+KILL = Case("kill: {}", checks.restarted, (*ROOTLESS, "unit-process"), ALL)
+HANG = Case(f"hang: {{{TO}}}", answers("call", b"TimeoutError"), ROOTLESS)
 FQ = {"before": "tc qdisc add dev eth0 root handle 9: fq", "after": "tc qdisc del dev eth0 root"}
 
 NETWORK = [
@@ -55,18 +59,18 @@ NETWORK = [
     Case("loss: {share: 100%}", checks.returned(0), ("unit", "docker")),
     DUPLICATE,
     REORDER,
-    Case("corrupt: {share: 20%}", checks.corrupted),
+    Case("corrupt: {share: 20%}", checks.corrupted, ROOTLESS),
     BANDWIDTH,
     Case(BANDWIDTH.fault, BANDWIDTH.check, ("docker",), mechanism="packet queue", **FQ),
     PARTITION,
     Case("isolate: {}", checks.silent, ("docker", "podman")),
-    Case("http-abort: {}", answers("", b"503"), CONTAINERS, mechanism="link proxy"),
+    Case("http-abort: {}", answers("", b"503"), (*CONTAINERS, "rootless"), mechanism="link proxy"),
     Case("reset: {}", answers("", b"0"), CONTAINERS, mechanism="link proxy"),
 ]
 CALLS = [
     Case(f"latency: {{{TO}, delay: 100ms}}", answers("call", b"200 8", least=0.2)),
     HANG,
-    Case(f"http-abort: {{{TO}}}", answers("call", b"503 0", b"503 20")),
+    Case(f"http-abort: {{{TO}}}", answers("call", b"503 20")),
     *(
         Case(fault, check, ("unit", "docker"))
         for fault, check in {
@@ -99,13 +103,13 @@ RESOURCES = [
     Case(
         "throttle: {cpu: 0.3}",
         checks.limited("cpu.max", "30000 100000"),
-        (*ALL, "unit-process"),
+        (*ROOTLESS, "unit-process"),
         ("user-unit", "user-podman"),
     ),
     Case(
         "throttle: {memory: 64MiB}",
         checks.limited("memory.max", str(64 << 20)),
-        (*ALL, "unit-process"),
+        (*ROOTLESS, "unit-process"),
         ("user-unit", "user-podman"),
     ),
     Case("cpu: {load: 20%}", checks.loaded("schedstat", 0, 100_000_000), ALL, PROGRAMS),

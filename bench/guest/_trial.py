@@ -97,7 +97,8 @@ def attempt(case: Case, target: Target, available: set[str]) -> str:
 
 
 def _attempt(case: Case, target: Target, available: set[str]) -> str:
-    before, life = _system.state(target), get(target.address).body
+    before = {} if case.is_refused(target) else _system.state(target)
+    life = get(target.address).body
     get(target.address, "open")  # a connection for the faults that hit only open ones
     record = None
     try:

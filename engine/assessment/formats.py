@@ -245,12 +245,18 @@ def _findings(findings: Sequence[Finding]) -> list[str]:
             words.capitalize(_state(habit[0])),
             f"`{habit[0].kind}`",
             plain(_place_of(habit)),
-            "<br>".join(plain(line) for f in habit for line in (f.text, f.cause) if line),
+            "<br>".join(line for f in habit for line in _measurement(f) if line),
             "<br>".join(reversed({f.library: _fix(f) for f in reversed(habit)}.values())),
         ]
         for habit in _wording.habits(findings)
     ]
     return table(["Severity", "Kind", "Service", "Measurement", "Usual fix"], rows)
+
+
+def _measurement(finding: Finding) -> list[str]:
+    """The location is code, so that it can be copied."""
+    at = finding.location and with_code(f"At `{finding.location}`.")
+    return [plain(finding.text), plain(finding.cause), at]
 
 
 def _fix(finding: Finding) -> str:

@@ -6,6 +6,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -54,16 +55,21 @@ def repository(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path
     command.write_text(f'#!/bin/sh\nPYTHONPATH={ROOT} exec {sys.executable} -P -m engine "$@"\n')
     command.chmod(0o755)
     monkeypatch.setenv("PATH", f"{command.parent}:{Path(sys.executable).parent}:{os.environ['PATH']}")
-    monkeypatch.setenv("CHAOSBOARD_STATE", str(tmp_path / "state"))
-    yield folder
-    for state in (tmp_path / "state", *tmp_path.glob("job-*/chaosboard")):
-        end_warden(state)
-        end_proxies(state)
+    with tempfile.TemporaryDirectory(
+        dir="/tmp"
+    ) as short:  # the link proxy has a socket in the state directory
+        monkeypatch.setenv("CHAOSBOARD_STATE", f"{short}/state")
+        try:
+            yield folder
+        finally:
+            for state in (Path(short, "state"), *Path(short).glob("*/chaosboard")):
+                end_warden(state)
+                end_proxies(state)
 
 
 def job(repository: Path, name: str) -> tuple[int, str, Path]:
     """Runs the action's steps in a clean clone. Returns the exit status, the job's summary and the clone."""
-    (temporary := repository.with_name(f"job-{name}")).mkdir()
+    (temporary := Path(os.environ["CHAOSBOARD_STATE"]).with_name(name)).mkdir()
     git(temporary, "clone", "-q", str(repository), "clone")
     action = yaml.safe_load((ACTION / "action.yml").read_text())
     inputs = {key: spec.get("default") for key, spec in action["inputs"].items()}
