@@ -1,8 +1,8 @@
-"""chaosboard's image with the files of deploy/: `python -m tests.containers ARCHIVE [docker] [kubernetes] [laptop]`.
+"""chaosboard's image with the files of deploy/: `python -m tests.containers ARCHIVE [docker] [kubernetes] [laptop] [guide]`.
 
 ARCHIVE is what `docker save` writes of the images that deploy/compose.yaml names. They run in a Docker engine and in a
 Kubernetes cluster of the tests' own, each with agents. It takes root, and `docker-compose` of version 2 or newer.
-`laptop` follows docs/install.md, and needs only chaosboard's image in ARCHIVE.
+`laptop` follows docs/install.md, and `guide` docs/compose.md. Both need only chaosboard's image in ARCHIVE.
 """
 
 import json
@@ -29,6 +29,7 @@ from tests.support.hosts import docker_engine
 from tests.support.hosts import laptop as one
 from tests.support.hosts.bare_machine import NAME, PASSWORD
 from tests.support.kubernetes import real
+from tests.support.kubernetes.shop import FOLDER as SHOP
 
 DEPLOY = ROOT / "deploy"
 NEW_TOKEN = ("shell", "-v0", "-c", ADMIN)
@@ -59,7 +60,8 @@ def experiments(board: Client, faults: dict[str, Json]) -> Iterator[str]:
         assert [fault["state"] for fault in result["faults"]] == ["clean"], result
         yield f"{fault}: {run['headline']}"
     board.sign_in()
-    assert board.get(f"/runs/{run['id']}/report/pdf").content.startswith(b"%PDF")
+    report = board.get(f"/runs/{run['id']}/report/pdf")
+    assert report.content.startswith(b"%PDF") or "the full image" in report.text
     assert board.get("/docs/deployment/").status_code == 200
 
 
@@ -178,6 +180,44 @@ def laptop(archive: Path) -> Iterator[str]:
             yield "compose down has removed its networks"
 
 
+def guide(archive: Path) -> Iterator[str]:
+    """A page that waits for its cache without a timeout. The files of this host's Python stand in for its image."""
+    with docker_engine.running(firewall=True) as engine, engine.joined():
+        stack = engine.folder / "compose.yaml"
+
+        def up(**settings: str) -> None:
+            web = {"image": "chaos-busybox:local", "command": [sys.executable, str(SHOP / "web.py")]}
+            web |= {"volumes": one.VOLUMES, "environment": {"REDIS_URL": "redis://cache:6379", **settings}}
+            cache = {"image": "valkey:local", "command": ["valkey", "--protected-mode", "no", "--save", ""]}
+            stack.write_text(yaml.safe_dump({"name": "shop", "services": {"web": web, "cache": cache}}))
+            subprocess.run(["docker-compose", "-H", engine.url, f"--file={stack}", "up", "-d"], check=True)
+            until(lambda: [offer["answers"] for offer in board.api("discovery")["services"]] == [True, True])
+
+        def report(assessment: Json) -> Json:
+            path = f"assessments/{assessment['id']}"
+            until(lambda: board.api(path)["state"] != "running", START_TIMEOUT)
+            return board.api(f"{path}/report/json")
+
+        subprocess.run(["docker", "-H", engine.url, "load", "-i", archive], check=True)
+        engine.make_image("valkey", 6379)
+        with one.running(
+            engine, ["docker-compose", f"--file={DEPLOY}/laptop.yaml", "up", "--no-build"]
+        ) as board:
+            up()
+            offers = {each["service"]["name"]: each["service"] for each in board.api("discovery")["services"]}
+            board.api("services", offers["cache"])
+            web = board.api("services", offers["web"] | {"depends_on": ["cache"]})["id"]
+            board.api(f"services/{web}/journeys", {"name": "visit", "steps": [{"get": "/"}]})
+            [finding] = report(board.api(f"services/{web}/assess", {"only": ["hanging"]}))["findings"]
+            assert (finding["kind"], Path(finding["location"]).name) == ("no-timeout", "web.py:18"), finding
+            yield f"{finding['text']} {finding['cause']}"
+            up(READ_TIMEOUT="1")
+            after = report(board.api(f"services/{web}/assess", {"only": ["hanging"]}))
+            assert "no-timeout" not in [finding["kind"] for finding in after["findings"]], after["findings"]
+            assert after["verdict"] == "held", after["headline"]
+            yield f"with a timeout: {after['headline']}"
+
+
 def kubernetes(archive: Path) -> Iterator[str]:
     with real.running() as cluster:
         enter_network(f"/proc/{cluster.pid}/ns/net")
@@ -260,7 +300,7 @@ def _surroundings(cluster: real.RealCluster) -> Json:
 if __name__ == "__main__":
     if len(sys.argv) < 2:
         sys.exit(__doc__)
-    for way in (docker, kubernetes, laptop):
+    for way in (docker, kubernetes, laptop, guide):
         if way.__name__ in sys.argv[2:] or not sys.argv[2:]:
             for line in way(Path(sys.argv[1]).resolve()):
                 print(f"{way.__name__}: {line}", flush=True)

@@ -119,7 +119,7 @@ RESOURCES = [
     Case("disk-fill: {directory: DATA, size: 64MiB}", checks.filled, ALL, PROGRAMS),
     Case("fail-writes: {}", answers("write/1000", b"OSError"), ALL, ("user-unit", "user-process")),
     Case("full-disk: {directory: DATA}", answers("write/2000000", b"OSError"), PROGRAMS),
-    Case("descriptors: {}", checks.silent, PROGRAMS, PROGRAMS),
+    Case("descriptors: {}", checks.out_of_files, PROGRAMS, PROGRAMS),
     Case("corrupt-files: {directory: DATA}", checks.damaged, PROGRAMS, PROGRAMS),
     Case("truncate-files: {directory: DATA}", checks.damaged, PROGRAMS, PROGRAMS),
 ]

@@ -83,6 +83,11 @@ def silent(target: Target, life: bytes) -> str:
     return answer.body.decode()
 
 
+def out_of_files(target: Target, life: bytes) -> str:
+    get(target.address, timeout=0.5)  # a waiting accept() has its descriptor already
+    return silent(target, life)
+
+
 def restarted(target: Target, life: bytes) -> str:
     assert comes_true(lambda: get(target.address, timeout=0.5).body != life, 15), "the old process answers"
     return "the old process is gone"

@@ -39,10 +39,10 @@ def work(path: str) -> bytes:
         return call(kept[0], "")
     if action == "write":
         with open(f"{sys.argv[2]}/written", "wb") as file:
+            os.unlink(file.name)  # also a write that fails leaves nothing
             file.write(bytes(int(rest)))
             file.flush()
             os.fsync(file.fileno())
-        os.unlink(file.name)
     if action == "read":
         with open(f"{sys.argv[2]}/records", "rb") as records:
             return records.read()

@@ -14,10 +14,8 @@ from tests.support.dashboard.board import tables
 from tests.support.harness.deadline import until
 from tests.support.hosts import laptop
 from tests.support.hosts.docker_engine import DockerEngine
+from tests.support.hosts.laptop import VOLUMES
 from tests.support.kubernetes.shop import FOLDER as SHOP
-
-FOLDERS = {"/usr", "/bin", "/lib", "/lib64", sys.base_prefix, sys.prefix, str(ROOT)}
-VOLUMES = [f"{folder}:{folder}:ro" for folder in FOLDERS if Path(folder).exists()]
 
 
 @pytest.fixture

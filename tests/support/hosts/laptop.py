@@ -4,9 +4,11 @@ import os
 import re
 import shlex
 import subprocess
+import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
 import docker
@@ -19,6 +21,10 @@ from tests.support.hosts.docker_engine import DockerEngine
 
 NEW_TOKEN = ("shell", "-v0", "-c", 'print(Token.make(User.objects.get(), "test")[1])')
 START_TIMEOUT = 400  # seconds
+FOLDERS = {"/usr", "/bin", "/lib", "/lib64", sys.base_prefix, sys.prefix, str(ROOT)}
+VOLUMES = [
+    f"{folder}:{folder}:ro" for folder in FOLDERS if Path(folder).exists()
+]  # give a container this Python
 
 
 def documented() -> list[str]:
