@@ -32,6 +32,8 @@ def _lax_limits(experiment: Experiment) -> Iterator[str]:
     expects = [expect for expect in (experiment.expect, *own) if expect]
     if any(map(_limits_outage, expects)) or any(journey.expect for journey in experiment.journeys):
         return
+    if experiment.expect.alert_within is not None:  # it needs an outage
+        return
     longest = max(step.duration for step in experiment.faults)
     times = [t for e in expects for t in (e.users_recover_within, e.recover_within) if t is not None]
     if times and min(times) >= longest:

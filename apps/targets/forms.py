@@ -233,14 +233,14 @@ class TargetForm(forms.Form):
     max_downtime = forms.CharField(
         required=False,
         label="Max downtime",
-        help_text="How long users of the application may get errors after a failure.",
-        widget=forms.TextInput(attrs={"placeholder": "30s", "autocomplete": "off"}),
+        help_text="How long users of the application may get errors after a failure, such as 30s.",
+        widget=forms.TextInput(attrs={"autocomplete": "off"}),
     )
     max_lost_writes = forms.CharField(
         required=False,
         label="Max lost writes",
-        help_text="How many acknowledged writes a failure may lose.",
-        widget=forms.TextInput(attrs={"placeholder": "0", "inputmode": "numeric", "autocomplete": "off"}),
+        help_text="How many acknowledged writes a failure may lose, such as 0.",
+        widget=forms.TextInput(attrs={"inputmode": "numeric", "autocomplete": "off"}),
     )
     dashboard = forms.CharField(
         required=False,

@@ -52,12 +52,13 @@ def explanation(result: Result, summary: Json, excerpt: Entry | None) -> Explana
 
 
 def _passed(result: Result) -> str:
-    data = "No read was stale. " if _users.has_no_stale_read(result) else ""
+    met = "".join(f"{each.headline}. " for each in result.expectations if each.name in _alerts.JUDGEMENTS)
+    met += "No read was stale. " if _users.has_no_stale_read(result) else ""
     if result.impact_basis == _users.HEALTH_CHECKS:
-        return f"{data}Health checks failed, but the limits of this experiment allow that"
+        return f"{met}Health checks failed, but the limits of this experiment allow that"
     if result.impact not in ("", "unaffected"):
-        return f"{data}Users were affected, but the limits of this experiment allow that"
-    return f"{data}All limits were met"
+        return f"{met}Users were affected, but the limits of this experiment allow that"
+    return f"{met}All limits were met"
 
 
 def _chain(result: Result, summary: Json) -> list[str]:

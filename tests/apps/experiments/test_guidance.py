@@ -33,6 +33,7 @@ def test_faults_are_grouped_by_title_and_workloads_are_described(ada: Client) ->
         ({"step-0-for": "3s"}, "whole 3 s fault"),
         ({"expect_users_recover_within": "", "expect_recover_within": "30s"}, "limit of 30 s"),
         ({"step-0-for": "3s", "expect_impact": "slower"}, ""),
+        ({"step-0-for": "3s", "expect_alert_within": "2s"}, ""),
         ({"step-0-for": "3s", "expect_impact": "down"}, "limit of 5 s"),
         ({"step-0-for": "3s", "expect_availability_during_faults": "90%"}, ""),
         ({"step-0-for": "3s", "expect_availability": "0%"}, "limit of 5 s"),
