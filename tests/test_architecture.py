@@ -16,7 +16,7 @@ FLOORS = (  # the rooms of engine/, lowest first; a room imports lower floors on
     {GROUND},
     {"_secrets", "_traces", "_venv"},
     {"history", "kinds", "wire", "_frames", "_terminal"},
-    {"target", "specs", "workloads", "extras"},
+    {"target", "specs", "workloads", "extras", "_alerts"},
     {"host", "checkers"},
     {"clients", "proxy"},
     {"lab"},

@@ -255,7 +255,7 @@ def _findings(findings: Sequence[Finding]) -> list[str]:
 
 def _measurement(finding: Finding) -> list[str]:
     """The location is code, so that it can be copied."""
-    at = finding.location and with_code(f"At `{finding.location}`.")
+    at = with_code(f"At `{finding.location}`.") if finding.location else ""
     return [plain(finding.text), plain(finding.cause), at]
 
 

@@ -42,8 +42,8 @@ def judged(run: Recording, met: Result) -> tuple[Alerting | None, list[Judgement
     first = next((alert for alert in new if alert.expected and not alert.muted), None)
     alerting = Alerting(
         tuple(alerts),
-        fired_after=first and round(first.fired_at - injected, 6),
-        resolved_after=first and first.resolved_at and round(first.resolved_at - injected, 6),
+        fired_after=round(first.fired_at - injected, 6) if first else None,
+        resolved_after=round(first.resolved_at - injected, 6) if first and first.resolved_at else None,
     )
     if expect.no_alerts:
         return alerting, [_none_fired(run, met, alerts, injected)]

@@ -86,7 +86,11 @@ def test_they_are_the_limits_of_new_experiments_on_each_service_of_the_applicati
 
 def test_the_api_sets_keeps_and_removes_them(shop, admin_client):
     address = f"/api/v1/services/{shop.pk}"
-    service = {"name": "shop", "kind": shop.kind, "nodes": [node.to_dict() for node in shop.to_engine().nodes]}
+    service = {
+        "name": "shop",
+        "kind": shop.kind,
+        "nodes": [node.to_dict() for node in shop.to_engine().nodes],
+    }
 
     def put(**given):
         answer = admin_client.put(address, service | given, "application/json").json()

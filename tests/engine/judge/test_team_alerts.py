@@ -40,7 +40,12 @@ def record(folder, result):
 @pytest.mark.parametrize(
     ("events", "expect", "verdict", "headline"),
     [
-        ([alert(9), source(gaps=[[10, 40]])], EXPECT, "held", "db was killed, and an alert fired after 4.00 s"),
+        (
+            [alert(9), source(gaps=[[10, 40]])],
+            EXPECT,
+            "held",
+            "db was killed, and an alert fired after 4.00 s",
+        ),
         ([alert(17), source()], EXPECT, "violated", "Alert Down fired after 12.0 s (limit 10 s)"),
         ([source()], EXPECT, "violated", "No alert fired within 10 s"),
         ([source(gaps=[[25, 40]])], EXPECT, "violated", "No alert fired within 10 s"),
