@@ -96,7 +96,10 @@ HASH = re.compile(r"(?<![\w./-])(?=[a-f]*\d)(?=\d*[a-f])(?:[\da-f]{7,12}|[\da-f]
 
 @pytest.mark.parametrize(
     ("page", "files"),
-    [("tutorial", ["tutorial/shop.yaml"]), ("ci", ["ci/github.yml", "ci/gitlab.yml", "ci/github-sarif.yml"])],
+    [
+        ("tutorial", ["tutorial/shop.yaml"]),
+        ("ci", ["ci/github-assess.yml", "ci/github-sarif.yml", "ci/github.yml", "ci/gitlab.yml"]),
+    ],
 )
 def test_a_page_shows_the_example_files_as_they_are(page: str, files: list[str]) -> None:
     assert blocks(page, "yaml") == [(ROOT / "examples" / file).read_text() for file in files]

@@ -235,7 +235,7 @@ class Alert(JsonObject):
     fired_at: Annotated[float, "0 if it fired before the run"]
     resolved_at: Annotated[float | None, "null if the run did not see that"] = None
     labels: dict[str, str] = field(default_factory=dict, hash=False)
-    muted: Annotated[str, "`silenced`, `inhibited` or `muted` if Alertmanager held it back; else empty"] = ""
+    muted: Annotated[str, "`silenced`, `inhibited` or `muted` if Alertmanager suppressed it; else empty"] = ""
     expected: Annotated[bool, "whether it has the labels of the expectation"] = True
 
 
