@@ -93,7 +93,10 @@ def assessment() -> str:
         {"name": "web", "kind": "http", "nodes": [web], "depends_on": ["api"]},
         {"name": "api", "kind": "http", "nodes": [{"name": "api", "address": "{}:{}".format(*BYSTANDER)}]},
     ]
-    (FOLDER / "web.yaml").write_text(yaml.safe_dump({"target": "web", "targets": services}))
+    journeys = [{"name": "visit", "steps": [{"get": "/"}]}]
+    (FOLDER / "web.yaml").write_text(
+        yaml.safe_dump({"target": "web", "targets": services, "journeys": journeys})
+    )
     try:
         shell(f"systemd-run -q --unit {unit} /usr/bin/python3 {FOLDER}/waits.py")
         assert comes_true(lambda: get(("127.0.0.1", PORT)).status), "the unit did not start"
@@ -106,4 +109,5 @@ def assessment() -> str:
     assert (FOLDER / "web.json").exists(), printed[-500:]
     found = [finding["kind"] for finding in json.loads((FOLDER / "web.json").read_text())["findings"]]
     assert "no-timeout" in found, printed[-500:]
+    assert "journald" not in printed, "the journal counts as a dependency"
     return f"found {', '.join(found)}"

@@ -108,6 +108,7 @@ class Image:
             test -e .venv || python3 -m venv .venv
             .ci/install .venv requirements.txt
             .venv/bin/python -m compileall -qq engine bench/guest {compiled} || true
+            chmod -R a+rX .
             rm -rf /root/.cache
         """)
 

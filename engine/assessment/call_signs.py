@@ -81,6 +81,8 @@ def why_no_wait_is_known(seen: Observation) -> str:
         return (
             f"Calls to {seen.dependency} share a connection, and users waited up to {text.seconds(longest)}"
         )
+    if waited >= NO_TIMEOUT and not seen.plan.journeys:
+        return f"Calls to {seen.dependency} stayed open. Add a journey that shows whether users wait for them"
     if waited >= NO_TIMEOUT:
         return f"Calls to {seen.dependency} stayed open, but users waited at most {text.seconds(longest)}"
     if calls.canceled:

@@ -1,6 +1,7 @@
 """The Unix stream sockets of a network namespace, asked of the kernel: sock_diag(7)."""
 
 import os
+import re
 import socket
 import struct
 from collections.abc import Iterator
@@ -14,6 +15,8 @@ from engine.host.tcp_sockets import ESTABLISHED, LISTEN
 _QUERY = struct.Struct("=B3xI4xI8x")  # family, states, attributes to show
 _ANSWER = struct.Struct("=xBBxI8x")  # type, state, inode
 _NAME, _FILE, _PEER = 0, 1, 2  # attributes
+# Each unit writes its output to the journal's socket, and libc asks the others for users and names. They are no dependencies.
+_OF_THE_HOST = re.compile(r"(/var)?/run/(user/\d+/)?(systemd/|dbus/|nscd/|bus$)|/var/lib/sss/pipes/")
 
 
 class Socket(NamedTuple):
@@ -38,6 +41,8 @@ def named(answers: list[bytes], network: int = 0) -> Iterator[Socket]:
         values = netlink.attributes(answer[_ANSWER.size :])
         if kind == socket.SOCK_STREAM and (name := values.get(_NAME)):
             path = os.fsdecode(name.rstrip(b"\0")).replace("\0", "@")
+            if _OF_THE_HOST.match(path):
+                continue
             key = values[_FILE].hex() if _FILE in values else f"{network} {path}"
             yield Socket(
                 inode, path, key, struct.unpack("=I", values.get(_PEER, bytes(4)))[0], state == LISTEN

@@ -166,6 +166,15 @@ def test_what_could_not_be_measured_is_not_tested(changes: Changes, reason: str)
     assert gap.startswith(reason)
 
 
+def test_without_journeys_no_wait_of_users_is_claimed() -> None:
+    plan, tries = assessed({"api -> db#hanging": Taken(33, waiting=32.8)})
+    checked = [replace(each, result=replace(each.result, journeys=())) for each in tries]
+    reasons = gaps(report(replace(plan, journeys=()), checked))
+    assert "Timeout: calls to db stayed open. Add a journey that shows whether users wait for them" in str(
+        reasons
+    )
+
+
 def lost(plan: Plan) -> Try:
     return tried(plan, "worker", {"worker": Taken(lost={"mailed": 2})}, "1")
 
