@@ -22,6 +22,7 @@ import psutil
 
 from engine.errors import EngineError, Refused
 from engine.host import hierarchies
+from engine.host._groups import scopes
 from engine.host.hierarchies import PREFIX
 from engine.target.capabilities import Captured
 
@@ -143,6 +144,7 @@ def astray(captured: Captured, pids: list[int]) -> list[int]:
 def join(groups: Sequence[str]) -> None:
     """Moves this process into existing groups, whose limits then hold for what it starts as well."""
     for group in groups:
+        scopes.approach(group)
         _write(Path(group, "cgroup.procs"), str(os.getpid()))
 
 

@@ -55,15 +55,32 @@ def restore(scope: Scope, pid: int) -> None:
     """Creates the scope again around the process and its children, if it is lost. `is_lost` tells the outcome."""
     end = time.monotonic() + TIMEOUT
     while is_lost(scope, pid) and time.monotonic() < end:
-        pids = [str(process["pid"]) for process in processes.tree(pid)]
-        properties = ["2", "PIDs", "au", str(len(pids)), *pids, "Slice", "s", scope["slice"]]
         _order(scope, "systemctl", "reset-failed", scope["name"])
-        call = ("StartTransientUnit", "ssa(sv)a(sa(sv))", scope["name"], "fail", *properties, "0")
-        if _order(scope, "busctl", "call", "--", *_MANAGER, *call):
+        if _create(scope, [process["pid"] for process in processes.tree(pid)]):
             _order(scope, "systemctl", "set-property", "--runtime", scope["name"], *scope["limits"])
-        time.sleep(
-            RETRY_INTERVAL
-        )  # systemd moves the processes later, and may still be removing the old scope
+        # systemd moves the processes later, and may still be removing the old scope.
+        time.sleep(RETRY_INTERVAL)
+
+
+def approach(group: str) -> None:
+    """Lets this process join a group of its user's systemd, such as that of a rootless container.
+
+    From a login session only root may move there. So the user's systemd first takes the process into an empty scope.
+    """
+    uid, pid = os.geteuid(), os.getpid()
+    manager = f"/user@{uid}.service/"
+    if not uid or manager not in group or manager in str(_path(pid)):
+        return
+    end = time.monotonic() + TIMEOUT
+    if _create(Scope(name=f"chaosboard-{pid}.scope", slice="app.slice", uid=uid, limits=[]), [pid]):
+        while manager not in str(_path(pid)) and time.monotonic() < end:
+            time.sleep(RETRY_INTERVAL)
+
+
+def _create(scope: Scope, pids: list[int]) -> bool:
+    properties = ["2", "PIDs", "au", str(len(pids)), *map(str, pids), "Slice", "s", scope["slice"]]
+    call = ("StartTransientUnit", "ssa(sv)a(sa(sv))", scope["name"], "fail", *properties, "0")
+    return _order(scope, "busctl", "call", "--", *_MANAGER, *call)
 
 
 def _path(pid: int) -> Path:
