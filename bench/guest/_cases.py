@@ -95,7 +95,7 @@ LIVES = [
     Case("restart: {}", checks.restarted, ALL, ALL),
     Case("pause: {}", checks.silent, ALL, ALL),
     Case("crash-loop: {}", checks.restarted, PROGRAMS, PROGRAMS),
-    Case("clock-skew: {by: 1h}", checks.ahead, (*PROCESSES, *CONTAINERS), PROCESSES),
+    Case("clock-skew: {by: 1h}", checks.ahead, (*PROCESSES, *CONTAINERS), ALL),
     Case("dns-failure: {}", answers("resolve", b"gaierror"), CONTAINERS),
     Case("dns-delay: {delay: 500ms}", answers("resolve", BYSTANDER[0].encode(), least=0.5), CONTAINERS),
 ]
