@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 from bench.guest import _checks as checks
 from bench.guest._checks import Check, answers
-from bench.guest._server import BIG, BYSTANDER
+from bench.guest._server import BIG, BYSTANDER, WORKER
 from bench.guest._targets import Target
 
 CONTAINERS = ("docker", "podman", "user-podman")
@@ -71,6 +71,7 @@ CALLS = [
     Case(f"latency: {{{TO}, delay: 100ms}}", answers("call", b"200 8", least=0.2)),
     HANG,
     Case(f"http-abort: {{{TO}}}", answers("call", b"503 20")),
+    Case(f"move-address: {{{TO}}}", answers("call", b"ConnectionRefusedError"), ("docker",)),
     *(
         Case(fault, check, ("unit", "docker"))
         for fault, check in {
@@ -93,9 +94,14 @@ LIVES = [
     Case("kill: {keep_down: true}", checks.silent, ALL, ALL),
     Case("stop: {}", checks.silent, ALL, ALL),
     Case("restart: {}", checks.restarted, ALL, ALL),
+    Case("deploy: {wait: 0s}", checks.restarted, ALL, ALL),
+    Case("rolling-restart: {}", checks.restarted, ALL, ALL),
+    Case("cold-start: {}", checks.restarted, ("unit", "process", "docker")),
+    Case(f"kill-process: {{process: {WORKER}}}", checks.without_worker, CONTAINERS),
     Case("pause: {}", checks.silent, ALL, ALL),
     Case("crash-loop: {}", checks.restarted, PROGRAMS, PROGRAMS),
     Case("clock-skew: {by: 1h}", checks.ahead, (*PROCESSES, *CONTAINERS), ALL),
+    Case("clock-strobe: {by: 1h}", checks.ahead, ("process", "docker")),
     Case("dns-failure: {}", answers("resolve", b"gaierror"), CONTAINERS),
     Case("dns-delay: {delay: 500ms}", answers("resolve", BYSTANDER[0].encode(), least=0.5), CONTAINERS),
 ]

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from bench.guest import _system
 from bench.guest._client import DATAGRAMS, comes_true, get, median_above, round_trips, typical
-from bench.guest._server import BIG, BYSTANDER
+from bench.guest._server import BIG, BYSTANDER, WORKER
 from bench.guest._targets import RECORDS, Target, shell
 
 Check = Callable[[Target, bytes], str]  # takes the target, and what it answered before the fault
@@ -91,6 +91,12 @@ def out_of_files(target: Target, life: bytes) -> str:
 def restarted(target: Target, life: bytes) -> str:
     assert comes_true(lambda: get(target.address, timeout=0.5).body != life, 15), "the old process answers"
     return "the old process is gone"
+
+
+def without_worker(target: Target, life: bytes) -> str:
+    assert not shell(f"pgrep -P {target.pid} -xf '{WORKER}'", check=False), "the worker runs"
+    assert get(target.address).body == life, "the main process has ended too"
+    return "the worker is gone"
 
 
 def answers(path: str, *wanted: bytes, least: float = 0.0) -> Check:

@@ -12,6 +12,7 @@ import time
 
 BYSTANDER = ("192.0.2.1", 8099)
 BIG = 300_000  # bytes
+WORKER = "sleep 86399"  # a second process in each container
 LIFE = os.urandom(4).hex()
 kept: list[socket.socket] = []
 
@@ -87,6 +88,8 @@ def main(port: int) -> None:
     if port == 53:
         resolve(datagrams)
     threading.Thread(target=echo, args=[datagrams], daemon=True).start()
+    if os.getpid() == 1:
+        os.posix_spawnp("sleep", WORKER.split(), os.environ)
     server = socket.create_server(("", port))
     while True:
         try:
