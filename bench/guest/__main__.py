@@ -28,7 +28,7 @@ def main() -> int:
         "--native", action="store_true", help="use this host, which should be a disposable one"
     )
     parser.add_argument("--arm64", action="store_true", help="emulate that processor")
-    parser.add_argument("--folder", type=Path, default=ROOT / "var/guest", help="for the guest's files, 4 GB")
+    parser.add_argument("--folder", type=Path, default=ROOT / "var/guest", help="for the guest's files, 5 GB")
     arguments = parser.parse_args()
     groups = arguments.groups or list(FEW if arguments.arm64 else _native.NAMES)
     if unknown := set(groups) - {*_native.NAMES, *FEW}:

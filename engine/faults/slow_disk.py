@@ -36,6 +36,10 @@ class SlowDisk(Fault):
         operations = "" if self.operations is None else f" and {self.operations} operations"
         return f"limit the disks of {join(nodes)} to {units.show(self.rate, 'size')}{operations} a second"
 
+    @classmethod
+    def why_not_here(cls) -> str:
+        return disk_limits.why_not_allowed()
+
     def capture(self, driver: Any, node: Node) -> Captured:
         captured = driver.capture(node)
         return disk_limits.capture(driver.family(captured)[0]["pid"])

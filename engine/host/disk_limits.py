@@ -1,5 +1,6 @@
 """How fast the processes of a control group may read and write the disks of this host, v1 and v2."""
 
+import os
 from pathlib import Path
 
 from engine.errors import EngineError, Refused
@@ -17,6 +18,15 @@ def disks() -> list[str]:
         for disk in Path("/sys/block").iterdir()
         if not disk.name.startswith(NOT_DISKS) and (disk / "size").read_text().strip() != "0"
     )
+
+
+def why_not_allowed() -> str:
+    """systemd gives its users the controller io only where that is configured."""
+    uid = os.geteuid()
+    delegated = Path(f"/sys/fs/cgroup/user.slice/user-{uid}.slice/user@{uid}.service/cgroup.controllers")
+    if uid == 0 or (delegated.exists() and "io" in hierarchies.read(delegated).split()):
+        return ""
+    return "Limits on disks need root. For a rootless engine, add io to Delegate= of user@.service instead."
 
 
 def capture(pid: int) -> Captured:

@@ -6,6 +6,7 @@ from typing import Any
 
 from engine import drivers, faults
 from engine.drivers import Driver
+from engine.drivers._docker import engine as containers
 from engine.drivers._local import calls_in_kernel, systemctl
 from engine.errors import EngineError
 from engine.json_object import Json
@@ -93,13 +94,18 @@ class _Host:
 
     def _ask(self, name: str, capability: type) -> str:
         if capability is Contained:  # the driver would look for its container, and there is none
-            return self._ask(name, Kill) or (
-                "" if os.geteuid() == 0 else "Faults inside a container need root."
-            )
+            return self._ask(name, Kill) or _why_not_inside(name)
         if (name, capability) not in self._answers:
             why = self._absent.get(name) or self.drivers[name].why_not_offered(capability)
             self._answers[name, capability] = why
         return self._answers[name, capability]
+
+
+def _why_not_inside(driver: str) -> str:
+    """The processes of a rootless container are its user's own."""
+    if os.geteuid() == 0 or (driver == "docker" and containers.is_rootless(containers.usual_engine())):
+        return ""
+    return "Faults inside a container need root, or a rootless engine."
 
 
 def _why_no_systemd() -> str:

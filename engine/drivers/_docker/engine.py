@@ -130,6 +130,10 @@ def about(url: str) -> tuple[Attrs, str]:
     return info, why
 
 
+def is_rootless(url: str) -> bool:
+    return "name=rootless" in (about(url)[0].get("SecurityOptions") or [])
+
+
 def inspect(api: Any, name: str) -> Attrs | None:
     """The engine's `inspect` of a container, by name or id; None where there is none."""
     import docker

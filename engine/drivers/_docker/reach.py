@@ -93,8 +93,7 @@ class Reach:
         return (not network.get("Gateway") or network["Gateway"] in near) and not self._is_apart()
 
     def _is_apart(self) -> bool:
-        info, _ = containers.about(self._url)
-        return "name=rootless" in (info.get("SecurityOptions") or []) or self._is_desktop()
+        return containers.is_rootless(self._url) or self._is_desktop()
 
     def _is_desktop(self) -> bool:
         info, _ = containers.about(self._url)
