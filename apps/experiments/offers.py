@@ -71,10 +71,11 @@ def _tried(offer: Offer, surroundings: Surroundings, *, rehearse: bool) -> Offer
         why = f"No open file shows the data directory of {engine.name}."
         return replace(offer, why_not=why, lacks="data directory", good=fit.good)
     definition = Definition.from_dict(fit.document)
-    hit = surroundings.rows[definition.target]
-    faults = join(list(dict.fromkeys(step.announced(hit.to_engine()) for step in definition.faults)))
+    hit, described = surroundings.rows[definition.target], surroundings.services[definition.target]
+    faults = join(list(dict.fromkeys(step.announced(described) for step in definition.faults)))
     faults += f" in {hit.name}" if hit.name != engine.name else ""
-    return replace(offer, good=fit.good, faults=capitalize(faults), risks=tuple(_risk.risks(definition, hit)))
+    risks = tuple(_risk.risks(definition, hit, described))
+    return replace(offer, good=fit.good, faults=capitalize(faults), risks=risks)
 
 
 def _fitted(template: Template, surroundings: Surroundings, *, rehearse: bool) -> aims.Fit:

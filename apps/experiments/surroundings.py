@@ -36,6 +36,9 @@ class Surroundings:
         own += callers.get(target.pk, ()) if journeys else ()
         others = complete().filter(pk__in=own[1:]) if own[1:] else ()
         self.rows = {row.name: row for row in (*others, target)}
-        whole = [replace(row.to_engine(), journeys=journeys.get(name, ())) for name, row in self.rows.items()]
-        self.engine = next(service for service in whole if service.name == target.name)
-        self.application = Application([*outlines, *whole])  # the later of two with one name counts
+        self.services = {
+            name: replace(row.to_engine(), journeys=journeys.get(name, ())) for name, row in self.rows.items()
+        }
+        self.engine = self.services[target.name]
+        # The later of two with one name counts.
+        self.application = Application([*outlines, *self.services.values()])

@@ -56,9 +56,12 @@ def is_store(service: Target) -> bool:
     return service.kind in CLIENTS and service.kind != "http"
 
 
-def risks(experiment: Experiment, target: TargetRow) -> list[Risk]:
-    """Returns one for each store of which a fault ends a node. The experiment must be bound to its services."""
-    ending, found = list(_ending_steps(experiment, target.to_engine())), []
+def risks(experiment: Experiment, target: TargetRow, described: Target | None = None) -> list[Risk]:
+    """Returns one for each store of which a fault ends a node. The experiment must be bound to its services.
+
+    `described` is `target.to_engine()`, from a caller that has read it already.
+    """
+    ending, found = list(_ending_steps(experiment, described or target.to_engine())), []
     for name, store in {store.name: store for store, _ in ending}.items():
         steps = [step for hit, step in ending if hit.name == name]
         followers = {"followers", "one-follower"}
