@@ -26,6 +26,7 @@ from engine.proxy.responder import Responder
 from engine.proxy.upstream import MAX_THREADS, Address, Resolver, split
 from engine.wire import json_line
 
+FIRST_LOOKUP = 0.25  # seconds for which a new name may hold up the relay
 LOOKUP_INTERVAL = 1.0  # seconds between two lookups of a name
 DELIVER_TIMEOUT = 5.0  # seconds for which data is still delivered after the command's end
 POLL_INTERVAL = 0.01  # seconds
@@ -138,7 +139,7 @@ class Relay(Link):
         for name in order["to"]:
             if name not in self._names:
                 self._names[name] = set()
-                self._look_up(name)
+                self._look_up_first(name)
         if not self._following:
             self._following = True
             self._loop.after(LOOKUP_INTERVAL, self._follow)
@@ -153,6 +154,13 @@ class Relay(Link):
         self._following = bool(used)
         if used:
             self._loop.after(LOOKUP_INTERVAL, self._follow)
+
+    def _look_up_first(self, name: str) -> None:
+        """Waits a moment for the addresses: a connection that began before they are known would meet the fault late."""
+        try:
+            self._found(name, self._lookups.submit(labels, name).result(FIRST_LOOKUP))
+        except TimeoutError:
+            self._look_up(name)
 
     def _look_up(self, name: str) -> None:
         if name not in self._looking:

@@ -6,6 +6,7 @@ import socketserver
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -60,7 +61,7 @@ def answering(space: networks.Space, port: int) -> Iterator[None]:
     class Handler(socketserver.BaseRequestHandler):
         def handle(self) -> None:
             self.request.recv(4096)
-            stack.work("store")
+            time.sleep(0.3)  # on a busy machine, the watcher must still find the connection open
 
     with host_networks.inside(
         space.path, lambda: socketserver.TCPServer((space.address, port), Handler)
