@@ -14,7 +14,7 @@ from engine.journeys._call_tries import FILE_NAME, ArrowState
 from engine.journeys._passes import trails
 from engine.json_object import Json
 from engine.proxy._call_tracing import Aim, Exchange
-from engine.run._call_sweep.relay import RelayClient
+from engine.run._call_sweep.relay import RelayClient, align
 
 
 class ArrowSpec(TypedDict):
@@ -100,5 +100,6 @@ class Arrow:
 async def exchanges(arrows: Sequence[Arrow], since: int) -> list[tuple[Arrow, Exchange]]:
     """Returns those of all arrows in the order in which they began."""
     lists = await asyncio.gather(*(arrow.since(since) for arrow in arrows))
-    pairs = ((arrow, each) for arrow, own in zip(arrows, lists, strict=True) for each in own)
+    pairs = [(arrow, each) for arrow, own in zip(arrows, lists, strict=True) for each in own]
+    align([cast("Json", each) for _, each in pairs])
     return sorted(pairs, key=lambda pair: pair[1]["began"])

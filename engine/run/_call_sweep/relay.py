@@ -6,6 +6,7 @@ The two processes exchange lines of JSON over a socket pair. Times in them are t
 import asyncio
 import socket
 import threading
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from itertools import count
@@ -87,7 +88,24 @@ class Relay:
             self._clocks.note(answer["clock"], answer["now"], now_ns())
             self._clock_of[id] = answer["clock"]
         lead = self._clocks.lead(answer["clock"])
-        return [each | {key: each[key] - lead for key in TIMES if each[key]} for each in answer["exchanges"]]
+        estimate = {"clock": answer["clock"], "lead": lead}
+        return [each | _earlier(each, lead) | estimate for each in answer["exchanges"]]
+
+
+def align(exchanges: Sequence[Json]) -> None:
+    """Gives the calls of one host the same estimate of its clock, which keeps their order.
+
+    The estimate improves with each answer, so two answers may have been corrected by different leads.
+    """
+    remote = [each for each in exchanges if "clock" in each]
+    best = {each["clock"]: each["lead"] for each in sorted(remote, key=lambda each: each["lead"])}
+    for each in remote:
+        lead = best[each["clock"]]
+        each.update(_earlier(each, lead - each["lead"]), lead=lead)
+
+
+def _earlier(exchange: Json, by: int) -> Json:
+    return {key: exchange[key] - by for key in TIMES if exchange[key]}
 
 
 class RelayClient:

@@ -3,7 +3,7 @@
 import pytest
 
 from engine.run._call_sweep import ownership
-from engine.run._call_sweep.relay import Clocks
+from engine.run._call_sweep.relay import Clocks, align
 
 ARROW = "shop -> stock"
 
@@ -44,3 +44,14 @@ def test_the_quickest_answer_tells_the_lead_of_another_clock_and_never_too_much(
     for sent, delay in ((0, 900_000), (1_000_000, 200_000), (2_000_000, 5_000_000)):
         clocks.note("far", sent + lead, sent + delay)
     assert 200_000 <= lead - clocks.lead("far") < 210_000
+
+
+def test_the_calls_of_one_host_keep_their_order_although_its_clock_was_estimated_twice():
+    """On its own clock, the charge lasted from 1010 to 1017, and the shipment began at 1018."""
+    charge = {"began": 15, "ended": 22, "hit": 0, "clock": "db1", "lead": 995}
+    shipment = {"began": 19, "ended": 21, "hit": 0, "clock": "db1", "lead": 999}
+    elsewhere = {"began": 30, "ended": 31, "hit": 0, "clock": "db2", "lead": -7}
+    calls = [charge, shipment, elsewhere, {"began": 40, "ended": 41, "hit": 0}]
+    align(calls)
+    assert [(each["began"], each["ended"]) for each in calls] == [(11, 18), (19, 21), (30, 31), (40, 41)]
+    assert not any(each["hit"] for each in calls)
