@@ -175,9 +175,8 @@ def _common(
         shown[arrow, title] += 1
         call["number"], call["repeats"], call["pass_took"] = shown[arrow, title], repeats[key, number], took
         call["at"] = median((each["began"] - visit.began) / NS for visit, each in seen)
-        call["took"] = (
-            median((each["ended"] - each["began"]) / NS for _, each in seen) if is_answered else None
-        )
+        if is_answered:  # a median of the durations could end after the next call has begun
+            call["took"] = median((each["ended"] - visit.began) / NS for visit, each in seen) - call["at"]
         if "deadline" in exchange:
             call["deadline"] = median(each["deadline"] for _, each in seen)
         is_marked = all(each["marked"] for n in range(1, number + 1) for _, each in common[key, n])

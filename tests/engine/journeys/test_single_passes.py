@@ -130,3 +130,23 @@ async def test_the_answer_that_invites_a_mail_is_never_cut(app, tmp_path):
     trace = (visitor.new(), [(arrow, exchange | {"name": name}) for name in ("DATA (start)", "DATA")])
     calls = tracing._common(visitor, [trace] * 3)
     assert ["response-cut" in each.call["faults"] for each in calls] == [False, True]
+
+
+async def test_a_call_that_ends_before_another_in_each_pass_does_so_in_the_medians(app, tmp_path):
+    """The first call begins late in one pass, is slow in another, and both in the third."""
+    journey = player_of([app.service()], {"get": "/"}).journey
+    visitor = Visitor(Track(0, journey, [app.service()], tmp_path), is_slowed=False)
+    arrow = mock.Mock(state={"id": "f0"})
+    arrow.spec = {"hides_names": False}
+    exchange = {"protocol": "http", "writes": True, "refusable": True, "marked": True}
+    traces = []
+    for began, ended in ((50, 60), (10, 50), (50, 90)):
+        times = {"POST /charges": (began, ended), "POST /parcels": (ended + 1, ended + 2)}
+        visit = visitor.new()
+        own = [
+            (arrow, exchange | {"name": name, "began": visit.began + first, "ended": visit.began + last})
+            for name, (first, last) in times.items()
+        ]
+        traces.append((visit, own))
+    charge, parcel = (each.call for each in tracing._common(visitor, traces))
+    assert charge["at"] < charge["at"] + charge["took"] < parcel["at"]
