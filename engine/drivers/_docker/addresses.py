@@ -5,7 +5,6 @@ import hashlib
 import json
 import os
 import socket
-import tempfile
 from pathlib import Path
 
 from engine.json_object import Json
@@ -49,11 +48,12 @@ def certificates(url: str) -> Json:
 def first_listening() -> str:
     """The first of the known sockets that this user can connect to; the usual one where there is none."""
     runtime = os.environ.get("XDG_RUNTIME_DIR") or f"/run/user/{os.geteuid()}"
+    temporary = Path(os.environ.get("TMPDIR") or "/tmp")  # gettempdir() fails where none is writable
     known = [
         f"{runtime}/docker.sock",
         *(os.path.expanduser(f"~/{name}") for name in IN_HOME),
         f"{runtime}/podman/podman.sock",
-        f"{tempfile.gettempdir()}/podman/podman-machine-default-api.sock",  # on macOS
+        f"{temporary}/podman/podman-machine-default-api.sock",  # on macOS
         "/run/podman/podman.sock",
     ]
     others = [path for path in known if _is_own(path)]

@@ -82,6 +82,16 @@ def test_another_socket_is_taken_only_while_the_usual_one_does_not_listen(home: 
         assert engine.usual_engine() == addresses.USUAL
 
 
+def test_podman_of_macos_is_found_although_no_temporary_folder_is_writable(
+    home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("TMPDIR", f"{home}/")
+    monkeypatch.setattr(tempfile, "tempdir", None)
+    monkeypatch.setattr(tempfile, "_candidate_tempdir_list", list)
+    with listening(path := home / "podman/podman-machine-default-api.sock"):
+        assert engine.usual_engine() == f"unix://{path}"
+
+
 def test_a_socket_that_the_user_may_not_open_has_its_own_remedy(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(engine.shutil, "which", lambda name: f"/usr/bin/{name}")
     error = str(engine._silent(engine.USUAL, OSError("PermissionError(13, 'Permission denied')")))
