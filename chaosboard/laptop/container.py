@@ -6,12 +6,11 @@ from urllib.parse import urlsplit
 from chaosboard.paths import STATE
 from chaosboard.supervisor.preparation import CannotStart
 from engine.drivers._docker import engine as containers
-from engine.drivers._docker import engine as docker_engine
 from engine.host import container_flags as flags
 from engine.host import standing
 
 
-def own() -> docker_engine.Attrs:
+def own() -> containers.Attrs:
     """Raises CannotStart with the flag that is missing, and EngineError where the engine fails."""
     if not (id := containers.own_id()):
         raise CannotStart("This command is for a container of chaosboard's image. Use `chaosboard up` here.")
@@ -31,7 +30,7 @@ def own() -> docker_engine.Attrs:
     return attrs
 
 
-def url(own: docker_engine.Attrs, port: int) -> str:
+def url(own: containers.Attrs, port: int) -> str:
     """Where people open the pages. Raises CannotStart where `port` is not published."""
     if own["HostConfig"].get("NetworkMode") == "host":
         return f"http://localhost:{port}"
@@ -40,7 +39,7 @@ def url(own: docker_engine.Attrs, port: int) -> str:
     raise CannotStart(f"Port {port} is not published. Add -p 127.0.0.1:{port}:{port}.")
 
 
-def missing_flags(own: docker_engine.Attrs) -> list[str]:
+def missing_flags(own: containers.Attrs) -> list[str]:
     given = {
         flags.PIDS: own["HostConfig"].get("PidMode") == "host",
         **{flag: standing.holds(number) for flag, number in flags.CAPABILITIES.items()},
@@ -51,7 +50,7 @@ def missing_flags(own: docker_engine.Attrs) -> list[str]:
     return [flag for flag, is_given in given.items() if not is_given]
 
 
-def _mounted(own: docker_engine.Attrs) -> list[str]:
+def _mounted(own: containers.Attrs) -> list[str]:
     """The paths of its writable volumes and bind mounts."""
     return [
         mount["Destination"] for mount in own.get("Mounts") or [] if mount["RW"] and mount["Type"] != "tmpfs"

@@ -13,7 +13,6 @@ from pathlib import Path
 
 from engine import ROOT, undo
 from engine import state as files
-from engine.drivers._docker import engine
 from engine.drivers._docker import engine as containers
 from engine.undo import store, warden
 
@@ -34,7 +33,7 @@ RIGHTS = (
 
 
 @contextmanager
-def guarded(own: engine.Attrs, state: Path) -> Iterator[None]:
+def guarded(own: containers.Attrs, state: Path) -> Iterator[None]:
     """Starts the second container, with the image, mounts and rights of `own`. It ends after this block or process.
 
     Raises EngineError where the engine refuses.

@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 from engine.drivers import Driver, Life, Selector
 from engine.drivers import _bare_databases as databases
 from engine.drivers._docker import engine as containers
-from engine.drivers._docker import footprints, guests, limits, lives, logs, networks, policy, swarm
+from engine.drivers._docker import footprints, guests, limits, lives, logs, networks, policy, refusals, swarm
 from engine.drivers._docker.engine import ACT_TIMEOUT, READ_TIMEOUT
 from engine.drivers._docker.nodes import Containers
 from engine.drivers._docker.reach import Reach, within_networks
@@ -54,10 +54,10 @@ class Docker(Driver):
     def why_not_inject(self, node: Node) -> str:
         try:
             with self._found() as (api, attrs):
-                why = containers.why_not_inject(attrs, self._url())
+                why = refusals.why_not_inject(attrs, self._url())
                 if why or node.portless:
                     return why
-                return containers.why_not_at(api, attrs, node.own_endpoint[0])
+                return refusals.why_not_at(api, attrs, node.own_endpoint[0])
         except EngineError as error:
             return str(error)
 
@@ -203,7 +203,7 @@ class Docker(Driver):
             return {**self._capture(attrs), "networks": networks.capture(api, attrs)}
 
     def _capture(self, attrs: containers.Attrs) -> Captured:
-        if why := containers.why_not_inject(attrs, self._url()):
+        if why := refusals.why_not_inject(attrs, self._url()):
             raise Refused(why)
         return {
             "engine": self._url(),
@@ -212,7 +212,7 @@ class Docker(Driver):
             "started_at": attrs["State"]["StartedAt"],
             "restarts": attrs["RestartCount"],
             "policy": attrs["HostConfig"].get("RestartPolicy"),
-            "why_not_restart": containers.why_not_restart(attrs),
+            "why_not_restart": refusals.why_not_restart(attrs),
         }
 
     # Capabilities: kill, restart

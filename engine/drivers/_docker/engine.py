@@ -1,4 +1,4 @@
-"""Containers of a Docker engine: how the engine is asked, and which containers must not be hurt.
+"""Containers of a Docker engine: how the engine is asked, and what its answers mean.
 
 What an engine tells of a container (`attrs`) is the mapping of its inspect call.
 """
@@ -12,14 +12,11 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from signal import SIGKILL
 from typing import Any
-from urllib.parse import urlsplit
 
 from engine import _in_run
 from engine.drivers._docker import addresses
 from engine.errors import EngineError, Refused, Unreachable, _TimedOut
-from engine.host import processes
 from engine.json_object import Json
-from engine.state import PART
 from engine.target.capabilities import ReadBack
 from engine.text import count
 
@@ -35,7 +32,6 @@ MANAGERS = {  # that replace a container of theirs, by one of its labels
     "com.amazonaws.ecs.task-arn": "Amazon ECS",
 }
 INITS = ("docker-init", "tini", "dumb-init", "podman-init", "catatonit")
-SERVICES = ("REDIS_URL", "DATABASE_URL")
 Attrs = Mapping[str, Any]
 
 _told: dict[str, tuple[float, Attrs, str]] = {}
@@ -290,63 +286,6 @@ def runs(captured: Mapping[str, Any], attrs: Attrs | None) -> ReadBack:
     return ReadBack(True, f"container {name} runs, pid {state['Pid']}{policy}", untouched)
 
 
-def why_not_inject(attrs: Attrs, url: str) -> str:
-    """Why no fault may be injected into the container now; "" where one may."""
-    name, state = name_of(attrs), attrs["State"]
-    if why := _why_not_foreign(attrs, url):
-        return f"Container {name} {why}"
-    if state.get("Restarting"):
-        return f"Container {name} is in a restart loop. Fix it first."
-    if state.get("Paused"):
-        return f"Container {name} is paused already: that is not to be overwritten. Let it go on first: docker unpause {name}"
-    if not state.get("Running"):
-        return f"Container {name} does not run, it is {state.get('Status', 'down')}. Start it first: docker start {name}"
-    return ""
-
-
-def why_not_restart(attrs: Attrs) -> str:
-    """Why the container could not be started again once it has ended; "" where it could."""
-    if manager := manager_of(attrs):
-        return f"Can't end container {name_of(attrs)}: {manager} would replace it. Use a fault that keeps it running."
-    if not attrs["HostConfig"].get("AutoRemove"):
-        return ""
-    return (
-        f"Container {name_of(attrs)} is removed as soon as it ends (--rm): nothing could start it again. "
-        "Run it without --rm."
-    )
-
-
-def why_not_at(api: Any, attrs: Attrs, host: str) -> str:
-    """Why the container is not the one that clients reach at `host`: another one has the address; "" where it may be."""
-    if host in _names(attrs):
-        return ""
-    for other in listed(api):
-        networks = other["NetworkSettings"]["Networks"].values()
-        if host in {
-            address for n in networks for address in (n.get("IPAddress"), n.get("GlobalIPv6Address"))
-        }:
-            theirs = other["Names"][0].lstrip("/")
-            return (
-                f"{host} now belongs to container {theirs}, not to {name_of(attrs)}. Correct the address, or use a "
-                "selector."
-            )
-    return ""
-
-
-def _why_not_foreign(attrs: Attrs, url: str) -> str:
-    """Why the container is no foreign one: chaosboard runs in it, or needs it; "" where it is."""
-    labels = attrs["Config"].get("Labels") or {}
-    environ = attrs["Config"].get("Env") or []
-    if OWN_LABEL in labels or any(variable.startswith(f"{PART}=") for variable in environ):
-        return "is part of chaosboard."
-    if surrounds(attrs["Id"]):
-        return "runs chaosboard."
-    for service in SERVICES:
-        if _serves(attrs, url, os.environ.get(service, "")):
-            return f"serves the {service} of chaosboard."
-    return ""
-
-
 def surrounds(id: str, mounts: Path = Path("/proc/self/mountinfo")) -> bool:
     """Whether this process runs in the container: its engine mounted files of it in our /etc."""
     try:
@@ -367,41 +306,6 @@ def own_id(mounts: Path = Path("/proc/self/mountinfo")) -> str:
 def is_own(entry: Attrs) -> bool:
     """Whether a container of `listed` is a part of chaosboard."""
     return OWN_LABEL in entry["Labels"] or surrounds(entry["Id"])
-
-
-def _serves(attrs: Attrs, url: str, service: str) -> bool:
-    try:
-        parts = urlsplit(service)
-        host, port = parts.hostname or "", parts.port
-    except ValueError:
-        return False
-    if not host:
-        return False
-    if host in _names(attrs):
-        return True
-    engine = urlsplit(url)
-    here = engine.scheme == "unix" and processes.is_local(host)
-    return bool(port) and (here or host == engine.hostname) and _answers_on(attrs, port or 0, here)
-
-
-def _names(attrs: Attrs) -> set[str]:
-    """The names and addresses by which others reach the container."""
-    names = {name_of(attrs), attrs["Id"][:12], attrs["Config"].get("Hostname") or ""}
-    for endpoint in attrs["NetworkSettings"]["Networks"].values():
-        addresses = {endpoint.get("IPAddress"), endpoint.get("GlobalIPv6Address")}
-        names |= {*(endpoint.get("Aliases") or []), *addresses}
-    return names - {"", None}
-
-
-def _answers_on(attrs: Attrs, port: int, here: bool) -> bool:
-    """Whether the container is behind a port of the host on which its engine is; `here` is this host."""
-    published = attrs["NetworkSettings"].get("Ports") or {}
-    if any(binding["HostPort"] == str(port) for bindings in published.values() for binding in bindings or []):
-        return True
-    if not here or attrs["HostConfig"]["NetworkMode"] != "host" or not attrs["State"]["Running"]:
-        return False
-    family = processes.tree(attrs["State"]["Pid"])
-    return bool(processes.listeners(port) & {process["pid"] for process in family})
 
 
 def is_here(id: str, pid: int) -> bool:

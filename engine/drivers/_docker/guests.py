@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import Any, TypedDict
 
 from engine.drivers._docker import engine as containers
+from engine.drivers._docker import refusals
 from engine.drivers._docker.engine import Attrs
 from engine.target.capabilities import ReadBack
 from engine.text import join
@@ -63,7 +64,7 @@ def _joins(guest: Attrs, host: Attrs) -> bool:
 
 def _why_not_restart(guest: Attrs, host: Attrs, url: str) -> str:
     ends = _is_shared(guest, "PidMode")
-    why = containers.why_not_inject(guest, url) or (containers.why_not_restart(guest) if ends else "")
+    why = refusals.why_not_inject(guest, url) or (refusals.why_not_restart(guest) if ends else "")
     return why and f"Ending {containers.name_of(host)} would break {containers.name_of(guest)}. {why}"
 
 

@@ -16,6 +16,7 @@ import pytest
 from engine import drivers, undo
 from engine.drivers import Life, docker
 from engine.drivers._docker import engine as containers
+from engine.drivers._docker import refusals
 from engine.drivers.docker import Docker
 from engine.drivers.redirect import Redirect
 from engine.errors import Refused, Unreachable
@@ -52,7 +53,7 @@ def engine(docker_engine: DockerEngine) -> Iterator[DockerEngine]:
 @pytest.fixture(autouse=True)
 def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("CHAOSBOARD_STATE", str(tmp_path))
-    for name in ("DOCKER_HOST", *containers.SERVICES):
+    for name in ("DOCKER_HOST", *refusals.SERVICES):
         monkeypatch.delenv(name, raising=False)
     return tmp_path
 
