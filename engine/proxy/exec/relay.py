@@ -7,7 +7,7 @@ import json
 import os
 import socket
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -26,7 +26,7 @@ from engine.proxy.responder import Responder
 from engine.proxy.upstream import MAX_THREADS, Address, Resolver, split
 from engine.wire import json_line
 
-FIRST_LOOKUP = 0.25  # seconds for which a new name may hold up the relay
+FIRST_LOOKUP = 0.25  # seconds to wait for a new name, or a connection would meet its fault late
 LOOKUP_INTERVAL = 1.0  # seconds between two lookups of a name
 DELIVER_TIMEOUT = 5.0  # seconds for which data is still delivered after the command's end
 POLL_INTERVAL = 0.01  # seconds
@@ -139,7 +139,7 @@ class Relay(Link):
         for name in order["to"]:
             if name not in self._names:
                 self._names[name] = set()
-                self._look_up_first(name)
+                self._look_up(name, FIRST_LOOKUP)
         if not self._following:
             self._following = True
             self._loop.after(LOOKUP_INTERVAL, self._follow)
@@ -155,17 +155,20 @@ class Relay(Link):
         if used:
             self._loop.after(LOOKUP_INTERVAL, self._follow)
 
-    def _look_up_first(self, name: str) -> None:
-        """Waits a moment for the addresses: a connection that began before they are known would meet the fault late."""
-        try:
-            self._found(name, self._lookups.submit(labels, name).result(FIRST_LOOKUP))
-        except TimeoutError:
-            self._look_up(name)
+    def _look_up(self, name: str, patience: float = 0.0) -> None:
+        """The relay stands still for at most `patience` seconds. A later answer is taken when it comes."""
+        if name in self._looking:
+            return
+        self._looking.add(name)
+        lookup = self._lookups.submit(labels, name)
 
-    def _look_up(self, name: str) -> None:
-        if name not in self._looking:
-            self._looking.add(name)
-            self._lookups.submit(lambda: self._loop.from_thread(partial(self._found, name, labels(name))))
+        def take() -> None:
+            self._found(name, lookup.result())
+
+        if wait([lookup], patience).done:
+            take()
+        else:
+            lookup.add_done_callback(lambda _: self._loop.from_thread(take))
 
     def _found(self, name: str, labels: set[str]) -> None:
         self._looking.discard(name)

@@ -105,6 +105,24 @@ def test_other_destinations_are_untouched_and_a_fault_ends_by_itself(api: Caller
         assert api.call(address)["status"] == 200
 
 
+@pytest.mark.parametrize("patience", [DEADLINE, 0])
+def test_a_fault_on_a_name_begins_with_its_lookup(db: Callee, patience: float) -> None:
+    """The lookup is slow. A relay that does not wait for it takes the addresses later."""
+    slowed = (
+        "import runpy, time; from engine.proxy.exec import relay; labels = relay.labels; "
+        f"relay.FIRST_LOOKUP = {patience}; relay.labels = lambda name: time.sleep(0.5) or labels(name); "
+        "runpy.run_module('engine', run_name='__main__')"
+    )
+    address = f"127.0.0.1:{db.port}"
+    with (
+        caller([*EXEC[:3], "-c", slowed, "exec", "--"]) as api,
+        during(api.node, "http-abort", to=f"localhost:{db.port}"),
+    ):
+        if not patience:
+            until(lambda: api.call(address).get("status") == 503)
+        assert api.call(address).get("status") == 503
+
+
 def test_a_lost_response_is_measured(api: Caller, db: Callee) -> None:
     address, driver = f"127.0.0.1:{db.port}", Outgoing()
     standing = driver.capture_calls(api.node, Destination.read(address), [])
