@@ -74,7 +74,7 @@ def approach(group: str) -> None:
     end = time.monotonic() + TIMEOUT
     if _create(Scope(name=f"chaosboard-{pid}.scope", slice="app.slice", uid=uid, limits=[]), [pid]):
         while manager not in str(_path(pid)) and time.monotonic() < end:
-            time.sleep(RETRY_INTERVAL)
+            time.sleep(RETRY_INTERVAL)  # systemd answers before it has moved the process
 
 
 def _create(scope: Scope, pids: list[int]) -> bool:
