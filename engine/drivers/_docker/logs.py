@@ -6,6 +6,7 @@ from datetime import datetime
 from typing import Any
 
 from engine.drivers._docker import engine as containers
+from engine.drivers._docker import refusals
 from engine.drivers._logs.stream import CATCH_UP, LogStream, lines_of
 from engine.errors import Refused
 
@@ -14,7 +15,7 @@ _HEADER = struct.Struct(">BxxxI")  # before each message of a container without 
 
 def follow(api: Any, attrs: containers.Attrs, url: str, stream: LogStream) -> None:
     name, config = containers.name_of(attrs), attrs["Config"]
-    if containers._why_not_foreign(attrs, url):
+    if refusals.why_not_foreign(attrs, url):
         raise Refused(f"Container {name} is protected, so its log is not read.")
     if (attrs["HostConfig"].get("LogConfig") or {}).get("Type") == "none":
         raise Refused(f"Container {name} keeps no log.", "Start it with `--log-driver local`.")

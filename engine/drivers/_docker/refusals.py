@@ -14,7 +14,7 @@ SERVICES = ("REDIS_URL", "DATABASE_URL")
 def why_not_inject(attrs: Attrs, url: str) -> str:
     """Why no fault may be injected into the container now; "" where one may."""
     name, state = name_of(attrs), attrs["State"]
-    if why := _why_not_foreign(attrs, url):
+    if why := why_not_foreign(attrs, url):
         return f"Container {name} {why}"
     if state.get("Restarting"):
         return f"Container {name} is in a restart loop. Fix it first."
@@ -54,7 +54,7 @@ def why_not_at(api: Any, attrs: Attrs, host: str) -> str:
     return ""
 
 
-def _why_not_foreign(attrs: Attrs, url: str) -> str:
+def why_not_foreign(attrs: Attrs, url: str) -> str:
     """Why the container is no foreign one: chaosboard runs in it, or needs it; "" where it is."""
     labels = attrs["Config"].get("Labels") or {}
     environ = attrs["Config"].get("Env") or []
