@@ -317,6 +317,10 @@ class Note(TypedDict):
         NotRequired[dict[str, Any]],
         "in a run that expects an alert or none: `name`, `labels`, `state` and `expected`",
     ]
+    delivery: Annotated[
+        NotRequired[dict[str, Any]],
+        "of an expected alert: `labels`, `state`, `receivers`, `detail`, and the `earliest` time it may have been sent",
+    ]
     until: Annotated[NotRequired[float], "the end of a time without checks"]
     node: Annotated[NotRequired[str], "the node that ended or started"]
     service: Annotated[NotRequired[str], "the name of its service"]

@@ -237,6 +237,14 @@ class Alert(JsonObject):
     labels: dict[str, str] = field(default_factory=dict, hash=False)
     muted: Annotated[str, "`silenced`, `inhibited` or `muted` if Alertmanager suppressed it; else empty"] = ""
     expected: Annotated[bool, "whether it has the labels of the expectation"] = True
+    delivery: Annotated[
+        str,
+        "`sent`; not sent: `unrouted`, `muted`, `failed`, `waiting` or `ended`; not known: `unconfirmed`, `due`, "
+        "`webhook`, `unchecked` or empty",
+    ] = ""
+    delivery_at: Annotated[float | None, "when it was sent, became due, or reached the webhook"] = None
+    delivery_detail: Annotated[str, "why it was delayed, not sent or not checked"] = ""
+    receivers: Annotated[tuple[str, ...], "the names of the receivers that `delivery` is about"] = ()
 
 
 @dataclass(frozen=True)
@@ -249,6 +257,10 @@ class Alerting(JsonObject):
     is_silent_outage: Annotated[
         bool, "whether users were down for longer than allowed, and no alert was sent"
     ] = False
+    sent_after: Annotated[float | None, "until a receiver accepted it; null if that was not seen"] = None
+    has_unrelated: Annotated[bool, "whether alerts about something else fired, which are not recorded"] = (
+        False
+    )
 
 
 @dataclass(frozen=True)
