@@ -1,9 +1,19 @@
-"""Quantities as people write them: `100ms`, `10s`, `200/s`, `99.9%`, `64KiB`."""
+"""Quantities as people write them: `100ms`, `1m30s`, `200/s`, `99.9%`, `64KiB`."""
 
 import math
 import re
 
-DURATIONS = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "min": 60.0, "h": 3600.0}
+DURATIONS = {
+    "ns": 1e-9,
+    "us": 1e-6,
+    "µs": 1e-6,
+    "ms": 1e-3,
+    "s": 1.0,
+    "m": 60.0,
+    "min": 60.0,
+    "h": 3600.0,
+    "d": 86400.0,
+}
 RATES = {"/s": 1.0, "/min": 1 / 60, "/m": 1 / 60, "/h": 1 / 3600}
 SIZES = {"B": 1.0, "kB": 1e3, "MB": 1e6, "GB": 1e9, "KiB": 2.0**10, "MiB": 2.0**20, "GiB": 2.0**30}
 SHARES = {"%": 0.01}
@@ -15,6 +25,8 @@ EXAMPLES = {
     "share": "99.9%",
 }
 _QUANTITY = re.compile(r"(-?\d+(?:\.\d+)?(?:e-?\d+)?)\s*([a-zA-Zµ/%]*)\Z")
+_PART = re.compile(rf"\d{{1,15}}(?:\.\d+)?\s*(?:{'|'.join(sorted(DURATIONS, key=len, reverse=True))})\s*")
+_SEVERAL_PARTS = re.compile(rf"(?:{_PART.pattern}){{2,7}}")
 
 
 def parse(text: object, unit: str) -> float:
@@ -23,6 +35,8 @@ def parse(text: object, unit: str) -> float:
     Raises ValueError, with what would be right, for anything else. A bare 0 needs no unit.
     """
     table, example = TABLES[unit], EXAMPLES[unit]
+    if unit == "duration" and _SEVERAL_PARTS.fullmatch(str(text).strip()):
+        return sum(parse(part, unit) for part in _PART.findall(str(text)))
     match = _QUANTITY.match(str(text).strip())
     if isinstance(text, bool) or not match:
         raise ValueError(f"{text!r} is not a {unit}. Example: {example}")

@@ -32,6 +32,7 @@ from engine.experiment import STEP_KEYS as STEP_KEYS
 from engine.experiment.documents import ExperimentDocument, SteadyStateDocument
 from engine.experiment.load import LoadCommand
 from engine.experiment.parts import ALERT_LIMITS, TARGET_LIMITS, USER_LIMITS, WATCHED_LIMITS
+from engine.experiment.reader import MAX_DURATION
 from engine.experiment.sizes import MAX_ENTRIES
 from engine.faults import REGISTRY as FAULTS
 from engine.json_object import Json
@@ -422,7 +423,11 @@ def _at(document: Any, place: str) -> Any:
 def _usual_outage(service: str) -> str:
     """The limit of a new experiment: the objective of the service's application, if there is one."""
     downtime = objectives.of_service(service).downtime if service else None
-    return units.show(downtime, "duration") if downtime else DEFAULTS["expect_users_recover_within"]
+    return (
+        units.show(min(downtime, MAX_DURATION), "duration")
+        if downtime
+        else DEFAULTS["expect_users_recover_within"]
+    )
 
 
 def _counts_lost_writes(workload: str) -> bool:

@@ -2,10 +2,10 @@
 
 from datetime import datetime, timedelta
 
-from apps.monitors import _groups
 from apps.monitors.incidents import ServiceCheck
 from apps.runs.models import Run
 from apps.targets import services
+from apps.targets._applications import in_applications_of
 from engine.host._overload import Gauge
 
 MEMORY = timedelta(seconds=15)  # for which a service may still work off what queued up during an overload
@@ -39,6 +39,4 @@ def _under_starting_runs() -> set[int]:
     starting = Run._base_manager.filter(state=Run.State.RUNNING, injections=None)
     if not (targets := set(starting.values_list("target", flat=True))):
         return targets
-    application = _groups.applications(services.needed_by())
-    loaded = {application[key] for key in targets if key in application}
-    return targets | {key for key, number in application.items() if number in loaded}
+    return in_applications_of(targets, services.needed_by())

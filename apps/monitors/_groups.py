@@ -1,7 +1,7 @@
 """Makes one incident of the failures that have one cause. Each service keeps its row, which is `part_of` the main one."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
@@ -10,6 +10,7 @@ from django.db.models import Q
 from apps import rows
 from apps.monitors.models import Incident, State, Status
 from apps.targets import services
+from apps.targets._applications import entries_by_service
 
 EARLY = 2.5  # seconds by which a dependent may be seen to fail before its dependency, if both stop
 TOGETHER = 15.0  # seconds between two stops; Docker waits 10 s for each container
@@ -32,31 +33,15 @@ class _Open:
     main: int
 
 
-def applications(needed_by: Mapping[int, list[int]]) -> dict[int, int]:
-    """Gives all services that are connected on the map the same number. Those without an arrow are missing."""
-    neighbors: dict[int, set[int]] = defaultdict(set)
-    for needed, needing in needed_by.items():
-        neighbors[needed].update(needing)
-        for key in needing:
-            neighbors[key].add(needed)
-    numbers: dict[int, int] = {}
-    for first in neighbors:
-        reached = [] if first in numbers else [first]
-        while reached:
-            numbers[key := reached.pop()] = first
-            reached += neighbors[key] - numbers.keys()
-    return numbers
-
-
 def join(new: Collection[Incident]) -> None:
     """Finds the main incident of each of these open ones, and the earlier ones that they explain."""
     if not new or not (needed_by := services.needed_by()):
         return
-    application = applications(needed_by)
-    if not (keys := {incident.pk for incident in new if incident.target_id in application}):
+    linked = set(needed_by).union(*needed_by.values())
+    if not (keys := {incident.pk for incident in new if incident.target_id in linked}):
         return
     since = min(incident.began_at for incident in new) - timedelta(seconds=2 * LATE)
-    ongoing = {one.service: one for one in _open_since(since) if one.service in application}
+    ongoing = {one.service: one for one in _open_since(since) if one.service in linked}
     before = {one: one.main for one in ongoing.values()}
     explained = {  # the dependents whose failure each one accounts for
         one: [
@@ -72,12 +57,7 @@ def join(new: Collection[Incident]) -> None:
         for dependent in explained[one]:
             if keys & {one.pk, dependent.pk}:
                 groups.put(dependent, into=one)
-    latest: dict[object, _Open] = {}  # the last stop in each application
-    for one in sorted((one for one in explained if one.has_stopped), key=lambda one: (one.began, one.pk)):
-        previous = latest.get(place := (application[one.service], one.scope))
-        if previous and keys & {one.pk, previous.pk} and _stop_together(previous, one):
-            groups.put(groups.main_of(one), into=previous)
-        latest[place] = one
+    _join_stops([one for one in explained if one.has_stopped], keys, groups, entries_by_service(needed_by))
     _store([one for one in ongoing.values() if one.main != before[one]])
 
 
@@ -97,6 +77,23 @@ class _Groups:
             for member in self._members.pop(one.pk):
                 member.main = into.main
                 self._members[into.main].append(member)
+
+
+def _join_stops(stops: list[_Open], new: set[int], groups: _Groups, entries: dict[int, set[int]]) -> None:
+    """Joins the stops that follow each other in an application. That of a shared service joins its applications."""
+    latest: dict[object, _Open] = {}  # the last stop in each application
+    for one in sorted(stops, key=_order):
+        places = [(entry, one.scope) for entry in entries.get(one.service, ())]
+        previous = sorted((latest[place] for place in places if place in latest), key=_order)
+        together = [other for other in previous if new & {one.pk, other.pk} and _stop_together(other, one)]
+        first, *later = *together, one
+        for other in later:
+            groups.put(groups.main_of(other), into=first)
+        latest |= dict.fromkeys(places, one)
+
+
+def _order(one: _Open) -> tuple[float, int]:
+    return one.began, one.pk
 
 
 def _open_since(since: datetime) -> Iterable[_Open]:

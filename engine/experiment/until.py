@@ -28,7 +28,7 @@ NOUNS = {
     "calls": "calls",
 }
 MAX_COUNT = 1_000_000
-_TIME = re.compile(r"(at most )?([0-9.]+ ?(?:ms|s|m|h))")
+_TIME = re.compile(r"(at most )?((?:[0-9.]+ ?(?:ms|s|min|m|h|d) ?)+)")
 
 
 @dataclass(frozen=True)

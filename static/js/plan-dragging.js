@@ -10,8 +10,8 @@ export const grain = (secondsOfPixel) => STEPS.find((step) => step >= secondsOfP
 
 /** The seconds of a duration such as `1m30s`, `500ms` or `4`; NaN if the text is not a duration. */
 export function duration(text) {
-  const units = { ms: 0.001, s: 1, m: 60, min: 60, h: 3600 }
-  const parts = [...text.trim().matchAll(/(\d+(?:\.\d+)?)\s*(ms|min|s|m|h)?\s*/g)]
+  const units = { ms: 0.001, s: 1, m: 60, min: 60, h: 3600, d: 86400 }
+  const parts = [...text.trim().matchAll(/(\d+(?:\.\d+)?)\s*(ms|min|s|m|h|d)?\s*/g)]
   if (!parts.length || parts.map(([part]) => part).join('') !== text.trim()) return NaN
   return parts.reduce((sum, [, number, unit]) => sum + Number(number) * units[unit ?? 's'], 0)
 }

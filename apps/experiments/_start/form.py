@@ -14,12 +14,14 @@ from apps.targets._applications import objectives
 from apps.targets.models import Target
 from engine import _alerts, kinds, units
 from engine.experiment.compatibility import why_not_compatible
+from engine.experiment.reader import MAX_DURATION
 from engine.target import WORKER, blast_radius
 from engine.text import limit
 
 DEFAULTS = {"duration": "10 s", "delay": "500 ms", "slower": "2 s", "outage": "5 s", "alert": "60 s"}
 STALE_READS = "register"  # the workload that finds them
 BEYOND_ALERT = 15.0  # seconds for which a fault outlasts the time to alert, so that a late alert shows
+MAX_ALERT = 3600.0  # seconds
 JOURNEYS = "journeys"  # in place of a workload: their effects show what a worker loses
 
 
@@ -82,8 +84,8 @@ class StartForm(forms.Form):
     delay = DurationField("Delay", 0.001, 30)
     allowed = forms.ChoiceField(choices=[(key, key) for key in ("none", "slower", "outage", "errors")])
     slower = DurationField("Longest response time", 0.001, 30)
-    outage = DurationField("Longest outage", 0.1, 3600)
-    alert = DurationField("Time to alert", 0.1, 3600)
+    outage = DurationField("Longest outage", 0.1, MAX_DURATION)
+    alert = DurationField("Time to alert", 0.1, MAX_ALERT)
     labels = LabelsField()
     path = PathField()  # as a person entered it
     found = PathField()  # as the summary showed it
@@ -98,7 +100,9 @@ class StartForm(forms.Form):
         )
         self.defaults = dict(DEFAULTS)
         if (downtime := self.objectives.downtime) is not None:
-            self.defaults |= dict.fromkeys(("outage", "alert"), units.show(downtime, "duration"))
+            self.defaults["outage"] = units.show(min(downtime, MAX_DURATION), "duration")
+            if downtime <= MAX_ALERT:  # the fault of an alert test lasts as long as this limit
+                self.defaults["alert"] = self.defaults["outage"]
         super().__init__({**self.defaults, "fault": "pause" if self.action == ALERTS else "kill", **given})
         self.why_outage_lasts = ""
         if self.service:

@@ -2,6 +2,13 @@
 
 from apps.targets._applications import objectives
 from apps.targets._applications.names import Application, applications
-from apps.targets._applications.service_map import ServiceMap
+from apps.targets._applications.service_map import ServiceMap, entries_by_service, in_applications_of
 
-__all__ = ["Application", "ServiceMap", "applications", "objectives"]
+__all__ = [
+    "Application",
+    "ServiceMap",
+    "applications",
+    "entries_by_service",
+    "in_applications_of",
+    "objectives",
+]

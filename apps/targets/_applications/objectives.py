@@ -5,13 +5,13 @@ from typing import Any, NamedTuple
 
 from django.db.models import Q
 
-from apps.targets._applications.service_map import ServiceMap
+from apps.targets._applications.service_map import in_applications_of
 from apps.targets.dependencies import needed_by
 from apps.targets.models import Target
 from engine import units
 from engine.errors import BadInput, Problem
 
-DOWNTIMES = (0.1, 3600.0)  # seconds: the shortest and the longest, as New experiment takes them
+DOWNTIMES = (0.1, 30 * 86400.0)  # seconds: the shortest and the longest
 MAX_WRITES = 10**9
 
 
@@ -40,10 +40,8 @@ def of_service(name: str) -> Objectives:
     """The strictest of all applications that the service belongs to."""
     if not (given := stored()):
         return Objectives()
-    rows = list(Target.objects.values_list("pk", "kind", "name"))
-    applications = ServiceMap({key: kind for key, kind, _ in rows}, needed_by()).applications()
-    own = {key for key, _, called in rows if called == name}
-    return strictest(given, {key for members in applications.values() if own & members for key in members})
+    own = Target.objects.filter(name=name).values_list("pk", flat=True)
+    return strictest(given, in_applications_of(own, needed_by()))
 
 
 def read(data: Mapping[Any, Any]) -> dict[str, float | None]:
@@ -60,7 +58,7 @@ def _downtime(value: object) -> float:
         seconds = 0.0
     if not DOWNTIMES[0] <= seconds <= DOWNTIMES[1]:
         raise BadInput(
-            [Problem("max_downtime", "Enter a time with its unit, from 100ms to 1h, for example 30s.")]
+            [Problem("max_downtime", "Enter a time with its unit, from 100ms to 30d, for example 30s or 4h.")]
         )
     return seconds
 

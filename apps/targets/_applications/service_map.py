@@ -1,8 +1,9 @@
 """Derives applications from the service map: each is an entry service, all that it depends on, and their workers."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from apps.targets.dependencies import dependent_keys
+from apps.targets.models import Target
 from engine.target import WORKER
 
 
@@ -49,6 +50,23 @@ class ServiceMap:
 
     def _with_dependencies(self, key: int) -> set[int]:
         return {key, *dependent_keys(key, self._needs)}
+
+
+def entries_by_service(needed_by: Mapping[int, list[int]]) -> dict[int, set[int]]:
+    """For each visible service, the entries of the applications that it belongs to."""
+    kinds = dict(Target.objects.values_list("pk", "kind"))
+    entries: dict[int, set[int]] = {}
+    for entry, members in ServiceMap(kinds, needed_by).applications().items():
+        for key in members:
+            entries.setdefault(key, set()).add(entry)
+    return entries
+
+
+def in_applications_of(services: Iterable[int], needed_by: Mapping[int, list[int]]) -> set[int]:
+    """All services of the applications that these belong to."""
+    entries = entries_by_service(needed_by)
+    wanted = {entry for key in services for entry in entries.get(key, ())}
+    return {key for key, own in entries.items() if own & wanted}
 
 
 def _sharing_most(applications: Mapping[int, set[int]], services: set[int]) -> list[int]:

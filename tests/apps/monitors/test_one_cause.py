@@ -150,3 +150,31 @@ def test_timeouts_are_no_errors_of_users(stack: Stack):
     assert _story.open_incidents()[0].users == "Users had to wait: checks timed out."
     stack.check(1, wiki1="errors")
     assert _story.open_incidents()[0].users == "Users got errors."
+
+
+@pytest.fixture
+def two_sites(stack: Stack) -> Stack:
+    stack.services["wiki"].depends_on.add(stack.services["cache"])
+    return stack
+
+
+def test_two_websites_with_one_store_are_two_applications(two_sites: Stack, admin_client):
+    two_sites.check(nginx1="down")
+    two_sites.check(nginx1="down", wiki1="down")
+    assert sorted(listed(admin_client)) == ["nginx", "wiki"]
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        [{"cache1": "down"}, {"nginx1": "errors", "wiki1": "errors"}],
+        [{"nginx1": "down"}, {"wiki1": "down"}, {"cache1": "down"}],
+    ],
+    ids=["the store fails", "all are stopped from the top"],
+)
+def test_one_cause_in_two_applications_is_one_incident(two_sites: Stack, admin_client, steps):
+    failing = {}
+    for step in steps:
+        failing |= step
+        two_sites.check(5, **failing)
+    assert len(listed(admin_client)) == 1
