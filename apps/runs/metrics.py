@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from datetime import datetime
 
 from apps.runs import _changes, outcomes
+from apps.runs._certainty import certainty
 from apps.runs.models import Figures, Label, Run
 from apps.runs.outcomes import evidence as evidence
 from engine.experiment import Experiment
@@ -26,6 +27,7 @@ def measured(run: Run, result: Result) -> dict[str, object]:
         "ending": result.ending,
         **of_users(result),
         "lost_writes": _lost_writes(result),
+        "certainty": certainty(run, result, _lost_writes(result)),
         "evidence": evidence(result),
         "shared": outcomes.is_shared(result),
         "is_scheduled": run.trigger.startswith("schedule "),

@@ -1,26 +1,38 @@
 """The objectives of each application, beside the worst value that a run has measured."""
 
-from collections.abc import Collection, Iterator, Mapping
+import math
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any
+from typing import Any, NamedTuple
 
-from django.db.models import F, Q, QuerySet
+from django.db.models import Exists, F, OuterRef
 from django.urls import reverse
 
-from apps.dashboard._overview.key_figures import CONCLUSIVE
 from apps.dashboard._overview.services import Service
-from apps.runs.models import Figures
+from apps.runs._certainty import Certainty
+from apps.runs._results import complete_certainty
+from apps.runs.models import Figures, Outcome
 from apps.targets._applications import Application, applications, objectives
+from engine.json_object import Json
 from engine.text import count, limit, seconds
 
 NOT_TESTED = "Not tested"
-OUTAGE = Q(run__impact__in=("errors", "down"), broken=True)
+COLUMNS = ("pk", "at", "target", "experiment", "broken", "recover", "lost_writes", "certainty")
+
+
+class _Reading(NamedTuple):
+    """What one run says about one objective."""
+
+    run: Json
+    value: float
+    is_lower_bound: bool = False
+    saw_harm: bool = False
 
 
 @dataclass(frozen=True)
 class ObjectiveRow:
-    """`is_met`, `at` and `url` are empty while no run has measured it."""
+    """`is_met` is null where the runs can't tell. `at` and `url` are empty while no run has measured it."""
 
     application: str
     objective: str
@@ -41,44 +53,90 @@ def objective_rows(services: Mapping[int, Service]) -> list[ObjectiveRow]:
     for one in sorted(found, key=lambda application: application.label):
         if not given.keys().isdisjoint(one.labels):
             shared = {key for other in found if other is not one for key in other.labels}
-            rows += _rows(one, objectives.strictest(given, one.labels), _runs(one, shared))
+            runs = _runs(one, services[one.entry].name, shared)
+            rows += _rows(one, objectives.strictest(given, one.labels), runs)
     return rows
 
 
-def _runs(application: Application, shared: Collection[int]) -> QuerySet[Any]:
-    """A run on a service of several applications counts for those whose users it measured."""
-    own = [key for key in application.labels if key not in shared]
-    of_application = Q(target__in=own) | Q(
-        target__in=application.labels, run__outcomes__target=application.entry
+def _runs(application: Application, entry: str, shared: Collection[int]) -> list[Json]:
+    """Oldest first. A run on a service of several applications counts for those whose users it measured."""
+    figures = Figures.objects.filter(target__in=application.labels, run__archived=False)
+    runs = figures.order_by("at", "run_id").values(
+        *COLUMNS,
+        impact=F("run__impact"),
+        alert_within=F("run__version__document__expect__alert_within"),
+        is_scored=Exists(Outcome.objects.filter(run=OuterRef("pk"), target=application.entry)),
     )
-    runs: QuerySet[Any] = Figures.objects.filter(of_application, CONCLUSIVE, run__archived=False)
-    return runs.only("at", "recover", "lost_writes")
+    computed = complete_certainty([run["pk"] for run in runs if run["certainty"] is None])
+    pending = Certainty(
+        services=[entry], may_miss_downtime=True, may_miss_writes=True, least_downtime=0.0, least_writes=0
+    )
+    whole = ({**run, **(run["certainty"] or computed.get(run["pk"], pending))} for run in runs)
+    return [
+        run for run in whole if run["target"] not in shared or run["is_scored"] or entry in run["services"]
+    ]
 
 
 def _rows(
-    application: Application, limits: objectives.Objectives, runs: QuerySet[Any]
+    application: Application, limits: objectives.Objectives, runs: list[Json]
 ) -> Iterator[ObjectiveRow]:
     if limits.downtime is not None:
-        measured = _worst_downtime(runs, limits.downtime)
-        yield ObjectiveRow(application.label, "Downtime", limit(limits.downtime, "duration"), *measured)
+        worst = _worst(map(_downtime, runs), limits.downtime, _downtime_text)
+        yield ObjectiveRow(application.label, "Downtime", limit(limits.downtime, "duration"), *worst)
     if limits.lost_writes is not None:
-        measured = ()
-        if worst := runs.filter(lost_writes__isnull=False).order_by("-lost_writes", "-at").first():
-            lost = count(worst.lost_writes, "write")
-            measured = (lost, worst.lost_writes <= limits.lost_writes, *_source(worst))
-        yield ObjectiveRow(application.label, "Lost writes", f"{limits.lost_writes:,}", *measured)
+        worst = _worst(
+            map(_lost_writes, runs), limits.lost_writes, lambda one: count(int(one.value), "write")
+        )
+        yield ObjectiveRow(application.label, "Lost writes", f"{limits.lost_writes:,}", *worst)
 
 
-def _worst_downtime(runs: QuerySet[Any], allowed: float) -> tuple[Any, ...]:
-    """A test of alerts keeps the service down on purpose, so it does not count."""
-    runs = runs.filter(run__impact__gt="").exclude(run__version__document__expect__alert_within__isnull=False)
-    if not (worst := runs.filter(OUTAGE).order_by(F("recover").desc(nulls_first=True), "-at").first()):
-        latest = runs.order_by("-at").first()
-        return ("No outage", True, *_source(latest)) if latest else ()
-    if worst.recover is None:
-        return "Not recovered", False, *_source(worst)
-    return seconds(worst.recover), worst.recover <= allowed, *_source(worst)
+def _downtime(run: Json) -> _Reading | None:
+    if run["alert_within"] is not None:  # a test of alerts keeps the service down on purpose
+        return None
+    had_outage = run["broken"] and run["impact"] in ("errors", "down")
+    if run["may_miss_downtime"]:
+        least = run["least_downtime"] if had_outage else 0.0
+        return _Reading(run, least, is_lower_bound=True, saw_harm=run["broken"])
+    if had_outage:
+        return _Reading(run, math.inf if run["recover"] is None else run["recover"])
+    return _Reading(run, 0.0) if run["impact"] else None
 
 
-def _source(figures: Figures) -> tuple[datetime, str]:
-    return figures.at, reverse("runs:detail", args=[figures.pk])
+def _downtime_text(reading: _Reading) -> str:
+    if reading.is_lower_bound:  # rounded down, so that it stays true
+        return limit(math.floor(reading.value * 10) / 10 or reading.value, "duration")
+    return {0.0: "No outage", math.inf: "Not recovered"}.get(reading.value) or seconds(reading.value)
+
+
+def _lost_writes(run: Json) -> _Reading | None:
+    if run["may_miss_writes"]:
+        return _Reading(run, run["least_writes"], is_lower_bound=True, saw_harm=bool(run["lost_writes"]))
+    return None if run["lost_writes"] is None else _Reading(run, run["lost_writes"])
+
+
+def _worst(
+    readings: Iterable[_Reading | None], allowed: float, text: Callable[[_Reading], str]
+) -> tuple[Any, ...]:
+    """The last four fields of a row. While a lower bound counts, the objective is exceeded or open, and never met."""
+    if not (counted := _without_repeated([one for one in readings if one])):
+        return ()
+    exceeding = [one for one in counted if one.value > allowed]
+    bounds = [one for one in counted if one.is_lower_bound]
+    worst = max(exceeding or bounds or counted, key=lambda one: one.value)
+    shown = text(worst)
+    if worst.is_lower_bound:
+        shown = f"At least {shown}" if worst.value else "Can't tell"
+    is_met = None if bounds and not exceeding else not exceeding
+    return shown, is_met, worst.run["at"], reverse("runs:detail", args=[worst.run["pk"]])
+
+
+def _without_repeated(readings: list[_Reading]) -> list[_Reading]:
+    """Newest first. A complete run replaces the earlier incomplete runs of its experiment that saw no harm."""
+    repeated, counted = set(), []
+    for one in reversed(readings):
+        if not one.is_lower_bound:
+            repeated.add(one.run["experiment"])
+        elif one.run["experiment"] in repeated and not one.saw_harm:
+            continue
+        counted.append(one)
+    return counted

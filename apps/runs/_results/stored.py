@@ -6,7 +6,7 @@ They are added once: when the run is first shown, or by the tick. Verdicts, head
 import logging
 import math
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
 from django.db import DatabaseError, transaction
@@ -14,6 +14,7 @@ from django.db import DatabaseError, transaction
 from apps import sites
 from apps.accounts.visibility import everything
 from apps.runs import _changes, metrics
+from apps.runs._certainty import Certainty, certainty
 from apps.runs.models import Figures, Run
 from engine.errors import EngineError
 from engine.events import Event
@@ -66,6 +67,26 @@ def complete_newest() -> None:
     _changes.compare_pending(MAX_DELAY)
 
 
+def complete_certainty(keys: Sequence[int]) -> dict[int, Certainty]:
+    """Computes and stores it for the figures of these older runs, as far as `MAX_DELAY` allows."""
+    deadline, found = time.monotonic() + MAX_DELAY, {}
+    with everything():
+        for start in range(0, len(keys), BATCH):
+            rows = list(
+                Figures.objects.filter(run__in=keys[start : start + BATCH]).select_related("run__version")
+            )
+            for row in rows:
+                result = Result.from_dict(
+                    {**(row.run.result or {}), "verdict": row.verdict, "ending": row.ending}
+                )
+                row.certainty = found[row.pk] = certainty(row.run, result, row.lost_writes)
+            with suppress(DatabaseError), transaction.atomic():
+                Figures.objects.filter(certainty__isnull=True).bulk_update(rows, ["certainty"])
+            if time.monotonic() > deadline:
+                break
+    return found
+
+
 def _completed(run: Run) -> Json | None:
     stored: Json | None = run.result
     if not stored or not stored.get("phases_measured"):
@@ -102,6 +123,7 @@ def _store(run: Run, impact: str | None) -> None:
     with suppress(DatabaseError), transaction.atomic():
         pending = Run.objects.filter(pk=run.pk, impact=None)
         if pending.update(impact=impact, impact_basis=run.impact_basis, result=run.result):
-            Figures.objects.filter(run=run.pk).update(**metrics.of_users(Result.from_dict(run.result or {})))
+            of_users = metrics.of_users(Result.from_dict(run.result or {}))
+            Figures.objects.filter(run=run.pk).update(**of_users, certainty=None)
             _changes.forget([run.pk])
             run._state.fields_cache.pop("figures", None)  # a list has read the row along with the run

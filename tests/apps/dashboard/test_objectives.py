@@ -13,6 +13,7 @@ from apps.dashboard._overview import Overview
 from apps.experiments.draft import Draft
 from apps.experiments.models import Experiment
 from apps.runs.models import Figures
+from apps.targets._applications import objectives
 from apps.targets.models import Target
 from tests.apps.dashboard.test_overview import nothing_kept, shop, words
 from tests.support.rows import factories
@@ -103,3 +104,87 @@ def test_the_api_sets_keeps_and_removes_them(shop, admin_client):
     ):
         assert remedy in str(put(**wrong))
     assert put(max_downtime=None) == (None, 0)
+
+
+OPEN_OUTAGE = {"broken": True, "outages": [{"start": 3.0, "end": None, "duration": None, "uncertainty": 0.1}]}
+PAUSE = {"id": "f1", "name": "pause", "line": "", "nodes": [], "state": "clean", "text": "", "injected_at": 3}
+
+
+def stopped(experiment, ending="aborted", verdict="unknown", impact="down", **result):
+    result = {"faults": [PAUSE], "duration": 9.0, "recovery": OPEN_OUTAGE, **result}
+    began = datetime(2026, 3, 9, 12, tzinfo=UTC)
+    return factories.run(
+        experiment,
+        state="done",
+        ending=ending,
+        verdict=verdict,
+        impact=impact,
+        started_at=began,
+        result=result,
+    )
+
+
+@pytest.fixture
+def met(shop):
+    """The experiment whose only run has met both objectives."""
+    Target.objects.filter(name="shop").update(max_downtime=2, max_lost_writes=5)
+    return ran("db", 1, impact="unaffected", lost=0).version.experiment
+
+
+@pytest.mark.parametrize("ending", ["aborted", "halted", "failed"])
+def test_a_run_that_ended_early_gives_a_lower_bound(met, admin_client, ending):
+    stopped(met, ending, operations={"acknowledged": 9, "lost": 2})
+    assert [row[2:4] for row in rows()] == [("At least 6 s", False), ("At least 2 writes", None)]
+    assert "At least 2 writes Inconclusive" in words(admin_client)
+    Target.objects.filter(name="shop").update(max_downtime=30)
+    Figures.objects.update(certainty=None)  # as an earlier release stored them
+    assert rows()[0][2:4] == ("At least 6 s", None)
+    assert not Figures.objects.filter(certainty__isnull=True).exists()
+
+
+@pytest.mark.parametrize(
+    "run",
+    [
+        {"impact": "unaffected", "recovery": {}},
+        {"doubt": "this host was overloaded"},
+        {"ending": "finished"},
+        {"ending": "finished", "verdict": "held", "impact": "", "recovery": OPEN_OUTAGE | {"in_doubt": True}},
+        {"ending": "finished", "verdict": "held", "recovery": {}, "unmeasured": [{"from": 3, "to": 9}]},
+    ],
+)
+def test_a_run_that_may_have_missed_harm_leaves_the_objectives_open(met, run):
+    stopped(met, operations={"acknowledged": 9, "lost": 0}, **run)
+    assert [row[2:] for row in rows()] == [("Can't tell", None, 9)] * 2
+
+
+def test_a_complete_repeat_replaces_an_aborted_run_only_if_that_saw_no_harm(met):
+    calm = {"impact": "unaffected", "recovery": {}}
+    stopped(met, **calm)
+    stopped(met, "finished", "held", **calm)
+    stopped(met, faults=[], **calm)  # it injected nothing
+    assert rows()[0][2:4] == ("No outage", True)
+    stopped(met, duration=4.0)
+    stopped(met, "finished", "held", **calm)
+    assert rows()[0][2:4] == ("At least 1 s", None)
+
+
+def test_an_aborted_run_on_a_shared_store_counts_for_the_application_that_it_watched(met):
+    blog = factories.target("blog")
+    blog.depends_on.add(met.target)
+    Target.objects.filter(name="blog").update(max_downtime=2)
+    stopped(met, services=[{"service": "shop"}])
+    downtimes = {row.application: row.worst for row in Overview().objectives if row.objective == "Downtime"}
+    assert downtimes == {"blog": "Not tested", "shop": "At least 6 s"}
+
+
+@pytest.mark.parametrize(
+    ("typed", "seconds"), [("4h", 14400), ("1m30s", 90), ("1 min 30 s", 90), ("3d", 259200)]
+)
+def test_long_and_mixed_downtimes_are_read_and_new_experiments_still_start(
+    shop, admin_client, typed, seconds
+):
+    assert objectives.read({"max_downtime": typed}) == {"max_downtime": seconds}
+    Target.objects.filter(name="shop").update(max_downtime=seconds)
+    for action in ("kill", "alerts"):
+        given = {"target": Target.objects.get(name="db").pk, "action": action, "schedule": "yes"}
+        assert admin_client.post("/experiments/start/", given).status_code == 302
