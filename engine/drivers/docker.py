@@ -9,8 +9,19 @@ from typing import Any, ClassVar
 
 from engine.drivers import Driver, Life, Selector
 from engine.drivers import _bare_databases as databases
+from engine.drivers._docker import (
+    addresses,
+    footprints,
+    guests,
+    limits,
+    lives,
+    logs,
+    networks,
+    policy,
+    refusals,
+    swarm,
+)
 from engine.drivers._docker import engine as containers
-from engine.drivers._docker import footprints, guests, limits, lives, logs, networks, policy, refusals, swarm
 from engine.drivers._docker.engine import ACT_TIMEOUT, READ_TIMEOUT
 from engine.drivers._docker.nodes import Containers
 from engine.drivers._docker.reach import Reach, within_networks
@@ -35,6 +46,7 @@ class Docker(Driver):
         "",
         help="Docker address, for example tcp://host:2376. Default: DOCKER_HOST, the context or a local socket.",
     )
+    context: str = param("", help=addresses.CONTEXT_HELP)
     shows_effect: ClassVar[bool] = True
     finder: ClassVar[type[Selector] | None] = Containers
 
@@ -44,7 +56,10 @@ class Docker(Driver):
     # What the board asks
 
     def why_not_offered(self, capability: type) -> str:
-        info, why = containers.about(self._url())
+        try:
+            info, why = containers.about(self._url())
+        except Unreachable as error:
+            return str(error)
         if capability is Contained and not why:
             return self._why_not_here()
         if capability is Limit and not why and not limits.controllers(info):
@@ -53,8 +68,9 @@ class Docker(Driver):
 
     def why_not_inject(self, node: Node) -> str:
         try:
+            url = addresses.Engine(self.context, self.base_url).resolved().base_url
             with self._found() as (api, attrs):
-                why = refusals.why_not_inject(attrs, self._url())
+                why = refusals.why_not_inject(attrs, url)
                 if why or node.portless:
                     return why
                 return refusals.why_not_at(api, attrs, node.own_endpoint[0])
@@ -105,7 +121,7 @@ class Docker(Driver):
             return footprints.of_container(api, attrs, self._url())
 
     def _url(self) -> str:
-        return self.base_url or containers.usual_engine()
+        return addresses.Engine(self.context, self.base_url).url()
 
     @contextlib.contextmanager
     def _found(self) -> Iterator[tuple[Any, containers.Attrs]]:

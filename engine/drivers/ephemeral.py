@@ -13,7 +13,7 @@ from typing import Any, ClassVar
 
 from engine import state
 from engine.drivers import Message, RemoteAnswer, RemoteDriver, answer_timeout
-from engine.drivers._kubernetes import containers, footprints
+from engine.drivers._kubernetes import containers, contexts, footprints
 from engine.drivers._kubernetes import line as lines
 from engine.drivers._kubernetes.answers import Object, Place
 from engine.drivers._kubernetes.api import Api, why_not_allowed
@@ -41,6 +41,8 @@ class Ephemeral(RemoteDriver):
     kubeconfig: str = param(
         "", privilege="program", help="Default: the cluster of chaosboard, else ~/.kube/config."
     )
+    server: str = param("", help=contexts.SERVER_HELP)
+    ca_fingerprint: str = param("", help=contexts.FINGERPRINT_HELP)
     chosen: ClassVar[bool] = False
 
     @property
@@ -52,7 +54,7 @@ class Ephemeral(RemoteDriver):
         return repr(self)
 
     def _api(self) -> Api:
-        return Api(self.kubeconfig, self.context)
+        return Api(self.kubeconfig, self.context, self.server, self.ca_fingerprint)
 
     def why_not_inject(self, node: Node) -> str:
         """Changes nothing in the pod."""

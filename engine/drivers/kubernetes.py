@@ -8,8 +8,8 @@ Mesh holds a lease of its own, and only for the absolute end of a fault.
 
 import re
 import time
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import asdict, dataclass, replace
 from typing import Any, ClassVar
 
 from engine import extras
@@ -18,6 +18,7 @@ from engine.drivers._kubernetes import (
     chaos,
     coming_back,
     containers,
+    contexts,
     crash,
     events,
     footprints,
@@ -76,6 +77,8 @@ class Kubernetes(Driver):
         privilege="program",
         help="the kubeconfig file; if empty, the cluster it runs in, else ~/.kube/config",
     )
+    server: str = param("", help=contexts.SERVER_HELP)
+    ca_fingerprint: str = param("", help=contexts.FINGERPRINT_HELP)
     anywhere: ClassVar[bool] = True
     shows_effect: ClassVar[bool] = True
     finder: ClassVar[type[Selector] | None] = Pods
@@ -102,11 +105,25 @@ class Kubernetes(Driver):
         if self.agent:
             return Agent(host=self.agent, local=local)
         if self.image:
-            return Ephemeral(local, image=self.image, context=self.context, kubeconfig=self.kubeconfig)
+            return Ephemeral(local, image=self.image, **vars(self._cluster))
         return None
 
+    @property
+    def _cluster(self) -> contexts.Cluster:
+        return contexts.Cluster(self.kubeconfig, self.context, self.server, self.ca_fingerprint)
+
     def _api(self, *, quick: bool = False) -> Api:
-        return Api(self.kubeconfig, self.context, quick=quick)
+        return Api(**vars(self._cluster), quick=quick)
+
+    def _api_of(self, captured: Captured) -> Api:
+        """The cluster of a fault, whatever the context is now. Records of earlier versions don't name it."""
+        return Api(**captured.get("cluster", vars(self._cluster)))
+
+    def _capture(self, node: Node, read: Callable[[Api, Object], Captured]) -> Captured:
+        """What `read` returns for the node's pod, with the cluster."""
+        cluster = asdict(self._cluster.for_rollback())
+        api = Api(**cluster)
+        return {**read(api, self._victim(api, node)), "cluster": cluster}
 
     def _find(self, api: Api, node: Node) -> Object:
         if not (self.pod or self.selector or self.workload):
@@ -133,11 +150,13 @@ class Kubernetes(Driver):
 
     def pinned(self, node: Node) -> Node:
         container = self._container(self._find(self._api(), node), node)
-        return replace(node, control_params={**node.control_params, "container": container})
+        chosen = {"container": container, **vars(self._cluster.for_rollback())}
+        return replace(node, control_params=node.control_params | chosen)
 
     def why_not_inject(self, node: Node) -> str:
         try:
             api = self._api(quick=True)
+            self._cluster.resolved()  # refuses a changed context, even if another one leads to the cluster
             pod = self._victim(api, node)
             self._container(pod, node)
             return pods.why_not_at(api, pod, node.own_endpoint[0])
@@ -202,7 +221,7 @@ class Kubernetes(Driver):
     def why_not_offered(self, capability: type) -> str:
         if extras.to_install(["kubernetes"]):  # the run asks, once it has installed the client
             return ""
-        key = (self.kubeconfig, self.context, self.namespace, self.workload.partition("/")[0], capability)
+        key = (self._cluster, self.namespace, self.workload.partition("/")[0], capability)
         asked, why = _known.get(key, (-ANSWER_MAX_AGE, ""))
         if time.monotonic() - asked > ANSWER_MAX_AGE:
             why = self._ask_why_not_offered(capability)
@@ -218,14 +237,15 @@ class Kubernetes(Driver):
     # Kill, Restart, Evict
 
     def capture(self, node: Node) -> Captured:
-        api = self._api()
-        pod = self._victim(api, node)
-        container = self._container(pod, node)
-        return coming_back.capture(api, pod) | {
-            "container": container,
-            "container_id": containers.running_id(pod, container),
-            "why_not_restart": coming_back.why_not_allowed(api, pod),
-        }
+        def read(api: Api, pod: Object) -> Captured:
+            container = self._container(pod, node)
+            return coming_back.capture(api, pod) | {
+                "container": container,
+                "container_id": containers.running_id(pod, container),
+                "why_not_restart": coming_back.why_not_allowed(api, pod),
+            }
+
+        return self._capture(node, read)
 
     def why_not_restart(self, node: Node) -> str:
         try:
@@ -245,138 +265,134 @@ class Kubernetes(Driver):
 
     def signal(self, captured: Captured, signal: str) -> None:
         if inside := self._inside(captured.get("container", self.container)):
-            crash.signal(self._api(), inside, captured, signal)
+            crash.signal(self._api_of(captured), inside, captured, signal)
         else:
-            coming_back.end(self._api(), captured, signal)
+            coming_back.end(self._api_of(captured), captured, signal)
 
     def stop(self, captured: Captured, grace: float) -> None:
-        coming_back.stop(self._api(), captured, grace)
+        coming_back.stop(self._api_of(captured), captured, grace)
 
     def evict(self, captured: Captured) -> None:
-        nodes.evict(self._api(), captured)
+        nodes.evict(self._api_of(captured), captured)
 
     def start(self, node: Node, captured: Captured) -> None:
-        coming_back.start(self._api(), captured)
+        coming_back.start(self._api_of(captured), captured)
 
     def running(self, node: Node, captured: Captured) -> ReadBack:
-        return coming_back.running(self._api(), captured)
+        return coming_back.running(self._api_of(captured), captured)
 
     # Isolate
 
     def capture_networks(self, node: Node) -> Captured:
-        api = self._api()
-        return network.capture(api, self._victim(api, node))
+        return self._capture(node, network.capture)
 
     def isolate(self, captured: Captured, mark: str) -> None:
-        network.isolate(self._api(), captured, mark)
+        network.isolate(self._api_of(captured), captured, mark)
 
     def rejoin(self, captured: Captured, mark: str) -> None:
-        network.rejoin(self._api(), captured, mark)
+        network.rejoin(self._api_of(captured), captured, mark)
 
     def rejoined(self, captured: Captured, mark: str) -> ReadBack:
-        return network.rejoined(self._api(), captured, mark)
+        return network.rejoined(self._api_of(captured), captured, mark)
 
     # Scale
 
     def capture_scale(self, node: Node) -> Captured:
-        api = self._api()
-        return scaling.capture(api, self._victim(api, node))
+        return self._capture(node, scaling.capture)
 
     def scale(self, captured: Captured, mark: str, replicas: int, until: float) -> None:
-        scaling.scale(self._api(), captured, mark, replicas, until)
+        scaling.scale(self._api_of(captured), captured, mark, replicas, until)
 
     def unscale(self, captured: Captured, mark: str) -> None:
-        scaling.unscale(self._api(), captured, mark)
+        scaling.unscale(self._api_of(captured), captured, mark)
 
     def unscaled(self, captured: Captured, mark: str) -> ReadBack:
-        return scaling.unscaled(self._api(), captured, mark)
+        return scaling.unscaled(self._api_of(captured), captured, mark)
 
     # Rollout
 
     def capture_rollout(self, node: Node) -> Captured:
-        api = self._api()
-        pod = self._victim(api, node)
-        return rollout.capture(api, pod, self._container(pod, node))
+        return self._capture(node, lambda api, pod: rollout.capture(api, pod, self._container(pod, node)))
 
     def roll_out(self, captured: Captured, mark: str, until: float) -> None:
-        rollout.begin(self._api(), captured, mark, until)
+        rollout.begin(self._api_of(captured), captured, mark, until)
 
     def rolled_out(self, captured: Captured, lingered: dict[str, float]) -> Effect:
-        return rollout.follow(self._api(), captured, lingered)
+        return rollout.follow(self._api_of(captured), captured, lingered)
 
     def revert_rollout(self, captured: Captured, mark: str) -> None:
-        rollout.revert(self._api(), captured, mark)
+        rollout.revert(self._api_of(captured), captured, mark)
 
     def rollout_reverted(self, captured: Captured, mark: str) -> ReadBack:
-        return rollout.reverted(self._api(), captured, mark)
+        return rollout.reverted(self._api_of(captured), captured, mark)
 
     # Cordon
 
     def capture_cordon(self, node: Node, drain: bool) -> Captured:
-        api = self._api()
-        return nodes.capture(api, self._victim(api, node), drain)
+        return self._capture(node, lambda api, pod: nodes.capture(api, pod, drain))
 
     def cordon(self, captured: Captured, mark: str, until: float) -> None:
-        nodes.cordon(self._api(), captured, mark, until)
+        nodes.cordon(self._api_of(captured), captured, mark, until)
 
     def uncordon(self, captured: Captured, mark: str) -> None:
-        nodes.uncordon(self._api(), captured, mark)
+        nodes.uncordon(self._api_of(captured), captured, mark)
 
     def uncordoned(self, captured: Captured, mark: str) -> ReadBack:
-        return nodes.uncordoned(self._api(), captured, mark)
+        return nodes.uncordoned(self._api_of(captured), captured, mark)
 
     # Exec
 
     def capture_exec(self, node: Node) -> Captured:
-        pod = self._victim(self._api(), node)
-        return commands.capture(pod, self._container(pod, node))
+        return self._capture(node, lambda _, pod: commands.capture(pod, self._container(pod, node)))
 
     def execute(
         self, captured: Captured, mark: str, command: Sequence[str], undo: Sequence[str], seconds: float
     ) -> str:
-        return commands.execute(self._api(), captured, mark, command, undo, seconds)
+        return commands.execute(self._api_of(captured), captured, mark, command, undo, seconds)
 
     def unexecute(self, captured: Captured, mark: str, undo: Sequence[str], seconds: float) -> None:
-        commands.unexecute(self._api(), captured, mark, undo, seconds)
+        commands.unexecute(self._api_of(captured), captured, mark, undo, seconds)
 
     def unexecuted(self, captured: Captured, mark: str) -> ReadBack:
-        return commands.unexecuted(self._api(), captured, mark)
+        return commands.unexecuted(self._api_of(captured), captured, mark)
 
     # Shell
 
     def matching(self, captured: Captured, text: str) -> list[int] | None:
-        return commands.matching(self._api(), captured, self.container, text)
+        return commands.matching(self._api_of(captured), captured, self.container, text)
 
     def signal_within(self, captured: Captured, pids: Sequence[int], signal: str) -> None:
-        commands.shell(self._api(), captured, self.container, 'kill -s "$@"', signal, *map(str, pids))
+        commands.shell(
+            self._api_of(captured), captured, self.container, 'kill -s "$@"', signal, *map(str, pids)
+        )
 
     # Apply
 
     def capture_resource(self, node: Node, resource: Mapping[str, Any]) -> Captured:
-        api = self._api()
-        pod = self._victim(api, node)
-        return chaos.capture(api, pod, resource, self._container(pod, node))
+        return self._capture(
+            node, lambda api, pod: chaos.capture(api, pod, resource, self._container(pod, node))
+        )
 
     def apply(self, captured: Captured, mark: str, until: float) -> None:
-        chaos.apply(self._api(), captured, mark, until)
+        chaos.apply(self._api_of(captured), captured, mark, until)
 
     def withdraw(self, captured: Captured, mark: str) -> None:
-        chaos.withdraw(self._api(), captured, mark)
+        chaos.withdraw(self._api_of(captured), captured, mark)
 
     def withdrawn(self, captured: Captured, mark: str) -> ReadBack:
-        return chaos.withdrawn(self._api(), captured, mark)
+        return chaos.withdrawn(self._api_of(captured), captured, mark)
 
     # ClusterEffects
 
     def evicted(self, captured: Captured) -> Effect:
-        gone = coming_back.living(self._api(), captured) is None
+        gone = coming_back.living(self._api_of(captured), captured) is None
         return Effect(gone, f"evicted pod {captured['pod']}" if gone else f"pod {captured['pod']} stayed")
 
     def scaled(self, captured: Captured, replicas: int) -> Effect:
-        return scaling.scaled(self._api(), captured, replicas)
+        return scaling.scaled(self._api_of(captured), captured, replicas)
 
     def cordoned(self, captured: Captured) -> Effect:
-        return nodes.cordoned(self._api(), captured)
+        return nodes.cordoned(self._api_of(captured), captured)
 
     def applied(self, captured: Captured, mark: str) -> Effect:
-        return chaos.applied(self._api(), captured, mark)
+        return chaos.applied(self._api_of(captured), captured, mark)

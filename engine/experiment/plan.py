@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from itertools import islice
 
 from engine import events, extras
+from engine.drivers import _backends
 from engine.errors import BadInput, EngineError, Problem
 from engine.experiment import Experiment, Step, _turns, destinations, links
 from engine.experiment.compatibility import client_for, probe_problems
@@ -68,7 +69,8 @@ class PlannedPhase:
 class Plan:
     """`watched` are the names of the services that are watched beside the target.
 
-    `installs` are the clients that the run installs first, in words.
+    `installs` are the clients that the run installs first, in words. `backends` name the Docker engines and Kubernetes
+    clusters that get a fault. `to_dict` leaves both out, so that no event has the address of an engine.
     """
 
     duration: float
@@ -76,6 +78,7 @@ class Plan:
     steps: tuple[PlannedStep, ...]
     watched: tuple[str, ...] = ()
     installs: tuple[str, ...] = ()
+    backends: tuple[str, ...] = ()
 
     def to_dict(self) -> events.Plan:
         return {
@@ -107,7 +110,8 @@ def plan(experiment: Experiment, target: Target, seed: str = "", leader: str | N
     for i, step in enumerate(destinations.bound(experiment).faults):
         steps += _planned(i, step, step.service_in(target), start, seed, None if step.service else leader)
     installs = tuple(extras.to_install(plug_ins(experiment, target)).values())
-    return Plan(end + experiment.recovery.timeout, tuple(phases), tuple(steps), experiment.watched, installs)
+    backends = _backends.lines(step.service_in(target) for step in destinations.bound(experiment).faults)
+    return Plan(phases[-1].end, tuple(phases), tuple(steps), experiment.watched, installs, tuple(backends))
 
 
 def plug_ins(experiment: Experiment, *services: Target) -> list[str]:
@@ -166,8 +170,10 @@ def problems_of(experiment: Experiment, target: Target) -> list[Problem]:
         first = next(iter(steps.values()))
         if name and (why := _why_no_faults(first, target)):
             problems += [Problem(f"faults.{i}.service", why) for i in steps]
+        elif why := _backends.why_changed(service := first.service_in(target)):
+            problems.append(Problem("", f"Can't target {service.name}: {why}"))
         else:
-            problems += _fault_problems(experiment, steps, first.service_in(target))
+            problems += _fault_problems(experiment, steps, service)
     return problems
 
 

@@ -1,6 +1,6 @@
 """A port on which a service listens, as one of the sources of discovery knows it."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from engine.inspection.balancers import Route
 from engine.json_object import Json
@@ -65,6 +65,14 @@ class Endpoint:
             *hosts,
             *(f"{host}:{self.own_port}" for host in hosts),
         }
+
+    def _on(self, driver: str, backend: Json) -> "Endpoint":
+        """Adds the parameters that name a Docker engine or Kubernetes cluster to its driver and selector."""
+
+        def pinned(named: dict[str, Json]) -> dict[str, Json]:
+            return {name: params | backend if name == driver else params for name, params in named.items()}
+
+        return replace(self, driver=pinned(self.driver), selector=pinned(self.selector))
 
     @property
     def key(self) -> str:

@@ -3,8 +3,10 @@
 import os
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 
+from engine.drivers import _backends
 from engine.errors import BadInput, Problem, Unreachable
 from engine.inspection import _bootstrap
 from engine.inspection.discovery import Discovered, Discovery, described
@@ -115,7 +117,9 @@ def _found(endpoints: list[Endpoint], source: str, reading: Reading) -> Discover
     if not endpoints:
         reasons = [f"{subject}: {note}" for subject, note in reading.notes.items()] or [EXPECTED]
         raise BadInput([Problem("text", f"No services found. {sentences(reasons)}")])
-    services = described(endpoints, source)
+    services = tuple(
+        replace(one, service=_backends.pinned(one.service)) for one in described(endpoints, source)
+    )
     offered = {node.address for found in services for node in found.service.nodes}
     groups = {endpoint.group for endpoint in endpoints if endpoint.address in offered}
     for endpoint in endpoints:

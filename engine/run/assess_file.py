@@ -13,6 +13,7 @@ from engine import state as files
 from engine.assessment import Plan, Step, Try
 from engine.assessment.plan_parts import FAIL_ON, FINDINGS
 from engine.assessment.plan_scope import probe_of
+from engine.drivers import _backends
 from engine.errors import BadInput, EngineError, Problem, Refused, shape
 from engine.experiment import Experiment, sizes
 from engine.inspection.checks import unreachable
@@ -67,7 +68,7 @@ class Described:
             anchored(
                 replace(s, connection=s.connection.over(found.connection)) if s.name == found.target else s
             )
-            for s in found.targets
+            for s in map(_backends.pinned, found.targets)
         )
         return cls(
             found.target, services, tuple(journey.to_dict() for journey in found.journeys), found, fail_on

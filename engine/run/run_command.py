@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from engine import _terminal, document, drivers, experiment, inspection, units
 from engine import state as files
 from engine._traces import tracing
+from engine.drivers import _backends
 from engine.ending import StopReason
 from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.events import Event
@@ -53,6 +54,10 @@ def run(arguments: Any) -> int:
         planned = plan.plan(watching, target, leader=_leader(target) if needs_leader else None)
         _refuse_unstartable(destinations.bound(watching), target)
         return _show_plan(planned)
+    for line in _backends.lines(
+        [target, *(s for s in definition.targets if s.name in definition.fault_services)]
+    ):
+        print(line)
     return _run_and_report(definition, target, arguments)
 
 
@@ -211,6 +216,8 @@ def _refuse_unstartable(definition: Experiment, target: Target) -> None:
 
 
 def _show_plan(planned: plan.Plan) -> int:
+    for line in planned.backends:
+        print(line)
     if planned.watched:
         print(f"Also watched: {', '.join(planned.watched)}")
     for phase in planned.phases:

@@ -11,6 +11,7 @@ from urllib.parse import quote
 from engine import _in_run, drivers, extras
 from engine import state as files
 from engine.clock import now_ns
+from engine.drivers import _backends
 from engine.ending import ending_of
 from engine.errors import EngineError, Refused, _TimedOut
 from engine.events import Emit, Log
@@ -131,7 +132,7 @@ def lock_file(state: Path, target: str) -> Path:
 def _found(watched: Target) -> Target:
     """A watched service with its nodes. An error names the service."""
     try:
-        return drivers.find(watched)
+        return drivers.find(_backends.pinned(watched))
     except EngineError as error:
         error.args = (f"Can't find the nodes of {watched.name}: {error}",)
         raise
@@ -184,6 +185,7 @@ class _Run:
         directory.mkdir(parents=True, exist_ok=True)
         # The child processes of a run install nothing.
         extras.install(plug_ins(experiment, target, *watched, *services))
+        target = _backends.pinned(target)  # a later change of the current context must not move the run
         target = drivers.find(
             anchored(replace(target, connection=target.connection.over(experiment.connection)))
         )

@@ -5,8 +5,10 @@ import hashlib
 import json
 import os
 import socket
+from dataclasses import dataclass
 from pathlib import Path
 
+from engine.errors import Unreachable
 from engine.json_object import Json
 
 USUAL = "unix:///var/run/docker.sock"
@@ -20,29 +22,82 @@ IN_HOME = (
     ".local/share/containers/podman/machine/podman.sock",
 )
 CONNECT_TIMEOUT = 1.0  # seconds
+CONTEXT_HELP = "Docker context. With an address too, it is refused once it points elsewhere."
+UPDATE = (
+    "Restore the context, or update the service on its page. In a file, correct `context` and `base_url`."
+)
+CHOOSE = "Correct DOCKER_CONTEXT, or run `docker context use NAME`."
 
 
-def of_context() -> str:
-    """The address in the current context; "" for the default context, and for one that can't be read."""
-    name = os.environ.get("DOCKER_CONTEXT") or _read(_settings() / "config.json").get("currentContext")
-    if not isinstance(name, str) or name in ("", "default"):
-        return ""
-    folder = _settings() / "contexts/meta" / hashlib.sha256(name.encode()).hexdigest()
-    return str(_endpoint(folder).get("Host") or "")
+@dataclass(frozen=True)
+class Engine:
+    """The parameters by which a driver or selector names its engine."""
+
+    context: str = ""
+    base_url: str = ""
+
+    @property
+    def address(self) -> str:
+        return self.base_url
+
+    def url(self) -> str:
+        """Ignores a changed context, so that checks and rollbacks still reach the engine. Raises Unreachable."""
+        return self.base_url or self.resolved().base_url
+
+    def resolved(self) -> "Engine":
+        """Fills in what was left to the current context. Raises Unreachable if the context is missing or has changed."""
+        name, url = self.context, self.base_url or os.environ.get("DOCKER_HOST", "")
+        if not name and not url:
+            name = _current_context()
+        if name not in ("", "default"):
+            url = str(_endpoint(_folder(name)).get("Host") or "")
+            if not url:
+                remedy = UPDATE if self.context else CHOOSE
+                raise Unreachable(f"The Docker context “{name}” is missing or unreadable.", remedy)
+            if self.base_url not in ("", url):
+                raise Unreachable(f"The Docker context “{name}” now points to another engine.", UPDATE)
+        if url.startswith("ssh:"):  # it would be reached with chaosboard's own keys
+            source = f"The Docker context “{name}”" if name else "DOCKER_HOST"
+            raise Unreachable(
+                f"{source} has an ssh:// address, which is not supported. "
+                "Use the ssh driver with `local: {docker: {container: NAME}}`."
+            )
+        return Engine(name, url or first_listening())
+
+
+def _current_context() -> str:
+    """Returns "" for the default context. Raises Unreachable if damaged settings name a context."""
+    file = _settings() / "config.json"
+    name = os.environ.get("DOCKER_CONTEXT") or _read(file).get("currentContext")
+    with contextlib.suppress(OSError):
+        if not name and not _read(file) and b"currentContext" in file.read_bytes():
+            raise Unreachable(
+                "Can't read the current Docker context: config.json is damaged.", "Repair the file."
+            )
+    return name if isinstance(name, str) and name != "default" else ""
+
+
+def _folder(context: str) -> Path:
+    return _settings() / "contexts/meta" / hashlib.sha256(context.encode(errors="replace")).hexdigest()
 
 
 def certificates(url: str) -> Json:
-    """The arguments of `docker.tls.TLSConfig` from a context with this address; empty where none has certificates."""
-    for folder in sorted(_settings().glob("contexts/meta/*")):
+    """The arguments of `docker.tls.TLSConfig` from a context with this address; empty where none uses TLS."""
+    without_files: Json = {}
+    for folder in sorted(_settings().glob("contexts/meta/*")) if not url.startswith("unix:") else ():
         endpoint, files = _endpoint(folder), _settings() / "contexts/tls" / folder.name / "docker"
-        if endpoint.get("Host") == url and files.is_dir():
+        if endpoint.get("Host") != url:
+            continue
+        if os.path.isdir(files):
             authority, own, key = (files / f"{name}.pem" for name in ("ca", "cert", "key"))
             return {
                 "client_cert": (str(own), str(key)) if own.exists() else None,
                 "ca_cert": str(authority) if authority.exists() else None,
                 "verify": not endpoint.get("SkipTLSVerify"),
             }
-    return {}
+        if endpoint.get("SkipTLSVerify"):
+            without_files = {"verify": False}
+    return without_files
 
 
 def first_listening() -> str:

@@ -7,11 +7,14 @@ import os
 import re
 import shutil
 import time
+import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from signal import SIGKILL
 from typing import Any
+from urllib.parse import urlsplit
 
 from engine import _in_run
 from engine.drivers._docker import addresses
@@ -39,8 +42,11 @@ _versions: dict[str, str] = {}  # of the API, by the address of the engine
 
 
 def usual_engine() -> str:
-    """The address of the engine that the command `docker` would use, or else of one that this user can reach."""
-    return os.environ.get("DOCKER_HOST") or addresses.of_context() or addresses.first_listening()
+    """The address of the engine that the command `docker` would use, or else of one that this user can reach.
+
+    Raises Unreachable if the current context can't be used.
+    """
+    return addresses.Engine().url()
 
 
 def refuse_ssh(url: str) -> None:
@@ -87,10 +93,21 @@ def _way(url: str) -> dict[str, object]:
     """How to reach `url`: with the certificates that the environment names for it, or else those of its context."""
     import docker
 
-    if url == (os.environ.get("DOCKER_HOST") or USUAL):
-        return {**docker.utils.kwargs_from_env(), "base_url": url}
-    tls = addresses.certificates(url)
-    return {"base_url": url, "tls": docker.tls.TLSConfig(**tls) if tls else False}
+    if url == (os.environ.get("DOCKER_HOST") or USUAL) and "tls" in (named := docker.utils.kwargs_from_env()):
+        return {**named, "base_url": url}
+    if not (tls := addresses.certificates(url)):
+        return {"base_url": url, "tls": False}
+    if not tls["verify"]:
+        host = re.escape(urlsplit(url).hostname or "")
+        warnings.filterwarnings("ignore", f"Unverified HTTPS request is being made to host '{host}'")
+
+    class OfContext(docker.tls.TLSConfig):
+        def configure_client(self, client: Any) -> None:
+            """REQUESTS_CA_BUNDLE overrides the setting of a session, but not that of a request."""
+            super().configure_client(client)
+            client.request = partial(client.request, verify=client.verify)
+
+    return {"base_url": url, "tls": OfContext(**tls)}
 
 
 def _silent(url: str, error: BaseException) -> Unreachable:
@@ -104,7 +121,7 @@ def _silent(url: str, error: BaseException) -> Unreachable:
     ):
         if sign in text:
             text = why
-    remedy = "Start it, or change base_url."
+    remedy = "Start it, or change base_url in the service."
     if "PermissionError" in str(error):
         remedy = "Add this user to the group docker, or run chaosboard as root."
     if url == USUAL and shutil.which("podman"):

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from engine.drivers import Selector
+from engine.drivers._docker import addresses, swarm
 from engine.drivers._docker import engine as containers
-from engine.drivers._docker import swarm
 from engine.drivers._docker.reach import Reach
 from engine.json_object import Json
 from engine.parameters import param
@@ -33,6 +33,7 @@ class Containers(Selector):
     )
     labels: dict[str, str] = param({}, help="For example {app: cache}.")
     base_url: str = param("", help="Default: DOCKER_HOST, the context or a local socket.")
+    context: str = param("", help=addresses.CONTEXT_HELP)
 
     def __post_init__(self) -> None:
         if not self.project and not self.labels:
@@ -41,7 +42,7 @@ class Containers(Selector):
 
     def nodes(self, known: Sequence[Node]) -> tuple[Node, ...]:
         """The tags of a node are its compose service and its zone, by a label `zone` or `…/zone`."""
-        url = self.base_url or containers.usual_engine()
+        url = addresses.Engine(self.context, self.base_url).url()
         labels = [f"{key}={value}" for key, value in self.labels.items()]
         if self.project:
             labels.append(f"{PROJECT}={self.project}")
@@ -76,11 +77,12 @@ class Containers(Selector):
         zones = [value for key, value in labels.items() if key.rpartition("/")[2] == "zone"]
         tags = [tag for tag in (labels.get(SERVICE), *zones) if tag and not re.search(r"[\s,]", tag)]
         placeholder = nowhere(short, self.port) if self.port else ""
+        driver = {"container": name, "context": self.context, "base_url": self.base_url}
         return Node(
             name=short,
             address=hosts[0] if hosts else placeholder,
             control="docker",
-            control_params={"container": name, **({"base_url": self.base_url} if self.base_url else {})},
+            control_params={key: value for key, value in driver.items() if value},
             tags=tuple(dict.fromkeys(tags)),
             aliases=(*hosts[1:], *(f"{name}:{self.port}" for name in names)) if hosts else (),
         )

@@ -4,6 +4,7 @@ import signal
 import time
 from contextlib import suppress
 
+from engine.drivers._docker import addresses
 from engine.drivers._docker import engine as containers
 from engine.errors import EngineError
 from engine.target import Node
@@ -17,11 +18,11 @@ def was_stopped(node: Node, exited_at: float) -> bool:
     """`exited_at` is in epoch seconds. The engine keeps the events of a container also after its removal."""
     if node.control != "docker":
         return False
-    url = node.control_params.get("base_url") or containers.usual_engine()
+    engine = addresses.Engine(node.control_params.get("context", ""), node.control_params.get("base_url", ""))
     wanted = {"container": node.control_params.get("container"), "event": ["start", "kill", "die", "stop"]}
     since, until = (f"{at:.6f}" for at in (exited_at - MAX_GRACE, min(exited_at + SLACK, time.time())))
     is_stopped = has_ended = False
-    with suppress(EngineError), containers.engine(url, containers.READ_TIMEOUT) as api:
+    with suppress(EngineError), containers.engine(engine.url(), containers.READ_TIMEOUT) as api:
         for event in api.events(since=since, until=until, filters=wanted, decode=True):
             action, facts = event["Action"], event["Actor"]["Attributes"]
             if facts.get("name") != wanted["container"]:  # the filter also takes names that begin with it

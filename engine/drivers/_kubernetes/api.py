@@ -25,6 +25,7 @@ from engine.drivers._kubernetes.answers import (
     status,
 )
 from engine.drivers._kubernetes.client import connect
+from engine.drivers._kubernetes.contexts import Cluster
 from engine.errors import Unreachable
 from engine.json_object import Json
 from engine.text import join
@@ -39,13 +40,21 @@ PAGE_SIZE = 500  # objects in one page of a list
 
 
 class Api:
-    """`kubeconfig` and `context` as in the driver; both "" means: in-cluster, then ~/.kube/config.
+    """The arguments are those of the driver; all "" means: in-cluster, then ~/.kube/config.
 
     `quick` is for where somebody waits for a page: a cluster that does not answer is soon given up. A run ignores it.
     """
 
-    def __init__(self, kubeconfig: str = "", context: str = "", *, quick: bool = False) -> None:
-        self._client = connect(kubeconfig, context)
+    def __init__(
+        self,
+        kubeconfig: str = "",
+        context: str = "",
+        server: str = "",
+        ca_fingerprint: str = "",
+        *,
+        quick: bool = False,
+    ) -> None:
+        self._client = connect(Cluster(kubeconfig, context, server, ca_fingerprint))
         quick = quick and not _in_run.is_running()
         self._timeouts, self._tries = (
             (QUICK_TIMEOUTS, 2) if quick else ((CONNECT_TIMEOUT, READ_TIMEOUT), MAX_TRIES)

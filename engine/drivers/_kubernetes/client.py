@@ -2,31 +2,49 @@
 
 import functools
 import os
-from pathlib import Path
 from typing import Any
 
-from engine import extras
+from engine import _in_run, extras
+from engine.drivers._kubernetes.contexts import IN_CLUSTER as IN_CLUSTER
+from engine.drivers._kubernetes.contexts import Cluster
 from engine.errors import Unreachable
 
-IN_CLUSTER = "KUBERNETES_SERVICE_HOST"  # in the environment of each pod
+_last_clients: dict[Cluster, Any] = {}
 
 
 def is_configured() -> bool:
     """Whether `connect` has a cluster to connect to where no file is named."""
-    return IN_CLUSTER in os.environ or _usual_file().exists()
+    return IN_CLUSTER in os.environ or Cluster().file.exists()
 
 
-def _usual_file() -> Path:
-    return Path(os.environ.get("KUBECONFIG", "").split(os.pathsep)[0] or "~/.kube/config").expanduser()
+def connect(cluster: Cluster) -> Any:
+    """A client. If `cluster` names its server, it is never a client of another one. Raises EngineError.
+
+    A run keeps its client when the kubeconfig file loses the cluster, so that it can still roll back.
+    """
+    if not cluster.server:
+        return _connect(cluster.kubeconfig, cluster.context)
+    try:
+        context = cluster.usable_context()
+        client = _connect(context.file, context.name)
+        if client.configuration.host.rstrip("/") != context.server:
+            raise Unreachable("The Kubernetes context changed while it was read.", "Try again.")
+    except Unreachable:
+        if _in_run.is_running() and cluster in _last_clients:
+            return _last_clients[cluster]
+        raise
+    _last_clients[cluster] = client
+    return client
 
 
-def connect(kubeconfig: str, context: str) -> Any:
-    """A client; without both, of the cluster in which this code runs, else by ~/.kube/config. Raises EngineError."""
-    file = Path(kubeconfig).expanduser() if kubeconfig else _usual_file()
+def _connect(kubeconfig: str, context: str) -> Any:
+    """Without both, connects to the cluster in which this code runs, else by ~/.kube/config."""
+    file = Cluster(kubeconfig).file
     # Without a cluster, the client is not needed.
     if IN_CLUSTER not in os.environ and not os.path.exists(file):
         raise _unconfigured(f"can't find {file}")
     extras.need("kubernetes")
+    import yaml
     from kubernetes import config  # type: ignore[import-untyped]  # it has no types
 
     try:
@@ -39,6 +57,8 @@ def connect(kubeconfig: str, context: str) -> Any:
         return _connected(str(file), context, file.stat().st_mtime_ns)
     except (config.ConfigException, OSError) as error:
         raise _unconfigured(str(error)) from None
+    except (yaml.YAMLError, AttributeError, LookupError, TypeError, ValueError):
+        raise _unconfigured(f"{file} is not a valid kubeconfig file") from None
 
 
 def _unconfigured(why: str) -> Unreachable:

@@ -7,7 +7,7 @@ from functools import lru_cache
 from itertools import count
 
 from engine.drivers import Selector
-from engine.drivers._kubernetes import containers, pods
+from engine.drivers._kubernetes import containers, contexts, pods
 from engine.drivers._kubernetes.answers import Object, Place
 from engine.drivers._kubernetes.api import Api
 from engine.errors import Refused
@@ -40,6 +40,8 @@ class Pods(Selector):
     container: str = param(
         "", help="Container that faults hit. Default: the one with the port, not a sidecar."
     )
+    server: str = param("", help=contexts.SERVER_HELP)
+    ca_fingerprint: str = param("", help=contexts.FINGERPRINT_HELP)
 
     def __post_init__(self) -> None:
         if bool(self.workload) == bool(self.labels):
@@ -49,9 +51,13 @@ class Pods(Selector):
         if why := pods.why_not_namespace(self.namespace):
             raise ValueError(f"{why} Choose another one.")
 
+    @property
+    def _cluster(self) -> contexts.Cluster:
+        return contexts.Cluster(self.kubeconfig, self.context, self.server, self.ca_fingerprint)
+
     def nodes(self, known: Sequence[Node]) -> tuple[Node, ...]:
         """The pods of a StatefulSet have names that last. Others are numbered, and new ones take the place of old ones."""
-        owner, members = self._members(Api(self.kubeconfig, self.context, quick=True))
+        owner, members = self._members(Api(**vars(self._cluster), quick=True))
         living = [pod for pod in members if not pods.ending(pod)]
         size = owner["spec"].get("replicas", 1) if owner else len(living)
         before = {node.name: node for node in known}
@@ -65,7 +71,7 @@ class Pods(Selector):
         """The last nodes without a pod, as many as their workloads were scaled down by."""
         if not any(node.absent or node.portless for node in known):
             return set()
-        api = Api(self.kubeconfig, self.context, quick=True)
+        api = Api(**vars(self._cluster), quick=True)
         owner, members = self._members(api)
         living = {pod["metadata"]["name"] for pod in members if not pods.ending(pod)}
         absent = [
@@ -91,15 +97,14 @@ class Pods(Selector):
         ip = (pod.get("status") or {}).get("podIP", "") if pods.ready(pod) else ""
         address = f"[{ip}]:{self.port}" if ":" in ip else f"{ip}:{self.port}"
         machine = pod["spec"].get("nodeName", "")
-        zone = _zone_of(self.kubeconfig, self.context, machine) if machine else ""
+        zone = _zone_of(self._cluster, machine) if machine else ""
         agent = machine if self.agents else ""
         reached = {
             "container": self.container
             or (containers.application(pod, port=self.port or 0) if agent else ""),
             "agent": agent,
             "image": self.image,
-            "context": self.context,
-            "kubeconfig": self.kubeconfig,
+            **vars(self._cluster),
         }
         driver: Json = {"namespace": self.namespace, "pod": pod["metadata"]["name"]}
         if self.port is None:
@@ -155,10 +160,10 @@ def _names(pod: Object, vacant: Iterable[str]) -> Iterator[str]:
 
 
 @lru_cache(maxsize=1024)
-def _zone_of(kubeconfig: str, context: str, machine: str) -> str:
+def _zone_of(cluster: contexts.Cluster, machine: str) -> str:
     """The zone of a Kubernetes node, which lasts as long as the node; "" where the credentials may not read it."""
     try:
-        node = Api(kubeconfig, context, quick=True).get(Place("nodes", "", machine))
+        node = Api(**vars(cluster), quick=True).get(Place("nodes", "", machine))
     except Refused:
         return ""
     return str(((node or {"metadata": {}})["metadata"].get("labels") or {}).get(ZONE, ""))

@@ -33,7 +33,7 @@ def find(api: Api, namespace: str, pod: str, selector: str, workload: str, index
     if pod:
         named = api.get(Place("pods", namespace, pod))
         if named is None:
-            raise NoPod(f"There is no pod {pod} in namespace {namespace}.", "Is it called so there?")
+            raise NoPod(f"There is no pod {pod} in namespace {namespace}.", "Check the name and namespace.")
         return named
     if workload:
         pods, whose = of_named(api, namespace, workload)[1], workload
@@ -60,7 +60,7 @@ def of_named(api: Api, namespace: str, workload: str) -> tuple[Object, list[Obje
     kind, _, name = workload.partition("/")
     owner = api.get(Place(PLURALS[kind], namespace, name))
     if owner is None:
-        raise NoPod(f"There is no {kind} {name} in namespace {namespace}.", "Is it called so there?")
+        raise NoPod(f"There is no {kind} {name} in namespace {namespace}.", "Check the name and namespace.")
     return owner, of_workload(api, owner, PLURALS[kind])
 
 

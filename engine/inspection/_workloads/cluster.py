@@ -24,8 +24,8 @@ LOSSES = {
 
 
 class Cluster:
-    def __init__(self) -> None:
-        self._api = api.Api(quick=True)
+    def __init__(self, **backend: str) -> None:
+        self._api = api.Api(**backend, quick=True)
         self._end = time.monotonic() + PATIENCE
         self._namespaces = [
             name for text in os.environ.get(NAMESPACES, "").split(",") if (name := text.strip())

@@ -9,6 +9,7 @@ from typing import Any, ClassVar
 from urllib.parse import urlsplit
 
 from engine import kinds
+from engine.drivers import _backends
 from engine.drivers._docker import engine as docker
 from engine.drivers._docker import reach as docker_reach
 from engine.errors import Unreachable
@@ -38,14 +39,15 @@ class Containers(Source):
     rank: ClassVar[int] = 0  # its engine would restart a container whose process was killed
 
     def endpoints(self) -> Iterable[Endpoint]:
-        url = docker.usual_engine()
+        backend = _backends.pin("docker", {})
+        url = backend.get("base_url") or docker.usual_engine()  # the latter raises why there is none
         parts = urlsplit(url)
         if parts.scheme == "unix" and not Path(parts.path).exists():
             raise Unreachable(f"Not found at {parts.path}.")
         with docker.engine(url, DEADLINE) as api:
             foreign = [_inspected(api, found) for found in docker.listed(api) if not docker.is_own(found)]
         reach = docker_reach.Reach(url)
-        return [endpoint for container in foreign for endpoint in _endpoints(container, reach)]
+        return [one._on("docker", backend) for container in foreign for one in _endpoints(container, reach)]
 
 
 def _inspected(api: Any, container: Json) -> Json:

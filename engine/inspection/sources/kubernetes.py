@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
+from engine.drivers import _backends
 from engine.drivers._kubernetes import answers, client, containers, pods
 from engine.errors import Unreachable
 from engine.inspection import workers
@@ -37,7 +38,8 @@ class Kubernetes(Source):
     def endpoints(self) -> Iterable[Endpoint]:
         if not client.is_configured():  # the library takes a second to load
             raise Unreachable("No kubeconfig file.")
-        cluster = Cluster()
+        backend = _backends.pin("kubernetes", {})
+        cluster = Cluster(**backend)
         workloads = list(_workloads(cluster))
         running = [pod for _, _, own in workloads for pod in own]
         agents = agent.present() if running else set()
@@ -53,7 +55,8 @@ class Kubernetes(Source):
                 member = _member(kind, workload, index, pod, environments, inside)
                 members.append(replace(member, peers=peers.result().get(pod["metadata"]["uid"], ())))
         self.problem = f"{cluster.problem} {environments.reader.problem}".strip()
-        return linked(members, names, by_name=client.IN_CLUSTER in os.environ)
+        endpoints = linked(members, names, by_name=client.IN_CLUSTER in os.environ)
+        return [endpoint._on("kubernetes", backend) for endpoint in endpoints]
 
 
 def _workloads(cluster: Cluster) -> Iterator[tuple[str, answers.Object, list[answers.Object]]]:

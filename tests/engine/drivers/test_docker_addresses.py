@@ -52,13 +52,11 @@ def test_the_variables_and_the_current_context_count_in_dockers_order(
     assert engine.usual_engine() == "unix:///own.sock"
 
 
-@pytest.mark.parametrize(
-    "text", ["", "[1]", '{"currentContext": 7}', '{"currentContext": "removed"}', "\ufeff{}"]
-)
-def test_settings_without_a_usable_context_leave_the_usual_socket(home: Path, text: str) -> None:
+@pytest.mark.parametrize("text", ["", "[1]", '{"currentContext": 7}', "\ufeff{}"])
+def test_settings_without_a_context_leave_the_usual_socket(home: Path, text: str) -> None:
     (home / ".docker").mkdir()
     (home / ".docker/config.json").write_text(text)
-    assert addresses.of_context() == ""
+    assert addresses.Engine().resolved().context == ""
 
 
 def test_the_certificates_of_a_context_go_to_its_address_alone(home: Path) -> None:

@@ -1,0 +1,137 @@
+"""Which cluster a kubeconfig context or a pod's service account leads to. Only reads files, and needs no client."""
+
+import base64
+import functools
+import hashlib
+import os
+import re
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from engine.errors import Unreachable
+
+IN_CLUSTER = "KUBERNETES_SERVICE_HOST"  # in the environment of each pod
+ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+SERVER_HELP = "Address of the API server. Any other cluster is refused."
+FINGERPRINT_HELP = "Start of the SHA-256 of the cluster's CA certificate. Any other CA is refused."
+UPDATE = "Restore the context, or update the service on its page. In a file, correct `context`, `server` and `ca_fingerprint`."
+_CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----([^-]+)-")
+_MALFORMED = (AttributeError, LookupError, TypeError, ValueError)
+
+
+class Context(NamedTuple):
+    """`name` and `file` are empty for the service account of this pod."""
+
+    name: str
+    file: str
+    server: str
+    fingerprints: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class Cluster:
+    """The parameters by which a driver or selector names its cluster."""
+
+    kubeconfig: str = ""
+    context: str = ""
+    server: str = ""
+    ca_fingerprint: str = ""
+
+    @property
+    def address(self) -> str:
+        return self.server
+
+    @property
+    def file(self) -> Path:
+        usual = os.environ.get("KUBECONFIG", "").split(os.pathsep)[0] or "~/.kube/config"
+        return Path(os.path.abspath(os.path.expanduser(self.kubeconfig or usual)))
+
+    def resolved(self) -> "Cluster":
+        """Fills in what was left to the current context. Raises Unreachable if the context is missing or has changed."""
+        found = self._chosen()
+        fingerprint = self.ca_fingerprint or next(iter(found.fingerprints), "")[:16]
+        return replace(self, context=found.name, server=found.server, ca_fingerprint=fingerprint)
+
+    def for_rollback(self) -> "Cluster":
+        """Also names the file, since the process that rolls back may have another KUBECONFIG. Raises Unreachable."""
+        resolved = self.resolved()
+        return replace(resolved, kubeconfig=str(self.file)) if resolved.context else resolved
+
+    def usable_context(self) -> Context:
+        """The named context or, if that has changed, another one of the same cluster. Raises Unreachable."""
+        fitting = sorted(filter(self._fits, self._contexts()), key=lambda one: one.name != self.context)
+        return fitting[0] if fitting else self._chosen()
+
+    def _chosen(self) -> Context:
+        contexts = self._contexts()
+        if self.server and not self.context:
+            if found := next(filter(self._fits, contexts), None):
+                return found
+            raise Unreachable("No Kubernetes context leads to the cluster of this service.", UPDATE)
+        is_inside = any(not one.file for one in contexts)
+        name = self.context or ("" if is_inside else str(_read(self.file).get("current-context") or ""))
+        found = next((one for one in contexts if one.name == name), None)
+        if found is None and not name:
+            raise Unreachable("No Kubernetes context is selected.", "Run `kubectl config use-context NAME`.")
+        if found is None:
+            raise Unreachable(f"The Kubernetes context “{name}” is missing or unreadable.", UPDATE)
+        if not self._fits(found):
+            raise Unreachable(f"The Kubernetes context “{name}” now points to another cluster.", UPDATE)
+        return found
+
+    def _fits(self, context: Context) -> bool:
+        wanted = self.ca_fingerprint.replace(":", "").lower()
+        has_authority = not wanted or any(one.startswith(wanted) for one in context.fingerprints)
+        return has_authority and self.server.rstrip("/") in ("", context.server)
+
+    def _contexts(self) -> list[Context]:
+        """The default comes first."""
+        return [*(() if self.kubeconfig else _of_account()), *_in_file(self.file)]
+
+
+def _of_account() -> list[Context]:
+    host, port = os.environ.get(IN_CLUSTER), os.environ.get("KUBERNETES_SERVICE_PORT")
+    with suppress(OSError, ValueError):
+        if host and port and (ACCOUNT / "token").exists():
+            server = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
+            return [Context("", "", server, _fingerprints((ACCOUNT / "ca.crt").read_bytes()))]
+    return []
+
+
+def _in_file(file: Path) -> list[Context]:
+    """Skips the contexts that can't be read."""
+    config, found = _read(file), []
+    with suppress(*_MALFORMED):
+        clusters = {one["name"]: one.get("cluster") for one in config["clusters"]}
+        for entry in config["contexts"]:
+            with suppress(OSError, *_MALFORMED):
+                cluster = clusters[entry["context"]["cluster"]]
+                bundle = base64.b64decode(cluster.get("certificate-authority-data") or "")
+                if not bundle and (path := cluster.get("certificate-authority")):
+                    bundle = (file.parent / path).read_bytes()
+                server = cluster["server"].rstrip("/")
+                found.append(Context(str(entry["name"]), str(file), server, _fingerprints(bundle)))
+    return sorted(found, key=lambda one: one.name != config.get("current-context"))
+
+
+@functools.lru_cache(maxsize=256)
+def _fingerprints(bundle: bytes) -> tuple[str, ...]:
+    return tuple(hashlib.sha256(base64.b64decode(one)).hexdigest() for one in _CERTIFICATE.findall(bundle))
+
+
+def _read(file: Path) -> dict[str, Any]:
+    with suppress(OSError, ValueError):
+        if file.is_file():
+            return _parsed(file.read_bytes())
+    return {}
+
+
+@functools.lru_cache(maxsize=16)
+def _parsed(text: bytes) -> dict[str, Any]:
+    import yaml
+
+    with suppress(yaml.YAMLError, *_MALFORMED):
+        return dict(yaml.safe_load(text))
+    return {}
