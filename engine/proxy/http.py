@@ -1,15 +1,15 @@
 """The parts of HTTP/1.1 that an API server needs: it parses requests and formats answers."""
 
 import json
-import re
 from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Any
 from urllib.parse import unquote
 
+from engine.proxy import _framing
+
 MAX_HEAD = 64 * 1024  # bytes
 MAX_BODY = 16 << 20  # bytes
-_CHUNK = re.compile(rb"([0-9a-fA-F]{1,8})[ \t]*(?:;[^\r\n]*)?\r\n")
 
 
 class BadRequest(Exception):
@@ -82,22 +82,23 @@ def _body(received: bytearray, start: int, headers: dict[str, str]) -> tuple[byt
 def _chunked(received: bytearray, start: int) -> tuple[bytes, int] | None:
     body = bytearray()
     while True:
-        head = _CHUNK.match(received, start)
-        if head is None:
-            if len(received) - start > 64 or b"\r\n" in received[start:]:
-                raise BadRequest(HTTPStatus.BAD_REQUEST, "malformed chunked encoding")
+        try:
+            chunk = _framing.chunk_at(received, start)
+        except _framing.BadChunk:
+            raise BadRequest(HTTPStatus.BAD_REQUEST, "malformed chunked encoding") from None
+        if chunk is None:
             return None
-        size = int(head[1], 16)
+        start, size = chunk
         if size + len(body) > MAX_BODY:
             raise BadRequest(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, "request body too large")
-        end = head.end() + size
+        end = start + size
         if len(received) < end + 2:
             return None
         if received[end : end + 2] != b"\r\n":
             raise BadRequest(HTTPStatus.BAD_REQUEST, "malformed chunked encoding")
         if not size:
             return bytes(body), end + 2
-        body += received[head.end() : end]
+        body += received[start:end]
         start = end + 2
 
 

@@ -4,12 +4,11 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from engine.proxy import _framing
+
 MAX_HEAD = 64 * 1024  # bytes
-_FIRST = re.compile(rb"([A-Z]+) (\S+) HTTP/1\.[01]\r\n")
-_LENGTH = re.compile(rb"\r\ncontent-length:[ \t]*(\d{1,18})[ \t]*\r\n", re.IGNORECASE)
-_CHUNKED = re.compile(rb"\r\ntransfer-encoding:[^\r\n]*chunked[ \t]*\r\n", re.IGNORECASE)
-_UPGRADE = re.compile(rb"\r\nupgrade:", re.IGNORECASE)
-_CHUNK = re.compile(rb"([0-9a-fA-F]{1,15})[^\r\n]*\r\n")
+_FIRST = re.compile(rb"([A-Z]+) (\S+) HTTP/1\.[01]\r?\n")
+_UPGRADE = re.compile(rb"\nupgrade:", re.IGNORECASE)
 
 
 class Head(NamedTuple):
@@ -65,39 +64,43 @@ class Requests:
         return rest
 
     def _next_head(self, data: bytes) -> tuple[Head | None, bytes, bytes]:
-        end = data.find(b"\r\n\r\n") + 4
-        if end < 4 and len(data) < MAX_HEAD and _may_begin(data):
+        end = _framing.end_of_fields(data)
+        if end is None and len(data) < MAX_HEAD and _may_begin(data):
             self._rest = data
             return None, b"", b""
-        first = _FIRST.match(data) if end >= 4 else None
+        first = _FIRST.match(data) if end else None
         if first is None:
             self._other = True
             return None, data, b""
         head = data[:end]
-        length = _LENGTH.search(head)
-        self._chunked = bool(_CHUNKED.search(head))
-        self._left = int(length[1]) if length and not self._chunked else 0
+        self._chunked, length = _framing.body_of(head)
+        self._left = length or 0
         self._other = bool(_UPGRADE.search(head)) or first[1] == b"CONNECT"
         return Head(first[1].decode(), first[2].decode("latin-1")), head, data[end:]
 
     def _next_chunk(self, data: bytes) -> tuple[bytes, bytes]:
-        head = _CHUNK.match(data)
-        if head is None:
-            if len(data) < 100 and b"\n" not in data:
-                self._rest = data
-                return b"", b""
+        try:
+            end = self._read_size(data)
+        except _framing.BadChunk:
             self._other = True
             return data, b""
-        size = int(head[1], 16)
-        if size:
-            self._left = size + 2
-            return data[: head.end()], data[head.end() :]
-        end = head.end() if data[head.end() : head.end() + 2] == b"\r\n" else data.find(b"\r\n\r\n") + 2
-        if end < 2 or len(data) < end + 2:
-            self._rest = data
-            return b"", b""
-        self._chunked = False
-        return data[: end + 2], data[end + 2 :]
+        if end is None:  # the server may wait for the line end of the previous chunk, so that passes now
+            self._rest = data.lstrip()
+            return data.removesuffix(self._rest), b""
+        return data[:end], data[end:]
+
+    def _read_size(self, data: bytes) -> int | None:
+        """Returns where the size of a chunk ends, or for the last chunk its trailers; None while they are incomplete."""
+        if (chunk := _framing.chunk_at(data)) is None:
+            return None
+        if chunk.size:
+            self._left = chunk.size
+            return chunk.start
+        end = _framing.end_of_fields(data, chunk.start - 1)
+        if end is None and len(data) > MAX_HEAD:
+            raise _framing.BadChunk
+        self._chunked = end is None
+        return end
 
 
 def _may_begin(data: bytes) -> bool:

@@ -7,17 +7,14 @@ import re
 from collections.abc import Callable
 from functools import partial
 
+from engine.proxy import _framing
 from engine.proxy._cuts.cut import NO_BODY, Cut
 from engine.proxy._cuts.events import Lines
 from engine.proxy.loop import Loop
 
 MAX_HEAD = 2**20  # bytes
-_END = re.compile(rb"\n\r?\n")
 _INTERIM = re.compile(rb"\s*HTTP/\S+ +1(?!01)\d\d")
 _BODILESS = re.compile(rb"\s*HTTP/\S+ +(?:101|204|304)")
-_LENGTH = re.compile(rb"\ncontent-length:[ \t]*(\d{1,18})", re.IGNORECASE)
-_CHUNKED = re.compile(rb"\ntransfer-encoding:[^\n]*chunked", re.IGNORECASE)
-_CHUNK = re.compile(rb"\s*([0-9a-fA-F]{1,15})[^\n]*\n")
 
 
 class Response:
@@ -40,10 +37,10 @@ class Response:
     def take(self, data: bytes) -> None:
         data, self._rest = self._rest + data, b""
         while self._cut is None:
-            if not (end := _END.search(data)):
+            if not (end := _framing.end_of_fields(data)):
                 self._rest = data
                 return self.end() if len(data) > MAX_HEAD else None
-            head, data = data[: end.end()], data[end.end() :]
+            head, data = data[:end], data[end:]
             self._send(head)
             if not _INTERIM.match(head) and not self._begins_body(head):
                 self._send(data)
@@ -51,8 +48,7 @@ class Response:
         return self._take_chunks(self._cut, data) if self._is_chunked else self._take_body(self._cut, data)
 
     def _begins_body(self, head: bytes) -> bool:
-        self._is_chunked, length = bool(_CHUNKED.search(head)), _LENGTH.search(head)
-        self._left = int(length[1]) if length and not self._is_chunked else None
+        self._is_chunked, self._left = _framing.body_of(head)
         if self._method == "HEAD" or _BODILESS.match(head) or self._left == 0:
             return False
         send = partial(_send_chunk, self._send) if self._is_chunked else self._send
@@ -71,10 +67,14 @@ class Response:
         at = 0
         while at < len(data):
             if not self._left:
-                if not (size := _CHUNK.match(data, at)):
+                try:
+                    chunk = _framing.chunk_at(data, at)
+                except _framing.BadChunk:
+                    return cut.end()
+                if chunk is None:
                     self._rest = data[at:]
-                    return cut.end() if b"\n" in self._rest.lstrip() or len(self._rest) > MAX_HEAD else None
-                at, self._left = size.end(), int(size[1], 16)
+                    return None
+                at, self._left = chunk
                 if not self._left:
                     return cut.end()
             piece = data[at : at + self._left]
