@@ -3,13 +3,14 @@
 from collections.abc import Collection
 
 from apps.runs._access import call_names
-from engine.assessment import rules
+from engine.assessment import kinds, rules
 from engine.assessment.plan_parts import CALLS
 from engine.json_object import Json
 
 WITHHELD = "Only the team of the service sees its logs and code."
 UNTRIED = "Some calls were not tested. Only the teams of both services see which."
 LISTS = ("findings", "unconfirmed", "fixed", "still_open")  # the keys of a report that hold findings
+OF_ALERTS = (kinds.WRONG_ALERT, kinds.SILENT_OUTAGE)
 
 
 def of_report(stored: Json, seen: Collection[str], *, sees_all: bool) -> Json:
@@ -27,6 +28,18 @@ def of_report(stored: Json, seen: Collection[str], *, sees_all: bool) -> Json:
             for gap in stored["not_tested"]
         ]
     return shown
+
+
+def without_alerts(finding: Json) -> Json:
+    """Replaces the sentences that may name an alert, its labels or its receivers."""
+    if finding["kind"] not in OF_ALERTS:
+        return finding
+    fix = f"Check the alert rules of {finding['service']}, and where their alerts are sent."
+    return finding | {
+        "text": "Alerting did not work as the experiment expects.",
+        "fix": fix,
+        "general_fix": "",
+    }
 
 
 def _is_between(part: Json, seen: Collection[str]) -> bool:

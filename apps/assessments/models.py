@@ -13,7 +13,7 @@ from apps.runs.models import ASSESSMENT
 from engine.assessment import result, rules
 
 
-@per_reader(plan=veiled.column, report=veiled.report, options=veiled.options, reason=veiled.reason)
+@per_reader(plan=veiled.plan, report=veiled.report, options=veiled.options, reason=veiled.reason)
 class Assessment(models.Model):
     """The plan for an entry service, and what its runs have shown: see `engine.assessment`."""
 

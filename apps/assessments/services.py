@@ -74,7 +74,7 @@ def preview(target: Target, options: Options = USUAL, *, by: By, rehearse: bool 
     if rehearse and isinstance(by, str):  # a page watches by a request of its own, which needs a role
         _watching.watch(target)
     plan, involved, _ = planning.planned(target, options, by, rehearse=rehearse, preview=True)
-    return Plan.from_dict(veiled.shown(plan.to_dict(), involved))
+    return Plan.from_dict(veiled.shown(plan.to_dict(), involved, Plan))
 
 
 def prepare(target: Target, options: Options, by: By) -> Planned:

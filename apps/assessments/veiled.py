@@ -1,6 +1,6 @@
 """Plans, reports and findings as a reader may see them: the services of other teams have neutral names.
 
-What a finding quotes of such a service is withheld.
+What a finding quotes of such a service is withheld, and so is each field that `_sharing` does not list.
 """
 
 from collections.abc import Iterator, Sequence
@@ -8,12 +8,16 @@ from contextlib import contextmanager
 from typing import Any
 
 from apps.accounts.visibility import is_limited, once
-from apps.assessments import _private
+from apps.assessments import _private, _sharing
 from apps.runs._access import call_names
 from apps.runs.involved import Involved
+from apps.runs.models import Run
 from apps.runs.veil import Veil
+from apps.targets import hidden
+from apps.targets._fields import Reader
 from engine import faults
-from engine.assessment.result import Finding
+from engine.assessment.plan_parts import Options, Plan
+from engine.assessment.result import Finding, Report
 from engine.errors import EngineError, Refused
 from engine.json_object import Json
 
@@ -39,27 +43,45 @@ def column(row: Any, stored: Any) -> Any:
     return _shown(stored, veil) if veil else stored
 
 
+def listed(kind: Any, renamed: Any, veil: Veil) -> Any:
+    """Keeps only the listed fields if the veil hides a service. `kind` is the type of `renamed`."""
+    return Reader(_sharing.TABLE, set(veil.names.values())).read(kind, renamed) if veil else renamed
+
+
+def plan(row: Any, stored: Json) -> Any:
+    """For `per_reader`."""
+    return listed(Plan, column(row, stored), veil_of(row))
+
+
 def report(row: Any, stored: Json) -> Any:
     """For `per_reader`."""
     shown = column(
         row, _private.of_report(stored, _visible_services(row), sees_all=not veil_of(row)) | {"calls": []}
     )
-    return shown | {"calls": veil_of(row).calls(stored.get("calls", ()))}
+    return listed(Report, shown | {"calls": veil_of(row).calls(stored.get("calls", ()))}, veil_of(row))
 
 
 def options(row: Any, stored: Json) -> Any:
     """For `per_reader`."""
-    return column(row, stored | {"calls": []}) if veil_of(row) else stored
+    return listed(Options, column(row, stored | {"calls": []}), veil_of(row)) if veil_of(row) else stored
 
 
 def finding(row: Any, stored: Json) -> Any:
     """For `per_reader`."""
-    return column(row, _private.of_finding(stored, _visible_services(row), sees_all=not veil_of(row)))
+    if stored.get("kind") in _private.OF_ALERTS and hidden.known().hidden:
+        run = Run.objects.defer("result").filter(pk=row.run_id).first()
+        if not run or run.veil.alerts.labels:
+            stored = _private.without_alerts(stored)
+    shown = column(row, _private.of_finding(stored, _visible_services(row), sees_all=not veil_of(row)))
+    return listed(Finding, shown, veil_of(row))
 
 
 def public(found: Finding) -> Finding:
     """For people without a login, who see nothing of any service's logs and code."""
-    return Finding.from_dict(_private.of_finding(found.to_dict(), (), sees_all=False) | {"missing": ""})
+    shown = _private.of_finding(_private.without_alerts(found.to_dict()), (), sees_all=False) | {
+        "missing": ""
+    }
+    return Finding.from_dict(Reader(_sharing.TABLE, is_anonymous=True).read(Finding, shown))
 
 
 def _visible_services(row: Any) -> set[str]:
@@ -72,10 +94,10 @@ def reason(row: Any, stored: str) -> str:
     return _shown(stored, veil, "reason") if veil else stored
 
 
-def shown(stored: Any, involved: Sequence[Involved]) -> Any:
-    """What is in no row, such as a preview. The reader sees the first of `involved`."""
+def shown(stored: Any, involved: Sequence[Involved], kind: Any = None) -> Any:
+    """What is in no row, such as a preview. The reader sees the first of `involved`. An object needs its `kind`."""
     veil = Veil(involved) if is_limited() else Veil()
-    return _shown(stored, veil) if veil else stored
+    return listed(kind, _shown(stored, veil), veil) if veil else stored
 
 
 @contextmanager

@@ -32,7 +32,7 @@ class _VeiledFeed(Feed):
                     with suppress(DatabaseError) if due else nullcontext():  # the last answer stays
                         veil = await _veil(self.session, self.head["run"])
                     due = time.monotonic() + ASK_AGAIN
-                if text and veil:
+                if text and (veil or veil.alerts.labels):
                     message = orjson.loads(text)
                     yield orjson.dumps(message | {"events": veil.events(message["events"])}).decode()
                 else:
@@ -45,7 +45,9 @@ async def _veil(session: Any, pk: Any) -> Veil:
     def find() -> Veil:
         run = Run._base_manager.defer("result", "target_document").get(pk=pk)
         with seeing(sight(user)):
-            return run.veil
+            veil = run.veil
+            # This loads the alerts, which the event loop can't.
+            return veil if veil.alerts.labels or veil else Veil()
 
     return Veil() if user.is_superuser else await database_sync_to_async(find)()
 

@@ -13,6 +13,7 @@ from django.utils import timezone
 
 from apps.accounts.visibility import is_limited
 from apps.experiments.models import Experiment, ExperimentVersion
+from apps.runs._access import alerts
 from apps.runs.models import ASSESSMENT, LISTED, Label, Run
 from apps.targets import hidden
 from apps.targets.models import Target
@@ -129,7 +130,7 @@ def in_headline(text: str) -> Q:
     stored = Q(headline__icontains=text)
     if not is_limited() or not hidden.known().hidden:
         return stored
-    alone = Q(involved=[]) & Q(involved__isnull=False)
+    alone = Q(involved=[]) & Q(involved__isnull=False) & ~Q(headline__icontains=alerts.WORD)
     others = Run.objects.exclude(alone).only("state", "headline", "involved").order_by("-pk")
     candidates = others if hidden.is_part_of_neutral(text) else others.filter(stored)
     shown = [run.pk for run in candidates[:MAX_VEILED] if text.lower() in run.headline.lower()]

@@ -13,13 +13,15 @@ from apps.accounts.per_reader import per_reader
 from apps.accounts.visibility import VisibleManager, everything, is_limited, once
 from apps.experiments.models import FaultService
 from apps.runs._access import fault_places
+from apps.runs._access.alerts import HiddenAlerts
 from apps.runs._public import PublicVeil
 from apps.runs.involved import Involved, of_run
 from apps.runs.veil import Veil
-from apps.targets import dashboard
+from apps.targets import dashboard, hidden
 from apps.targets.models import Target
 from engine import state as files
 from engine.events import StoredEvent
+from engine.json_object import Json
 from engine.text import recovery_time
 
 ASSESSMENT = "assessment "  # begins the trigger of its runs and approvals; its number follows
@@ -153,8 +155,25 @@ class Run(models.Model):
         """Hides from the present reader the services of other teams."""
         if not is_limited() or self.state == self.State.QUEUED:
             return Veil()
-        kind = PublicVeil if self.is_public else Veil
-        return once((kind, self.pk), lambda: kind(self._involved()))
+        return once((Veil, self.is_public, self.pk), self._new_veil)
+
+    def _new_veil(self) -> Veil:
+        involved = self._involved()
+        if not self.is_public:
+            veil = Veil(involved)
+            veil.alerts = HiddenAlerts(lambda: self._alerts() if hidden.known().hidden else ())
+            return veil
+        veil = PublicVeil(involved)
+        own = [service["name"] for service in involved if service["name"] not in veil.names]
+        veil.alerts = HiddenAlerts(self._alerts, own or [self.target.name])
+        return veil
+
+    @everything()
+    def _alerts(self) -> list[Json]:
+        """An active run has them only in its events."""
+        judged = Run.objects.filter(pk=self.pk).values_list("result__alerting__alerts", flat=True).first()
+        noted = self.events.filter(kind="note").values_list("data__alerting", flat=True)
+        return [*(judged or ()), *filter(None, noted)]
 
     def of_fault(self, text: str) -> str:
         """A sentence about one of its faults, as the present reader may see it."""
@@ -183,7 +202,7 @@ class Run(models.Model):
         )
         if events and is_limited() and not self.done:  # it may have begun since its row was read
             self.refresh_from_db(fields=["involved"])
-            return Veil(self._involved()).events(events)
+            return self._new_veil().events(events)
         return self.veil.events(events)
 
 

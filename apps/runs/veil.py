@@ -1,6 +1,7 @@
 """What a run has stored, with the services of other teams under neutral names. Verdicts and figures stay as they are.
 
 Names of services, probes, journeys, nodes and requests are replaced as whole words. What such a service answered is left out.
+Of the rest, the reader gets only the fields that `_access/result_fields.py` and `event_fields.py` list.
 """
 
 import re
@@ -8,11 +9,15 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from apps.runs._access import call_names
+from apps.runs._access import call_names, event_fields
+from apps.runs._access.alerts import HiddenAlerts
 from apps.runs.involved import Involved
+from apps.targets._fields import Reader
 from apps.targets.hidden import NEUTRAL, is_hidden, neutral
 from engine.events import StoredEvent
 from engine.json_object import Json
+from engine.judge.result import Result
+from engine.target import TargetDocument
 from engine.text import capitalize, uncapitalize
 from engine.wire._errors import quoted_bodies
 
@@ -37,9 +42,13 @@ ERRORS = ("Not started: ", "Run error: ")  # how headlines begin that quote an e
 class Veil:
     """For one run and the present reader. False where the reader sees all of its services."""
 
+    is_anonymous = False
+
     def __init__(self, involved: Sequence[Involved] = ()) -> None:
+        self.alerts = HiddenAlerts()  # a run sets its own
         hidden = {i: s for i, s in enumerate(involved) if i and is_hidden(s["key"], s["team"])}
         self.names = {s["name"]: neutral(s["key"] or f"0{i}") for i, s in hidden.items()}
+        self._reader = Reader(event_fields.TABLE, set(self.names.values()), self.is_anonymous)
         self.watched = [self.names[s["name"]] for s in hidden.values() if s["probes"]]
         self._probes = {
             probe: self.names[s["name"]] + (f" probe {n}" if len(s["probes"]) > 1 else "")
@@ -57,6 +66,10 @@ class Veil:
 
     def __bool__(self) -> bool:
         return bool(self.names)
+
+    @property
+    def _is_restricted(self) -> bool:
+        return self.is_anonymous or bool(self)
 
     def _replacements(self, hidden: list[Involved], seen: list[Involved]) -> dict[str, str]:
         """A word that a visible service has too stands for itself, unless it is the name of a hidden one."""
@@ -96,7 +109,8 @@ class Veil:
 
     def headline(self, text: str) -> str:
         """A headline does not say who made the call that it names, so any hidden service hides that name."""
-        return self.text(call_names.in_text(text)) if self else text
+        text = self.alerts.headline(text)
+        return self.text(call_names.in_text(text)) if self._is_restricted else text
 
     def calls(self, rows: Iterable[Json]) -> list[Json]:
         """Rows of the table of calls."""
@@ -115,10 +129,16 @@ class Veil:
         return f"{text[: quoting.end()]}. {LEFT_OUT}" if quoting else text
 
     def target(self, document: Json) -> Json:
+        if self._is_restricted:
+            document = self._reader.read(TargetDocument, document)
         named = [key for key in ("depends_on", "optional") if key in document]
         return {**document, **{key: [self.names.get(name, name) for name in document[key]] for key in named}}
 
     def result(self, stored: Json) -> Json:
+        shown = self._renamed_result(self.alerts.result(stored))
+        return dict(self._reader.read(Result, shown)) if self._is_restricted else shown
+
+    def _renamed_result(self, stored: Json) -> Json:
         if not self:
             return stored
         walked = {key: value for key, value in stored.items() if key not in ("measurements", "traced_calls")}
@@ -141,11 +161,10 @@ class Veil:
 
     def _withhold_responses(self, result: Json) -> None:
         """Changes a result whose names are replaced already. Rejections don't say which service sent them."""
-        hidden = self.names.values()
         for journey in result.get("journeys") or ():
             for under in journey.get("faults") or ():
                 for key in filter(under.get, FAILED_REQUESTS):
-                    is_private = journey.get("service") in hidden or under[key]["node"] in self._hidden_nodes
+                    is_private = under[key]["node"] in self._hidden_nodes
                     under[key] = None if is_private else self._walk(under[key])
         if load := result.get("own_load"):
             for key in ("blocked", "refused_login"):
@@ -167,11 +186,13 @@ class Veil:
         return self.text(value) if isinstance(value, str) else value
 
     def events(self, events: Iterable[Any]) -> list[StoredEvent]:
-        if not self:
-            return list(events)
         return [event | {"data": self.event(event["kind"], event["data"])} for event in events]
 
     def event(self, kind: str, data: Json) -> Json:
+        shown = self._renamed_event(kind, self.alerts.event(kind, data))
+        return event_fields.listed(self._reader, kind, shown) if self._is_restricted else shown
+
+    def _renamed_event(self, kind: str, data: Json) -> Json:
         if not self:
             return data
         if kind in OF_THE_TARGET:
@@ -249,9 +270,7 @@ class Veil:
         name = self.names[fault["service"]]
         shown: Json = {
             **{key: fault.get(key) and LEFT_OUT for key in (*OF_FAULTS, "open")},
-            **{key: [] for key in ("nodes", "links", "cuts", "traffic")},
             "service": name,
-            "connections_hit": 0,
             **dict.fromkeys(("line", "summary"), f"{fault.get('fault') or fault.get('name')} in {name}"),
         }
         return {key: shown.get(key, item) for key, item in fault.items()}
@@ -262,9 +281,9 @@ class Veil:
         servers = [
             row if row["node"] in self._seen else {**row, "node": f"server {n}"}
             for n, row in enumerate(part.get("nodes", ()), 1)
+            if isinstance(row, dict)  # a stopped service lists only names
         ]
-        blank = dict.fromkeys(("request", "error", "node", "entry"), "")
-        return {**blank, "what": "checks", "text": f"A node of {name} {turn}", "nodes": servers, "steps": []}
+        return {"what": "checks", "text": f"A node of {name} {turn}", "nodes": servers}
 
 
 def numbers_of(row: Json) -> Json:

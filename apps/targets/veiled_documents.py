@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from apps.targets import hidden
+from apps.targets._fields import documents
 from engine.document import dump
 from engine.experiment import DEPENDENTS
 from engine.faults import named as named_fault
@@ -26,7 +27,7 @@ def document(row: object, stored: Json) -> Json:
         return stored
     probes: dict[str, str] = {}
     calling["faults"] = [
-        _without_nodes(f) if f.get("service") in names else f for f in calling["faults"] or ()
+        documents.hidden_fault(f) if f.get("service") in names else f for f in calling["faults"] or ()
     ]
     calling["faults"] = [_without_private_parameters(fault) for fault in calling["faults"] or ()]
     parts = {
@@ -42,7 +43,7 @@ def document(row: object, stored: Json) -> Json:
             for condition in stored.get("abort_when") or ()
         ],
     }
-    return stored | {key: part for key, part in parts.items() if part}
+    return documents.only(documents.KEYS, stored | {key: part for key, part in parts.items() if part})
 
 
 def text(version: Any, stored: str) -> str:
@@ -79,14 +80,6 @@ def _renamed(part: Any, names: dict[str, str]) -> Any:
     }
 
 
-def _without_nodes(fault: Json) -> Json:
-    return {
-        key: _without_nodes(part) if isinstance(part, dict) else part
-        for key, part in fault.items()
-        if key not in ("nodes", "topology", "links", "call")
-    }
-
-
 def _without_private_parameters(fault: Json) -> Json:
     shown = dict(fault)
     for kind, given in fault.items():
@@ -106,4 +99,4 @@ def _state(state: Json, names: dict[str, str], probes: dict[str, str]) -> Json:
     kind = state["probe"] if isinstance(state["probe"], str) else next(iter(state["probe"]))
     name = f"{names[state['service']]} probe {len(probes) + 1}"
     probes[state.get("name") or f"{state['service']} {kind}"] = name
-    return {**_of(state, names), "name": name, "probe": {kind: {}}}
+    return {**documents.only(documents.OF_A_CHECK, _of(state, names)), "name": name, "probe": {kind: {}}}

@@ -63,7 +63,9 @@ def findings_in(run: Run) -> list[Finding]:
     own = [
         _private.of_finding(finding.to_dict(), seen, sees_all=not run.veil) for finding in findings_of(record)
     ]
-    shown = [Finding.from_dict(data) for data in veiled.shown(own, run.involved or [])]
+    if record.result.alerting and run.veil.alerts.labels:
+        own = [_private.without_alerts(finding) for finding in own]
+    shown = [Finding.from_dict(data) for data in veiled.shown(own, run.involved or [], list[Finding])]
     if run.is_public:  # a missed limit may quote a response
         return [veiled.public(replace(finding, text=run.veil.text(finding.text))) for finding in shown]
     return shown

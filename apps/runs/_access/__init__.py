@@ -1,3 +1,3 @@
 """What each reader may see of a run."""
 
-__all__ = ["call_names", "fault_places", "log_patterns"]
+__all__ = ["alerts", "call_names", "event_fields", "fault_places", "log_patterns", "result_fields"]

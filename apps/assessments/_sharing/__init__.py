@@ -1,0 +1,54 @@
+"""Who may read each field of the options, the plan, the report and the findings of an assessment."""
+
+from apps.runs._access import result_fields
+from apps.targets._fields import Fields, Table
+from engine.assessment import plan_parts, result
+
+__all__ = ["TABLE"]
+
+TABLE: Table = {
+    **result_fields.TABLE,
+    result.Report: Fields(
+        "entry findings matrix not_tested verdict headline arrows complete unconfirmed fixed "
+        "tested cleared fail_on pace kinds still_open max_rate check_interval",
+        signed_in="calls",
+    ),
+    result.Finding: Fields(
+        "kind service dependency journey text run key step fault question affected fix harm "
+        "severity chart journeys runs marks covers new effect fault_duration class evidence "
+        "missing general_fix experiment label limit fault_kinds",
+        signed_in="location cause library call shown_by code",
+    ),
+    result.Excerpt: Fields(signed_in="type node at text service count trace_id is_awaited"),
+    result.CodeLine: Fields(signed_in="line text"),
+    result.Cell: Fields(
+        "journey service dependency impact timeout calls recovery run question availability "
+        "waited usual_calls recovered answers affected is_read_timeout connect_timeout lost "
+        "duplicated failover ranges partial wrong restarted recovery_time"
+    ),
+    result.Answer: Fields(
+        "question impact availability p50 recovery run fault lasting step lost duplicated partial wrong"
+    ),
+    plan_parts.NotTested: Fields("service dependency question reason remedy action"),
+    result.Arrow: Fields("service dependency declared measured journeys"),
+    result.Cleared: Fields(
+        "step kinds journeys effects cut_after only_effects dependency calls entries other_than"
+    ),
+    result.KindState: Fields("kind state reason scope"),
+    plan_parts.Plan: Fields(
+        "entry steps not_tested duration services journeys repairs fail_on shortest longest "
+        "time_limit unlisted full restarts refused_restarts widest_first fallbacks"
+    ),
+    plan_parts.Step: Fields(
+        "key service dependency questions document duration title callers warning journeys "
+        "longest max_duration only_after deletes_pods_of"
+    ),
+    plan_parts.Service: Fields(
+        "name kind nodes depends_on optional health_page failover failover_setting has_driver "
+        "has_socket port_only"
+    ),
+    plan_parts.Journey: Fields("name service rate timeout effects logs_in polls reads_back"),
+    plan_parts.FullPlan: Fields("steps not_tested repairs"),
+    plan_parts.Options: Fields("only tipping_point restart max_durations fail_on quick calls known"),
+    plan_parts.Known: Fields("arrows calls open_steps"),
+}

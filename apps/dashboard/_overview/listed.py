@@ -1,0 +1,48 @@
+"""The Overview as a shared link gets it. Its templates are those of the dashboard, but can read only what is listed."""
+
+from dataclasses import is_dataclass
+from typing import Any
+
+from apps.dashboard._overview.applications import ApplicationRow, ServiceRow
+from apps.dashboard._overview.changes import ChangeRow
+from apps.dashboard._overview.content import Excerpt, IncidentRow, Overview, UpcomingRun
+from apps.dashboard._overview.defects import DefectRow
+from apps.dashboard._overview.key_figures import Tile
+from apps.dashboard._overview.objectives import ObjectiveRow
+from apps.targets._fields import Fields, Table
+
+OF_A_SERVICE = "id name label kind status is_down health health_text defects tested_at score url"
+TABLE: Table = {
+    Overview: Fields(
+        "period start end is_public has_all_changes q page services incidents status tiles changes all_changes_url "
+        "changed_urls comparison applications objectives fix_first nothing_to_fix upcoming headline",
+        signed_in="figures listing needs",
+    ),
+    Excerpt: Fields("rows more"),
+    IncidentRow: Fields("headline detail url"),
+    Tile: Fields("key name value tone note"),
+    ChangeRow: Fields("kind subject text at version url label is_good is_of_experiment"),
+    ServiceRow: Fields(OF_A_SERVICE),
+    ApplicationRow: Fields(f"{OF_A_SERVICE} scores services notable others"),
+    ObjectiveRow: Fields("application objective limit worst is_met at url"),
+    DefectRow: Fields("severity title where text fix url", signed_in="location"),
+    UpcomingRun: Fields("at name url"),
+}
+
+
+class _Listed:
+    def __init__(self, whole: object) -> None:
+        self._whole = whole
+
+    def __getattr__(self, name: str) -> Any:
+        if name not in TABLE.get(type(self._whole), Fields()).public:
+            raise AttributeError(name)
+        return listed(getattr(self._whole, name))
+
+
+def listed(value: Any) -> Any:
+    if is_dataclass(value) or hasattr(value, "_fields"):
+        return _Listed(value)
+    if isinstance(value, dict):
+        return {key: listed(item) for key, item in value.items()}
+    return [listed(item) for item in value] if isinstance(value, list | tuple) else value
