@@ -53,9 +53,23 @@ WRONG_PASSWORD = Diagnosis("it refuses the user or the password of the service's
 UNTRUSTED = Diagnosis("its certificate is not trusted", "ca")
 CONNECTION_CLOSED = Reason("connection closed", Cause.CLOSED)
 CLOSED_EARLY = Reason("the connection was closed before the answer", Cause.CLOSED)
+_REJECTS_CERTIFICATE = Diagnosis("it rejects the client certificate", "certificate")
+_TLS_ALERTS = {  # Before TLS 1.3, a missing client certificate has no alert of its own.
+    "CERTIFICATE_REQUIRED": WANTS_CERTIFICATE,
+    "BAD_CERTIFICATE": WANTS_CERTIFICATE.within(after=" that it trusts"),
+    "HANDSHAKE_FAILURE": Diagnosis(
+        "it refuses the TLS handshake; check its ciphers, the server name, and whether it needs a client certificate"
+    ),
+    "INSUFFICIENT_SECURITY": Diagnosis(
+        "it accepts none of chaosboard's TLS ciphers; check its list of ciphers"
+    ),
+    "PROTOCOL_VERSION": Diagnosis("it accepts neither TLS 1.2 nor TLS 1.3; turn on one of them"),
+    "UNKNOWN_CA": _REJECTS_CERTIFICATE.within(after="; use one from an authority that it trusts"),
+    "CERTIFICATE_EXPIRED": _REJECTS_CERTIFICATE.within(after=", which has expired"),
+}
 _KNOWN = (
     WANTS_TLS, NO_TLS, WANTS_HTTP2, NO_HTTP2, WANTS_CERTIFICATE, WANTS_PASSWORD, WANTS_LOGIN, WRONG_PASSWORD,
-    UNTRUSTED, Diagnosis("status 404", "path"),
+    UNTRUSTED, _REJECTS_CERTIFICATE, Diagnosis("status 404", "path"),
 )  # fmt: skip
 
 
@@ -122,8 +136,8 @@ def _tls_reason(error: ssl.SSLError) -> str:
         "PACKET_LENGTH_TOO_LONG",
     ):
         return NO_TLS
-    if any(alert in code for alert in ("CERTIFICATE_REQUIRED", "BAD_CERTIFICATE", "HANDSHAKE_FAILURE")):
-        return WANTS_CERTIFICATE
+    if alert := _TLS_ALERTS.get(code.partition("_ALERT_")[2]):
+        return alert
     return f"no TLS connection: {code.replace('_', ' ').lower()}"
 
 

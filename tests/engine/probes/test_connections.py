@@ -2,7 +2,9 @@
 
 import asyncio
 import socket
+import ssl
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -59,6 +61,36 @@ async def test_a_client_certificate_is_shown_where_it_is_wanted(authority: Autho
     async with serving(page(), authority.server("127.0.0.1", wants_client=True)) as port:
         assert await ask(port, tls=True, ca=authority.ca, certificate=authority.client()) == ""
         assert "wants a client certificate" in await ask(port, tls=True, ca=authority.ca)
+
+
+@pytest.mark.parametrize("kind", ["http", "grpc", "redis"])
+@pytest.mark.parametrize("cause", ["cipher", "rejects the client certificate"])
+async def test_a_failed_handshake_names_its_cause(authority: Authority, kind: str, cause: str) -> None:
+    context = authority.server("127.0.0.1")
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
+    if cause == "cipher":
+        context.set_ciphers("ECDHE-ECDSA-NULL-SHA:@SECLEVEL=0")
+    else:
+        context.verify_mode = ssl.CERT_REQUIRED  # and it trusts no authority
+
+    def refuse() -> None:  # a server of asyncio would close the connection without the alert
+        with suppress(OSError):
+            while True:
+                client = context.wrap_socket(listener.accept()[0], True, do_handshake_on_connect=False)
+                clients.append(client)
+                with suppress(OSError):
+                    client.do_handshake()
+
+    clients: list[ssl.SSLSocket] = []
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        server, port = asyncio.create_task(asyncio.to_thread(refuse)), listener.getsockname()[1]
+        try:
+            assert cause in await ask(port, kind, tls=True, verify=False, certificate=authority.client())
+        finally:
+            listener.shutdown(socket.SHUT_RDWR)
+            await server
+            for client in clients:
+                client.close()
 
 
 async def test_tls_where_there_is_none_is_said_so() -> None:
