@@ -41,6 +41,7 @@ from engine.wire import _grpc, expected
 MAX_REQUESTS = 50  # of the setup, and of the steps
 MAX_PLACEHOLDERS = 1000  # of one request
 MAX_USERS = 1000
+_MAX_DESCRIPTOR_FILES = 20  # of one request
 MIN_RATE, MAX_RATE = 0.1, 10_000.0  # passes a second
 MAX_TIMEOUT = 120.0  # seconds
 MAX_WITHIN = 600.0  # seconds
@@ -209,8 +210,14 @@ class JourneyReader(Reader):
             base64=self.expression(data, "base64", where, file_bodies.decoded) if "base64" in data else None,
             redirects_to=self.destination(data, where),
             poll=self.duration(data, "poll", where, 0.0, MAX_POLL) if "poll" in data else 0.0,
-            descriptors=self.text(data, "descriptors", where),
+            descriptors=self._descriptors(data, where),
         )
+
+    def _descriptors(self, data: Json, where: str) -> str | list[str]:
+        if not isinstance(data.get("descriptors"), list):
+            return self.text(data, "descriptors", where)
+        files = self.at_most(_MAX_DESCRIPTOR_FILES, data["descriptors"], f"{where}.descriptors")
+        return [self.text({"descriptors": file}, "descriptors", where) for _, file in files] or ""
 
     def destination(self, data: Json, where: str) -> str:
         pattern = self.text(data, "redirects_to", where).strip()

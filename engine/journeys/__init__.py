@@ -66,7 +66,12 @@ class Request:
     base64: str | None = None  # a body of any bytes
     redirects_to: str = ""  # the path to which the first answer must redirect; * is any text
     poll: float = 0.0  # seconds for which the request is repeated until its answer is good
-    descriptors: str = ""  # the file with the messages of a gRPC method; empty to ask the server
+    descriptors: str | list[str] = ""  # the files with the types of a gRPC method; empty to ask the server
+
+    @property
+    def descriptor_files(self) -> list[str]:
+        files = [self.descriptors] if isinstance(self.descriptors, str) else self.descriptors
+        return [file for file in files if file]
 
     @property
     def line(self) -> str:

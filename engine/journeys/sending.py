@@ -145,7 +145,7 @@ class Sender:
         if "://" in path and not path.startswith("/"):
             origin, path = split_url(path)
             self._site = context.sites.of_origin(origin, request.ca, verify=request.verify)
-        self._grpc = _grpc_method(path, request.descriptors) if request.method == GRPC else None
+        self._grpc = _grpc_method(path, request.descriptor_files) if request.method == GRPC else None
         self._path = self._template()
         self._path.add_text(path, templates.in_url, lambda text: ascii_path(text).encode())
         own = {name.lower(): value for name, value in request.headers.items()}
@@ -380,8 +380,9 @@ class Sender:
 
         assert self._grpc
         head, _, body = data.partition(b"\r\n\r\n")
+        host = self._host.render(values).decode(errors="replace") if self._host else ""
         try:
-            return await self._grpc.call(self._site.channel(endpoint), keeping.headers(head), body)
+            return await self._grpc.call(self._site.channel(endpoint), keeping.headers(head), body, host)
         except Unfit as why:
             raise Failure(masked(str(why), self._context.secrets(user, values))[:MAX_WHY]) from None
 
@@ -435,11 +436,11 @@ class Sender:
         return refusals.quoting(why, answer, self._context.secrets(user, values), of_login=of_login)
 
 
-def _grpc_method(path: str, descriptors: str) -> "Method":
+def _grpc_method(path: str, files: Sequence[str]) -> "Method":
     extras.need("grpc")
     from engine.journeys._grpc_requests import Method
 
-    return Method(path, descriptors)
+    return Method(path, files)
 
 
 def _why_not(check: str, condition: ParsedResult, answer: Response, quotable: bool) -> str:

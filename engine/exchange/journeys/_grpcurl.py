@@ -1,21 +1,25 @@
 """The call of a `grpcurl` command."""
 
+import json
 import re
 from collections.abc import Sequence
 
+import orjson
+
 from engine.errors import BadInput, Problem
-from engine.exchange.journeys.calls import Call, Paste
+from engine.exchange.journeys.calls import VARIABLE, Call, Paste
 from engine.exchange.journeys.shell import Command
 from engine.journeys import GRPC
 from engine.wire import _grpc
 
 PROGRAM = re.compile(r"(?:.*[/\\])?grpcurl(?:\.exe)?", re.IGNORECASE)
+NOT_SPACE = re.compile(r"\S")
 HEADERS = ("H", "rpc-header")
-OF_THE_CONNECTION = ("authority", "cacert", "cert", "insecure", "key", "servername")
+OF_THE_CONNECTION = ("cacert", "cert", "insecure", "key", "servername")
 WITH_VALUE = {
     *HEADERS, "d", "authority", "cacert", "cert", "connect-timeout", "format", "import-path", "keepalive-time", "key",
     "max-msg-sz", "max-time", "proto", "proto-out-dir", "protoset", "protoset-out", "reflect-header", "servername",
-    "user-agent",
+    "user-agent", "alts-handshaker-service", "alts-target-service-account",
 }  # fmt: skip
 SAME_REQUEST = {
     *HEADERS,
@@ -49,12 +53,40 @@ def calls(source: Command, words: Sequence[str], paste: Paste) -> list[Call]:
         raise _refusal(
             source, "A journey writes its messages as JSON. Remove -format, and convert the message."
         )
-    for name in given.keys() - SAME_REQUEST:
+    for name in sorted(given.keys() - SAME_REQUEST):
         paste.note(place, _why_left_out(name))
-    lines = (value.partition(":") for name, value in options if name in HEADERS)
-    headers = {name.strip(): value.strip() for name, _, value in lines} | {"Content-Type": "application/json"}
     url = f"{'http' if 'plaintext' in given else 'https'}://{rest[0]}{path}"
-    return [Call(place, GRPC, url, headers, body, descriptors=given.get("protoset", ""))]
+    files = [value for name, value in options if name == "protoset"]
+    descriptors = files if len(files) > 1 else given.get("protoset", "")
+    return [Call(place, GRPC, url, _headers(options), _as_one_value(body, source), descriptors=descriptors)]
+
+
+def _headers(options: Sequence[tuple[str, str]]) -> dict[str, str]:
+    values: dict[str, list[str]] = {}
+    for name, _, value in (line.partition(":") for option, line in options if option in HEADERS):
+        values.setdefault(name.strip(), []).append(value.strip())
+    return {name: ", ".join(texts) for name, texts in values.items()} | {"Content-Type": "application/json"}
+
+
+def _as_one_value(body: str, source: Command) -> str:
+    """grpcurl takes a stream as one JSON value after another, and a journey takes it as a list."""
+    plain = VARIABLE.sub(
+        lambda variable: "0".ljust(len(variable[0])), body
+    )  # valid within quotes and without
+    decoder, messages, end = json.JSONDecoder(), list[str](), 0
+    while found := NOT_SPACE.search(plain, end):
+        try:
+            _, end = decoder.raw_decode(plain, start := found.start())
+            orjson.loads(plain[start:end])  # stricter, as the reader of the journey is
+        except (ValueError, RecursionError):
+            why = f"Message {len(messages) + 1} of -d is not valid JSON."
+            raise _refusal(source, f"{why} Use double quotes, and put no comma between messages.") from None
+        if VARIABLE.match(body, start):
+            raise _refusal(source, "-d takes a message from a variable. Write the JSON into the command.")
+        messages.append(body[start:end])
+    if len(messages) > 1:
+        return f"[{', '.join(messages)}]"
+    return messages[0] if messages else "{}"
 
 
 def _parsed(words: Sequence[str]) -> tuple[list[tuple[str, str]], list[str]]:
@@ -70,6 +102,8 @@ def _parsed(words: Sequence[str]) -> tuple[list[tuple[str, str]], list[str]]:
 
 
 def _why_left_out(option: str) -> str:
+    if option == "authority":
+        return "-authority is left out. Set `host` in the service’s connection, or the header Host."
     if option == "proto":
         return "-proto is left out. Without reflection, set `descriptors` to a file from `protoc --descriptor_set_out`."
     return (

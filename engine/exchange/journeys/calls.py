@@ -63,7 +63,7 @@ class Call:
     creates: list[str] = field(default_factory=list)
     is_base64: bool = False  # of the body
     secrets: list[str] = field(default_factory=list)
-    descriptors: str = ""  # as a journey's gRPC request has them
+    descriptors: str | list[str] = ""  # as a journey's gRPC request has them
 
     @classmethod
     def from_dict(cls, data: Json) -> "Call":

@@ -15,7 +15,7 @@ from engine._recording.answers.reply import is_random
 from engine.errors import BadInput, Problem
 from engine.exchange.journeys import multipart
 from engine.exchange.journeys.calls import FORM, VARIABLE, Call
-from engine.journeys import METHODS, templates
+from engine.journeys import GRPC, METHODS, templates
 from engine.journeys._content import file_bodies
 from engine.json_object import Json
 from engine.wire.words import MIN_SECRET
@@ -259,7 +259,7 @@ def _body(call: Call) -> tuple[str, Any]:
     if call.is_base64 or _is_named_by_hash(call, raw):
         return "base64", base64.b64encode(raw).decode()
     data = None if "octet-stream" in kind else _json(call)
-    if isinstance(data, dict | list):
+    if isinstance(data, dict | list) or call.method == GRPC:  # a message such as Duration is a plain value
         return "json", data
     if kind.startswith(FORM) and all("=" in pair for pair in call.body.split("&")):
         form: dict[str, list[str]] = {}

@@ -1,21 +1,21 @@
 """Calls one method with JSON, and gives its answer as a response of HTTP."""
 
-import base64
-import binascii
-import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Sequence
+from functools import partial
 from typing import Any
 
-import grpc
 import orjson
-from google.protobuf import json_format
-from google.protobuf.descriptor import MethodDescriptor
+from google.protobuf import empty_pb2, json_format
+from google.protobuf.descriptor import Descriptor
+from google.protobuf.message import DecodeError, EncodeError
 from google.protobuf.message_factory import GetMessageClass
 
+from engine.clients._grpc import Channel, Code, Reply, metadata_of
 from engine.clock import now_ns
-from engine.journeys._grpc_requests import schema
-from engine.journeys._grpc_requests.channel import Channel, Reply
-from engine.journeys._grpc_requests.schema import NotReflected, Unfit
+from engine.errors import Refused
+from engine.journeys._grpc_requests.schema import BadDescriptors, Schema, Signature, Unfit
+from engine.journeys._grpc_requests.sources import MAKE_FILE, NotReflected, Reflection, Send, read_file
+from engine.wire import WireError
 from engine.wire.http_body import Response
 
 # As in google/rpc/code.proto. The other codes are 500.
@@ -35,70 +35,111 @@ STATUSES = {
     "UNAVAILABLE": 503,
     "DEADLINE_EXCEEDED": 504,
 }
-OF_HTTP = ("accept", "connection", "content-length", "content-type", "host", "te", "user-agent")
 
 
 class Method:
-    """`path` is `/shop.Cart/Add`. Without a file of `descriptors`, the first call asks the server. Raises Refused."""
+    """`path` is `/shop.Cart/Add`. Without descriptor files, the first call asks the server. Raises Refused."""
 
-    def __init__(self, path: str, descriptors: str) -> None:
+    def __init__(self, path: str, files: Sequence[str]) -> None:
         self._path = path
         _, self._service, self._name = path.split("/")
-        self._known = schema.in_file(descriptors, self._service, self._name) if descriptors else None
-
-    async def call(self, channel: Channel, headers: Iterable[tuple[str, str]], body: bytes) -> Response:
-        """A stream is a list of messages, in either direction. Raises Unfit and WireError."""
-        metadata = list(_metadata(headers))
+        self._reflection = Reflection()
+        schema = self._reflection.schema
+        for file in files:
+            schema.add(read_file(file))
         try:
-            known = self._known = self._known or await schema.reflected(
-                lambda path, message: channel.call(path, [message], metadata), self._service, self._name
+            self._signature = schema.signature(self._service, self._name) if files else None
+        except Unfit as why:
+            raise Refused(f"{', '.join(files)}: {why}.", f"Write the file with {MAKE_FILE}.") from None
+
+    async def call(
+        self, channel: Channel, headers: Iterable[tuple[str, str]], body: bytes, host: str
+    ) -> Response:
+        """A stream is a list of messages, in either direction. Raises Unfit and WireError."""
+        try:
+            send = partial(channel.call, metadata=metadata_of(headers), host=host)
+            signature = self._signature or await self._reflect(send)
+            encode = partial(
+                _encoded, signature, orjson.loads(body or b"{}"), AnyTypes(self._reflection.schema)
             )
+            messages = await self._reflection.complete(send, encode)
         except NotReflected as refusal:
             return _response(refusal.reply, None, 0)
-        messages, began = _encoded(known, orjson.loads(body or b"{}")), now_ns()
-        reply = await channel.call(self._path, messages, metadata)
-        took, answers = now_ns() - began, [_decoded(known, message) for message in reply.messages]
-        return _response(reply, answers if known.server_streaming else next(iter(answers), {}), took)
+        except BadDescriptors as why:
+            raise Unfit(f"{why}. Set `descriptors` to a file from {MAKE_FILE}") from None
+        except Refused as error:
+            raise Unfit(str(error)[0].lower() + str(error)[1:].rstrip(".")) from None
+        began = now_ns()
+        reply = await send(self._path, messages)
+        took = now_ns() - began
+        answers = await self._read(send, signature.answer, reply.messages)
+        return _response(reply, answers if signature.server_streaming else next(iter(answers), {}), took)
 
+    async def _reflect(self, send: Send) -> Signature:
+        """Keeps nothing of a failed attempt, since the server may be updated before the next one."""
+        reflection = Reflection()
+        await reflection.load_service(send, self._service)
+        signature = await reflection.complete(
+            send, partial(reflection.schema.signature, self._service, self._name)
+        )
+        self._reflection, self._signature = reflection, signature
+        return signature
 
-def _metadata(headers: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str | bytes]]:
-    for name, value in ((name.lower(), value) for name, value in headers if name.lower() not in OF_HTTP):
-        if not (re.fullmatch(r"[a-z0-9_.-]+", name) and value.isascii() and value.isprintable()):
-            raise Unfit(f"the header {name} has characters that gRPC can't send. Use plain ASCII")
+    async def _read(self, send: Send, kind: Descriptor, messages: Sequence[bytes]) -> list[Any]:
+        """The server has answered, so an `Any` whose type can't be found must not fail or repeat the call."""
+        schema = self._reflection.schema
         try:
-            yield name, base64.b64decode(value + "==") if name.endswith("-bin") else value
-        except binascii.Error:
-            raise Unfit(f"the header {name} is binary. Write it in Base64") from None
+            return await self._reflection.complete(send, partial(_decoded, kind, messages, AnyTypes(schema)))
+        except (BadDescriptors, NotReflected, WireError):
+            return _decoded(kind, messages, AnyTypes(schema, fallback=empty_pb2.Empty.DESCRIPTOR))
 
 
-def _encoded(method: MethodDescriptor, data: Any) -> list[bytes]:
-    message, pool = GetMessageClass(method.input_type), method.input_type.file.pool
-    every = data if method.client_streaming and isinstance(data, list) else [data]
+class AnyTypes:
+    """Takes the place of the pool in which `json_format` looks up the type of an `Any`."""
+
+    def __init__(self, schema: Schema, fallback: Descriptor | None = None) -> None:
+        self._schema, self._fallback = schema, fallback
+
+    def FindMessageTypeByName(self, name: str) -> Descriptor:
+        try:
+            return self._schema.message(name)
+        except BadDescriptors:
+            if self._fallback is None:
+                raise
+            return self._fallback
+
+
+def _encoded(signature: Signature, data: Any, types: AnyTypes) -> list[bytes]:
+    message = GetMessageClass(signature.request)
+    items = data if signature.client_streaming and isinstance(data, list) else [data]
     try:
         return [
-            json_format.ParseDict(each, message(), descriptor_pool=pool).SerializeToString() for each in every
+            json_format.ParseDict(item, message(), descriptor_pool=types).SerializeToString()
+            for item in items
         ]
-    except (json_format.ParseError, TypeError, ValueError) as error:
+    except (json_format.ParseError, EncodeError, TypeError, ValueError) as error:
         why = " ".join(str(error).split()).rstrip(".")
-        raise Unfit(f"the JSON is no {method.input_type.full_name}: {why}") from None
+        raise Unfit(f"the JSON is not a valid {signature.request.full_name}: {why}") from None
 
 
-def _decoded(method: MethodDescriptor, data: bytes) -> Any:
+def _decoded(kind: Descriptor, messages: Sequence[bytes], types: AnyTypes) -> list[Any]:
     """An empty list stays in the JSON, since an effect may select from it."""
-    return json_format.MessageToDict(
-        GetMessageClass(method.output_type).FromString(data),
-        always_print_fields_with_no_presence=True,
-        descriptor_pool=method.output_type.file.pool,
+    as_json = partial(
+        json_format.MessageToDict, always_print_fields_with_no_presence=True, descriptor_pool=types
     )
+    try:
+        return [as_json(GetMessageClass(kind).FromString(message)) for message in messages]
+    except (DecodeError, json_format.Error, ValueError):
+        raise Unfit(
+            f"the answer is not a valid {kind.full_name}. Check that the descriptors are current"
+        ) from None
 
 
 def _response(reply: Reply, content: Any, took: int) -> Response:
     code, status = reply.code.name, STATUSES.get(reply.code.name, 500)
-    if reply.code is not grpc.StatusCode.OK:
-        content = {"code": code, "message": f"{code}: {reply.details}" if reply.details else code}
-    texts = (
-        (name, base64.b64encode(v).decode() if isinstance(v, bytes) else v) for name, v in reply.metadata
-    )
+    if reply.code is not Code.OK:
+        content = {"code": code, "message": reply.summary}
+    texts = [(name, value) for name, value in reply.metadata if not name.startswith("content-")]
     head = "\r\n".join([f"HTTP/2 {status} {code}", *(f"{name}: {value}" for name, value in texts)])
     return Response(
         status, orjson.dumps(content), took=took, content_type=b"application/json", head=head.encode()

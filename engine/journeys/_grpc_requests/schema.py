@@ -1,101 +1,156 @@
-"""Finds the messages of a method: in a descriptor file, or by the server's reflection."""
+"""Builds message types from descriptors that may have gaps.
 
-from collections.abc import Awaitable, Callable, Iterable
+Servers often omit imported files, rename them, or use a type without importing it. So types are found by name, whatever
+the imports say, and a message is built from only the definitions that it uses.
+"""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from graphlib import CycleError, TopologicalSorter
-from pathlib import Path
+from importlib import import_module
+from typing import Any, NamedTuple
 
-import grpc
-from google.protobuf import descriptor_pool, empty_pb2, wrappers_pb2
-from google.protobuf.descriptor import MethodDescriptor
-from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet
-from google.protobuf.message import DecodeError
-from google.protobuf.unknown_fields import UnknownFieldSet
+from google.protobuf.descriptor import Descriptor
+from google.protobuf.descriptor_pb2 import DescriptorProto, FieldDescriptorProto, FileDescriptorProto
+from google.protobuf.descriptor_pool import DescriptorPool
 
-from engine.errors import Refused, suggest
-from engine.journeys._grpc_requests.channel import Reply
+from engine.errors import suggest
 
-MAX_FILE = 16 << 20  # bytes
-MAX_FILES = 1000  # that one method's file may import
-REFLECTION = [
-    f"/grpc.reflection.{version}.ServerReflection/ServerReflectionInfo" for version in ("v1", "v1alpha")
+STANDARD_FILES = [
+    FileDescriptorProto.FromString(import_module(f"google.protobuf.{name}_pb2").DESCRIPTOR.serialized_pb)
+    for name in ("any", "descriptor", "duration", "empty", "field_mask", "struct", "timestamp", "wrappers")
 ]
-BY_NAME, BY_SYMBOL = 3, 4  # fields of ServerReflectionRequest
-FILES = 4  # the field of ServerReflectionResponse, which is encoded as a FileDescriptorSet is
-MAKE_FILE = "`protoc --include_imports --descriptor_set_out=FILE`"
-
-Ask = Callable[[str, bytes], Awaitable[Reply]]
+SECTIONS = ("message_type", "enum_type", "extension", "service")
 
 
 class Unfit(Exception):
     """The request does not fit the server's methods. The text says why, and may quote a value."""
 
 
-class NotReflected(Exception):
-    """The server has answered the reflection with an error that a request could get as well."""
-
-    def __init__(self, reply: Reply) -> None:
-        self.reply = reply
+class BadDescriptors(Unfit):
+    """Other descriptors would help."""
 
 
-def in_file(file: str, service: str, method: str) -> MethodDescriptor:
-    """Raises Refused."""
-    remedy = f"Write it with {MAKE_FILE}."
-    try:
-        path = Path(file).expanduser()
-        if not path.is_file() or path.stat().st_size > MAX_FILE:
-            raise Refused(f"{file} is no file of at most {MAX_FILE >> 20} MiB.", remedy)
-        return _found(FileDescriptorSet.FromString(path.read_bytes()).file, service, method)
-    except OSError as error:
-        raise Refused(f"Can't read {file}: {error.strerror}.", "Let chaosboard's user read it.") from None
-    except DecodeError:
-        raise Refused(f"{file} is no descriptor file.", remedy) from None
-    except Unfit as why:
-        raise Refused(f"{file}: {why}.", remedy) from None
+class UnknownType(BadDescriptors):
+    """`candidates` are the full names that `name` may stand for."""
+
+    def __init__(self, name: str, candidates: list[str]) -> None:
+        super().__init__(f"the type {name.lstrip('.')} is unknown")
+        self.candidates = candidates
 
 
-async def reflected(ask: Ask, service: str, method: str) -> MethodDescriptor:
-    """Raises Unfit, NotReflected and WireError."""
-    files = {file.name: file for file in await _reflect(ask, BY_SYMBOL, service)}
-    asked: set[str] = set()
-    while len(asked) < MAX_FILES and (
-        missing := {name for file in files.values() for name in file.dependency} - files.keys() - asked
-    ):
-        asked.add(name := min(missing))
-        files |= {file.name: file for file in await _reflect(ask, BY_NAME, name)}
-    return _found(files.values(), service, method)
+class Signature(NamedTuple):
+    request: Descriptor
+    answer: Descriptor
+    client_streaming: bool
+    server_streaming: bool
 
 
-async def _reflect(ask: Ask, field: int, text: str) -> list[FileDescriptorProto]:
-    """Returns no file for what the server does not know."""
-    with_length = wrappers_pb2.StringValue(value=text).SerializeToString()[1:]
-    for path in REFLECTION:
-        reply = await ask(path, bytes([field << 3 | 2]) + with_length)
-        if reply.code is grpc.StatusCode.UNIMPLEMENTED:
-            continue
-        if reply.code is not grpc.StatusCode.OK:
-            raise NotReflected(reply)
-        fields = (
-            each for data in reply.messages for each in UnknownFieldSet(empty_pb2.Empty.FromString(data))
+@dataclass(eq=False)
+class Definition:
+    """A message, enum, extension or service at the top level of a file."""
+
+    file: FileDescriptorProto
+    section: str
+    proto: Any
+
+
+class Schema:
+    def __init__(self) -> None:
+        self._files: dict[str, FileDescriptorProto] = {}
+        self._definitions: dict[str, Definition] = {}  # a nested name has the definition that contains it
+        self._extensions: dict[str, list[Definition]] = {}  # by the name of the extended message
+        self._built: dict[str, Descriptor] = {}
+        self.add(STANDARD_FILES)
+
+    def add(self, files: Iterable[FileDescriptorProto]) -> None:
+        """The first definition of a name wins."""
+        for file in files:
+            if self._files.get(file.name, file) != file:  # two projects may both have a common.proto
+                file.name += f" ({len(self._files)})"
+            self._files[file.name] = file
+            for section in SECTIONS:
+                for proto in getattr(file, section):
+                    self._define(Definition(file, section, proto))
+
+    def _define(self, definition: Definition) -> None:
+        parts = dict(_parts(definition.file.package, definition.proto))
+        if parts.keys().isdisjoint(self._definitions.keys()):
+            self._definitions |= dict.fromkeys(parts, definition)
+            for part in parts.values():
+                if isinstance(part, FieldDescriptorProto):
+                    self._extensions.setdefault(part.extendee.lstrip("."), []).append(definition)
+
+    def missing_imports(self) -> list[str]:
+        return [name for file in self._files.values() for name in file.dependency if name not in self._files]
+
+    def signature(self, service: str, name: str) -> Signature:
+        """Raises Unfit."""
+        definition = self._definitions.get(service)
+        if not definition or definition.section != "service":
+            raise Unfit(f"there is no service {service}. Write its name with its package")
+        methods = {method.name: method for method in definition.proto.method}
+        if (method := methods.get(name)) is None:
+            raise Unfit(f"{service} has no method {name}; {suggest(name, list(methods))}")
+        request, answer = (
+            self.message(self._resolve(used, definition.file.package))
+            for used in (method.input_type, method.output_type)
         )
-        sets = (FileDescriptorSet.FromString(each.data) for each in fields if each.field_number == FILES)
-        return [file for each in sets for file in each.file]
-    raise Unfit(f"the server has no reflection. Turn it on, or set `descriptors` to a file from {MAKE_FILE}")
+        return Signature(request, answer, method.client_streaming, method.server_streaming)
+
+    def message(self, name: str) -> Descriptor:
+        """Raises BadDescriptors."""
+        if name not in self._built:
+            files, pool = self._files_for(self._definitions[self._resolve(name, "")]), DescriptorPool()
+            imports = {file.name: file.dependency for file in files.values()}
+            try:
+                for file_name in TopologicalSorter(imports).static_order():
+                    pool.Add(files[file_name])
+                self._built[name] = pool.FindMessageTypeByName(name)
+            except (CycleError, KeyError, TypeError) as error:
+                raise BadDescriptors(f"the descriptors are not valid: {error.args[0]}") from None
+        return self._built[name]
+
+    def _files_for(self, root: Definition) -> dict[str, FileDescriptorProto]:
+        """Returns files with only what `root` needs, and with the imports that this takes."""
+        files: dict[str, FileDescriptorProto] = {}
+        waiting, seen = [root], {root}
+        for definition in waiting:
+            file = files.setdefault(definition.file.name, _empty_copy(definition.file))
+            getattr(file, definition.section).append(definition.proto)
+            for name, part in _parts(file.package, definition.proto):
+                used = [self._definitions[self._resolve(other, name)] for other in _references(part)]
+                file.dependency.extend({other.file.name for other in used} - {file.name, *file.dependency})
+                for other in (*used, *self._extensions.get(name, ())):
+                    if other not in seen:
+                        seen.add(other)
+                        waiting.append(other)
+        return files
+
+    def _resolve(self, name: str, scope: str) -> str:
+        """Returns the full name. A name without a leading dot is looked up from the innermost scope outward."""
+        scopes = scope.split(".") if scope and not name.startswith(".") else []
+        candidates = [".".join([*scopes[:depth], name.lstrip(".")]) for depth in range(len(scopes), -1, -1)]
+        for candidate in candidates:
+            if candidate in self._definitions:
+                return candidate
+        raise UnknownType(name, candidates)
 
 
-def _found(files: Iterable[FileDescriptorProto], service: str, method: str) -> MethodDescriptor:
-    by_name, pool = {file.name: file for file in files}, descriptor_pool.DescriptorPool()
-    try:
-        for name in TopologicalSorter(
-            {name: file.dependency for name, file in by_name.items()}
-        ).static_order():
-            if name not in by_name:
-                raise Unfit(f"the descriptors lack the imported file {name}")
-            pool.Add(by_name[name])
-        methods = pool.FindServiceByName(service).methods_by_name
-    except (CycleError, TypeError) as error:
-        raise Unfit(f"the descriptors are not valid: {error.args[0]}") from None
-    except KeyError:
-        raise Unfit(f"there is no service {service}. Write its name with its package") from None
-    if method not in methods:
-        raise Unfit(f"{service} has no method {method}; {suggest(method, list(methods))}")
-    return methods[method]
+def _parts(scope: str, proto: Any) -> Iterator[tuple[str, Any]]:
+    """Yields a definition and all that is nested in it, with their full names."""
+    name = f"{scope}.{proto.name}".lstrip(".")
+    yield name, proto
+    if isinstance(proto, DescriptorProto):
+        for nested in (*proto.nested_type, *proto.enum_type, *proto.extension):
+            yield from _parts(name, nested)
+
+
+def _references(proto: Any) -> list[str]:
+    fields = [proto] if isinstance(proto, FieldDescriptorProto) else getattr(proto, "field", ())
+    return [name for field in fields for name in (field.type_name, field.extendee) if name]
+
+
+def _empty_copy(file: FileDescriptorProto) -> FileDescriptorProto:
+    kept = ("name", "package", "syntax", "edition", "options")
+    return FileDescriptorProto(**{name: getattr(file, name) for name in kept if file.HasField(name)})

@@ -141,9 +141,9 @@ async def test_a_pass_keeps_values_checks_its_effect_and_sends_a_trace_but_no_de
         ({"grpc": "shop.v1.Orders/GetOrder", "json": {"orderId": 7}, "status": 404}, ""),
         (
             CREATE | {"json": {"reff": "a"}},
-            'the JSON is no shop.v1.Order: Message type "shop.v1.Order" has no field',
+            'the JSON is not a valid shop.v1.Order: Message type "shop.v1.Order" has no field',
         ),
-        (CREATE | {"json": [1]}, "the JSON is no shop.v1.Order"),
+        (CREATE | {"json": [1]}, "the JSON is not a valid shop.v1.Order"),
         (CREATE | {"headers": {"X-Name": "é"}}, "the header x-name has characters that gRPC can't send"),
         ({"grpc": "shop.v1.Orders/GetOrders"}, "shop.v1.Orders has no method GetOrders; there are"),
         ({"grpc": "Orders/GetOrder"}, "there is no service Orders"),
@@ -160,10 +160,8 @@ async def test_a_server_without_reflection_needs_a_descriptor_file(shop, tmp_pat
     assert "the server has no reflection" in (await tried(shop, CREATE)).error
     step = CREATE | {"descriptors": str(file := tmp_path / "shop.protoset")}
     wrong = {
-        b"syntax = 'proto3';": "is no descriptor file",
-        FileDescriptorSet(
-            file=FILES[1:]
-        ).SerializeToString(): "lack the imported file google/protobuf/timestamp",
+        b"syntax = 'proto3';": "is not a descriptor file",
+        FileDescriptorSet(file=FILES[:1]).SerializeToString(): "there is no service shop.v1.Orders",
     }
     for content, error in wrong.items():
         file.write_bytes(content)
@@ -238,3 +236,42 @@ async def test_grpcurl_commands_become_a_journey_with_a_mark_and_an_effect(shop)
 def test_a_wrong_request_is_refused_when_it_is_read(step, error):
     with pytest.raises(BadInput, match=error):
         journeys.read({"name": "order", "steps": [step]})
+
+
+def pasted_step(options, after=""):
+    target = Target.from_dict({"name": "shop", "kind": "grpc", "nodes": [{"address": "localhost:5000"}]})
+    text = f"grpcurl -plaintext {options} localhost:5000 shop.v1.Orders/Echo {after}"
+    return journeys.read(proposal.propose(pastes.read(text), target).document).steps[0].to_dict()
+
+
+@pytest.mark.parametrize(
+    ("options", "after", "sent"),
+    [
+        ("""-d '{"a": 1}{"b": "} {"}'""", "", [{"a": 1}, {"b": "} {"}]),
+        ("-d @", '<<EOM\n{\n "a": 1\n}\n\n{"a": {"b": 2}}\nEOM', [{"a": 1}, {"a": {"b": 2}}]),
+        ("""-d '"tea" "cup"'""", "", ["tea", "cup"]),
+        ("""-d '"tea"'""", "", "tea"),
+        ("-d ' '", "", {}),
+    ],
+)
+def test_the_messages_of_a_pasted_command_become_json(options, after, sent):
+    assert pasted_step(options, after)["json"] == sent
+
+
+def test_a_pasted_stream_may_have_variables():
+    (call,) = pastes.read(r'grpcurl -d "{\"a\": $COUNT} {\"a\": \"$NAME\"}" shop:1 shop.Orders/Echo').calls
+    assert call.body == '[{"a": {{COUNT}}}, {"a": "{{NAME}}"}]'
+
+
+@pytest.mark.parametrize(
+    "data", ["{a: 1}", '{"a": 1}, {"a": 2}', '{"a": 1} {"a"', "@order.json", '{"a": NaN}']
+)
+def test_a_pasted_message_that_is_not_json_is_refused(data):
+    with pytest.raises(BadInput, match="-d is not valid JSON"):
+        pasted_step(f"-d '{data}'")
+
+
+def test_repeated_options_of_a_pasted_command_are_all_kept():
+    assert pasted_step("-protoset a.pb")["descriptors"] == "a.pb"
+    step = pasted_step("-protoset a.pb -protoset=b.pb -H 'x-tag: a' -rpc-header 'x-tag: b'")
+    assert (step["descriptors"], step["headers"]) == (["a.pb", "b.pb"], {"x-tag": "a, b"})
