@@ -225,6 +225,7 @@ CHAOSBOARD_LARGE = {
     "/services/journeys/add/": 51_000_000,  # a HAR file, and the form around it
     "/services/address/add/": 51_000_000,  # likewise
     "/api/v1/services/*/journeys/read": 100_000_000,  # the same file, escaped as a text in JSON
+    "/api/v1/alerts": 20_000_000,  # Alertmanager sends a whole group in one message
     "/consistency/add/": CHAOSBOARD_HISTORY_LIMIT,
     "/histories/add/": CHAOSBOARD_HISTORY_LIMIT,  # leads to the one above
     "/api/v1/histories": CHAOSBOARD_HISTORY_LIMIT,
@@ -249,8 +250,9 @@ CHAOSBOARD_URL_FILE = None if environment.page("CHAOSBOARD_URL") else CHAOSBOARD
 DASHBOARD_URL = environment.page("DASHBOARD_URL")  # of services without one of their own
 GRAFANA_URL = environment.page("GRAFANA_URL").rstrip("/")  # gets the faults of runs as annotations
 OTLP_ENDPOINT = environment.page("OTEL_EXPORTER_OTLP_ENDPOINT")  # the libraries read it themselves
-ALERTMANAGER_URL = environment.page("ALERTMANAGER_URL")  # the engine reads both itself
+ALERTMANAGER_URL = environment.page("ALERTMANAGER_URL")  # the engine reads these three itself
 ALERTMANAGER_TOKEN = environment.text("ALERTMANAGER_TOKEN")
+ALERTMANAGER_TENANT = environment.text("ALERTMANAGER_TENANT")
 GRAFANA_TOKEN = environment.text("GRAFANA_TOKEN")
 vars().update(environment.mail("EMAIL_URL"))
 CHAOSBOARD_SENDS_MAIL = "console" not in vars()["EMAIL_BACKEND"]

@@ -75,6 +75,7 @@ SECTIONS = {
         "ALERTMANAGER_URL": "your Alertmanager, which runs ask for [expected alerts](monitoring.md#test-your-alerts). "
         "It may have a user and a password",
         "ALERTMANAGER_TOKEN": "a bearer token for it",
+        "ALERTMANAGER_TENANT": "the tenant in Mimir or Cortex, which is sent as `X-Scope-OrgID`",
         "OTEL_EXPORTER_OTLP_ENDPOINT": "gets [traces and metrics](monitoring.md#prometheus-and-grafana)",
         "CHAOSBOARD_SYSLOG": "the audit log is also sent there: `loghost:514` or `/dev/log`",
         "LOG_LEVEL": "`DEBUG`, `INFO`, `WARNING` or `ERROR`",

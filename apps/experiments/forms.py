@@ -81,7 +81,11 @@ TEXTS = {  # name: label, help, placeholder
     ),
     "expect_call_factor": ("call factor", "How many times the usual number of calls is allowed.", "5"),
     "expect_gives_up_within": ("gives up within", "Longest wait for one answer of the dependency.", "3s"),
-    "expect_alert_within": ("alert within", "An alert must fire in this time from the first fault.", "60s"),
+    "expect_alert_within": (
+        "alert within",
+        "An alert must be sent in this time from the first fault.",
+        "60s",
+    ),
     "expect_alert_labels": ("alert labels", "Only alerts with these labels count.", "severity=page"),
     "expect_alert_for": ("for of the rule", "A shorter fault can't show that an alert is missing.", "30s"),
 }

@@ -67,6 +67,8 @@ def as_dicts(result: Result) -> list[dict[str, object]]:
 def _alert(result: Result) -> Iterator[Figure]:
     if (after := result.time_to_alert) is not None:
         yield Figure("time_to_alert", "Time to alert", after, seconds(after))
+    if result.alerting and (after := result.alerting.sent_after) is not None:
+        yield Figure("alerting.sent_after", "Time to notification", after, seconds(after))
     if result.alerting and (after := result.alerting.resolved_after) is not None:
         yield Figure("alerting.resolved_after", "Time to resolve alert", after, seconds(after))
 

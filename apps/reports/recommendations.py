@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterator
 
+from apps.reports import _alert_advice
 from engine import kinds, text
 from engine.assessment._runs import Advice as Advice
 from engine.assessment._runs import remedies
@@ -43,6 +44,7 @@ def advice(
     single = len(nodes) == 1
     tips = [
         *_ending(result),
+        *map(Advice, _alert_advice.next_steps(result)),
         *remedies.for_run(result, kind, nodes),
         *_entry(result),
         *_load(result.load),
@@ -79,7 +81,7 @@ def _ending(result: Result) -> Iterator[Advice]:
         yield RUN_AGAIN
     elif result.ending == "failed":
         yield Advice("The run had an error. Fix the cause and run it again.")
-    elif result.ending in ("aborted", "halted"):
+    elif result.ending in ("aborted", "halted") and result.verdict is not Verdict.VIOLATED:
         yield Advice("The run stopped early. Run it again to get a verdict.")
 
 

@@ -23,7 +23,7 @@ from apps.runs.halt import reconcile
 from apps.runs.injections import state_directory
 from apps.runs.models import Run
 from apps.runs.recorder import Recorder
-from apps.targets._ownership import RunGuard
+from apps.targets._ownership import RunGuard, alert_filter
 from engine import extras, undo
 from engine import state as files
 from engine._compatibility import dictionaries
@@ -119,7 +119,11 @@ def _permits(run: Run) -> dict[str, object]:
     if not Team._base_manager.exists():
         return {}
     guard = RunGuard(run.target, run.target_document["name"])
-    return {"permit_fault": guard.permit_fault, "permit_reading": guard.permit_reading}
+    return {
+        "permit_fault": guard.permit_fault,
+        "permit_reading": guard.permit_reading,
+        "permit_alert": alert_filter(run.target),
+    }
 
 
 def _make_room(run: Run) -> None:

@@ -38,11 +38,14 @@ def alert(run: Run, name: str) -> None:
         Intervention.objects.create(run=run, kind="alert", by=name, data={"arrived": time.time()})
 
 
-def alert_message(run: Run, alerts: Sequence[Sighting]) -> None:
+def alert_message(
+    run: Run, alerts: Sequence[Sighting], *, is_truncated: bool = False, has_unrelated: bool = False
+) -> None:
     """Passes a webhook on to a run that expects an alert, or none."""
     if run.interventions.filter(kind="alerts").count() < MAX_ALERT_MESSAGES:
+        left_out = {"is_truncated": is_truncated, "has_unrelated": has_unrelated}
         Intervention.objects.create(
-            run=run, kind="alerts", by="", data={"arrived": time.time(), "alerts": alerts}
+            run=run, kind="alerts", by="", data={"arrived": time.time(), "alerts": alerts, **left_out}
         )
 
 

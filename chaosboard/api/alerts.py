@@ -1,4 +1,6 @@
+from collections.abc import Mapping
 from contextlib import suppress
+from math import inf
 from typing import Any
 
 from django.http import HttpRequest
@@ -7,11 +9,13 @@ from ninja import Router, Schema
 from apps.runs import interventions, services
 from apps.runs.models import Run
 from apps.targets import hidden
+from apps.targets._ownership import alert_filter
 from apps.targets.services import watched_by
 from chaosboard.api.answers import body, request_schema
 from engine import _alerts
 from engine.errors import BadInput, Problem
 from engine.experiment import Expect
+from engine.json_object import Json
 
 router = Router()
 MAX_ALERTS = 20  # of one message that are noted in a run
@@ -35,10 +39,18 @@ class Aborted(Schema):
     "/alerts",
     response=Aborted,
     summary="Webhook of Alertmanager: an alert that begins during a run that watches its `service` is noted, and aborts it",
-    openapi_extra=request_schema({"alerts": {"type": "array", "items": ALERT}}, ["alerts"]),
+    openapi_extra=request_schema(
+        {
+            "alerts": {"type": "array", "items": ALERT},
+            "truncatedAlerts": {"type": "integer"},
+            "groupLabels": LABELS,
+        },
+        ["alerts"],
+    ),
 )
 def receive(request: HttpRequest, abort: bool = True) -> Any:
-    alerts = body(request).get("alerts")
+    message = body(request, large=True)
+    alerts = message.get("alerts")
     if not isinstance(alerts, list) or not all(
         isinstance(alert, dict) and isinstance(alert.get("labels", {}), dict) for alert in alerts
     ):
@@ -46,13 +58,22 @@ def receive(request: HttpRequest, abort: bool = True) -> Any:
     sightings = [_alerts.of_webhook(alert) for alert in alerts if alert.get("status") in STATES]
     aborted = []
     for run in Run.objects.filter(state__in=Run.ACTIVE).select_related("target", "version"):
-        watched, expect = _services_of(run), _expectations(run)
-        if expect.is_about_alerts:
-            interventions.alert_message(run, _visible(run, sightings)[:MAX_SIGHTINGS])
-        names = [
-            watched[labels["service"]] or labels.get("alertname", "")[:100] or "unnamed"
+        involved, expect = _services_of(run), _expectations(run)
+        subjects = [_alerts.Subject.of(service) for service in involved]
+        scope = _alerts.Scope(subjects, dict(expect.alert_labels or ()), bool(expect.no_alerts))
+        watched = _neutral_names(run, [service["name"] for service in involved])
+        unexpected = [
+            labels
             for labels in _new(run, sightings)
-            if labels.get("service") in watched and not expect.covers_alert(labels, watched)
+            if labels.get("service") in watched and (expect.alert_within is None or not scope.counts(labels))
+        ]
+        if expect.is_about_alerts:
+            passed = _pass_on(run, scope, sightings, message)
+            if expect.no_alerts:
+                unexpected += filter(scope.counts, _new(run, passed))
+        names = [
+            watched.get(labels.get("service", "")) or labels.get("alertname", "")[:100] or "unnamed"
+            for labels in unexpected
         ]
         for name in () if expect.is_about_alerts else names[:MAX_ALERTS]:
             interventions.alert(run, name)
@@ -74,18 +95,38 @@ def _expectations(run: Run) -> Expect:
     return Expect()
 
 
-def _visible(run: Run, sightings: list[_alerts.Sighting]) -> list[_alerts.Sighting]:
-    """Without the alerts of other teams' services."""
-    with hidden.as_team_of(run.target):
-        names = hidden.known().hidden
-    return [alert for alert in sightings if alert["labels"].get("service") not in names]
+def _pass_on(
+    run: Run, scope: _alerts.Scope, sightings: list[_alerts.Sighting], message: Json
+) -> list[_alerts.Sighting]:
+    """Gives the run the alerts that matter to it, without those of other teams, and returns them."""
+    permits = alert_filter(run.target)
+
+    def matters(labels: _alerts.Labels) -> bool:
+        return scope.counts(labels) or scope.is_related(labels)
+
+    own = [alert for alert in sightings if matters(alert["labels"]) and permits(alert["labels"])]
+    own.sort(key=lambda alert: (scope.counts(alert["labels"]), alert["starts"] or inf), reverse=True)
+    given = message.get("groupLabels")
+    group = {name: str(value) for name, value in given.items()} if isinstance(given, dict) else {}
+    interventions.alert_message(
+        run,
+        own[:MAX_SIGHTINGS],
+        is_truncated=bool(message.get("truncatedAlerts")) and scope.may_count_in(group),
+        has_unrelated=any(not matters(labels) and permits(labels) for labels in _new(run, sightings)),
+    )
+    return own
 
 
-def _services_of(run: Run) -> dict[str, str]:
-    """By their names. Alerts of another team's service get its neutral name, since theirs may name it; else ""."""
-    names = [run.target.name]
+def _services_of(run: Run) -> list[Mapping[str, Any]]:
+    """The documents of the target and of the services that the run watches."""
+    documents: list[Mapping[str, Any]] = [{**run.target_document, "name": run.target.name}]
     with suppress(BadInput):  # a watched service was deleted, or is one of another team
-        names += [service.name for service in watched_by(run.version.to_engine(), run.target)]
+        documents += [service.to_dict() for service in watched_by(run.version.to_engine(), run.target)]
+    return documents
+
+
+def _neutral_names(run: Run, names: list[str]) -> dict[str, str]:
+    """Alerts of another team's service get its neutral name, since their own may name it. The others get ""."""
     with hidden.as_team_of(run.target):
         keys = hidden.known().hidden
     return {name: f"of {hidden.neutral(keys[name])}" if name in keys else "" for name in names}

@@ -1,7 +1,9 @@
-"""Alerts of a team's own monitoring: their labels, and what Alertmanager and Grafana say of them."""
+"""Alerts of a team's own monitoring: their labels, the service that they are about, and their delivery."""
 
-from engine._alerts import alertmanager, labels
-from engine._alerts.messages import FIRING, RESOLVED, Sighting, of_webhook
+from engine._alerts import alertmanager, delivery, labels
+from engine._alerts.messages import FIRING, RESOLVED, Sighting, key_of, of_webhook
+from engine._alerts.subjects import Labels, Scope, Subject
+from engine._alerts.tracker import Tracker
 
 __all__ = [
     "ALERT",
@@ -9,8 +11,14 @@ __all__ = [
     "JUDGEMENTS",
     "NO_ALERT",
     "RESOLVED",
+    "Labels",
+    "Scope",
     "Sighting",
+    "Subject",
+    "Tracker",
     "alertmanager",
+    "delivery",
+    "key_of",
     "labels",
     "of_webhook",
 ]

@@ -5,7 +5,9 @@ import re
 from collections.abc import Mapping
 
 MAX_LENGTH = 200  # characters of a name or a value
-_PAIR = re.compile(r'\s*([^\s=,"!~{}]+)\s*=(?!~)\s*("(?:[^"\\]|\\.)*"|[^,"=]*?)\s*(?:,|$)')
+_QUOTED = r""""(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|`[^`]*`"""
+_BARE = r"""(?![\s'`\u2018-\u201f])[^,"=]*?"""  # begins with no quote, nor with a typographic one
+_PAIR = re.compile(rf"""\s*([^\s=,"'`!~{{}}]+)\s*=(?!~)\s*({_QUOTED}|{_BARE})\s*(?:,|$)""")
 _EXAMPLE = "Write them like severity=page, team=shop."
 
 
@@ -13,7 +15,7 @@ def read(given: object) -> dict[str, str]:
     """Takes a mapping, or a line with or without the braces of Prometheus. Raises ValueError."""
     pairs = _pairs(given) if isinstance(given, str) else given
     if not isinstance(pairs, Mapping):
-        raise ValueError(f"These are no labels. {_EXAMPLE}")
+        raise ValueError(f"Invalid labels. {_EXAMPLE}")
     for name, value in pairs.items():
         if isinstance(value, bool | list | dict | None) or not str(value):
             raise ValueError(f"The label {name} needs a text as its value. Put it in quotes.")
@@ -28,10 +30,20 @@ def _pairs(line: str) -> dict[str, str]:
         rest = rest[1:-1].strip()
     while rest:
         if not (pair := _PAIR.match(rest)):
-            raise ValueError(f"Can't read {rest!r}: only = compares a label. {_EXAMPLE}")
+            raise ValueError(
+                f"Can't read {rest!r}: only = compares a label, and straight quotes must enclose a whole value. {_EXAMPLE}"
+            )
         name, value = pair.groups()
-        pairs[name], rest = json.loads(value) if value.startswith('"') else value, rest[pair.end() :]
+        pairs[name], rest = _unquoted(value), rest[pair.end() :]
     return pairs
+
+
+def _unquoted(value: str) -> str:
+    if value.startswith("'"):
+        return re.sub(r"\\(['\\])", r"\1", value[1:-1])
+    if value.startswith("`"):
+        return value[1:-1]
+    return str(json.loads(value)) if value.startswith('"') else value
 
 
 def line(labels: Mapping[str, object]) -> str:

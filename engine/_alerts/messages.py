@@ -1,10 +1,11 @@
 """Reads the alerts in a webhook of Alertmanager or Grafana, and in an answer of Alertmanager's API."""
 
+import json
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from itertools import islice
-from typing import Any, TypedDict
+from typing import Any, NotRequired, TypedDict
 
 from engine._alerts.labels import MAX_LENGTH
 from engine.text import printable
@@ -19,6 +20,11 @@ class Sighting(TypedDict):
     state: str  # firing, resolved, silenced, inhibited or muted
     starts: float | None  # epoch seconds, by the clock of the monitoring
     ends: float | None  # of a resolved one
+    receivers: NotRequired[list[str]]  # only the API lists them
+
+
+def key_of(alert: Sighting) -> str:
+    return json.dumps(alert["labels"], sort_keys=True)
 
 
 def of_webhook(alert: Mapping[str, Any]) -> Sighting:
@@ -43,6 +49,7 @@ def of_api(alerts: object) -> list[Sighting]:
                 state=_state(alert["status"]),
                 starts=_moment(alert["startsAt"]),
                 ends=None,
+                receivers=[printable(each["name"]) for each in alert.get("receivers") or ()],
             )
             for alert in alerts
         ]

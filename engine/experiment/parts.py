@@ -6,6 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from engine import extras
+from engine._alerts import Scope, Subject
 from engine.drivers import called_at, driver_for, find
 from engine.errors import EngineError, Refused
 from engine.experiment.timing import Moments, Pulse
@@ -267,10 +268,11 @@ class Expect:
         return self.alert_within is not None or bool(self.no_alerts)
 
     def covers_alert(self, labels: Mapping[str, str], services: Collection[str]) -> bool:
-        """Without `alert_labels`, any alert counts whose label `service` names no other one than `services`."""
-        if self.alert_labels:
-            return all(labels.get(name) == value for name, value in self.alert_labels)
-        return self.is_about_alerts and ("service" not in labels or labels["service"] in services)
+        """Whether the alert counts for a run on the services with these names."""
+        scope = Scope(
+            [Subject.named(name) for name in services], dict(self.alert_labels or ()), bool(self.no_alerts)
+        )
+        return self.is_about_alerts and scope.counts(labels)
 
     @property
     def has_user_limits(self) -> bool:

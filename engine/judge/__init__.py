@@ -6,6 +6,7 @@ from functools import partial
 from pathlib import Path
 
 from engine import text
+from engine._alerts import NO_ALERT
 from engine._compatibility import dictionaries
 from engine.experiment import Experiment
 from engine.history import in_run
@@ -254,12 +255,15 @@ def _verdict(
 ) -> Verdict:
     """The worst of all.
 
-    A run that ended early is violated by what no longer time can make good: its data, two leaders, or a fault left behind.
+    A run that ended early is violated by what no longer time can make good: its data, two leaders, an unexpected
+    alert, or a fault left behind.
     """
     counted = _counted(checks, experiment)
     if ending == "finished":
         return worst(judgement.verdict for judgement in (*expected, *counted))
-    lasting = [j for j in expected if j.name in ("clean", "lost writes", AT_ONCE) or is_of_effect(j)]
+    lasting = [
+        j for j in expected if j.name in ("clean", "lost writes", AT_ONCE, NO_ALERT) or is_of_effect(j)
+    ]
     is_violated = any(judgement.verdict is Verdict.VIOLATED for judgement in (*lasting, *counted))
     return Verdict.VIOLATED if is_violated else Verdict.UNKNOWN
 

@@ -1,12 +1,14 @@
-"""Did the expected alert fire in time, or none at all? A missing alert counts only while its source worked."""
+"""Was the expected alert sent in time, or did none fire? A missing alert counts only while its source worked."""
 
 from collections.abc import Sequence
 from dataclasses import replace
 
 from engine import text
-from engine._alerts import ALERT, FIRING, NO_ALERT, RESOLVED, labels
+from engine._alerts import ALERT, FIRING, NO_ALERT, RESOLVED, delivery, labels
 from engine.experiment import Expect
-from engine.judge.expectations import not_tested, timed
+from engine.json_object import Json
+from engine.judge import _alerting
+from engine.judge.expectations import not_tested
 from engine.judge.recording import Recording
 from engine.judge.result import Alert, Alerting, Result
 from engine.verdict import Judgement, Verdict
@@ -29,7 +31,22 @@ def alerts_of(run: Recording) -> list[Alert]:
                 alerts.append(
                     Alert(change["name"], event.at, None, change["labels"], muted, change["expected"])
                 )
+        elif change := event.data.get("delivery"):
+            alerts = [_delivered(alert, change, event.at) for alert in alerts]
     return sorted(alerts, key=lambda alert: alert.fired_at)
+
+
+def _delivered(alert: Alert, change: Json, at: float) -> Alert:
+    if alert.labels != change["labels"] or alert.resolved_at is not None:
+        return alert
+    return replace(
+        alert,
+        muted=delivery.MUTED if change["state"] == delivery.MUTED else "",
+        delivery=change["state"],
+        delivery_at=max(at, alert.fired_at) if change["state"] in delivery.TIMED else None,
+        delivery_detail=change["detail"],
+        receivers=tuple(change["receivers"]),
+    )
 
 
 def judged(run: Recording, met: Result) -> tuple[Alerting | None, list[Judgement]]:
@@ -37,23 +54,27 @@ def judged(run: Recording, met: Result) -> tuple[Alerting | None, list[Judgement
     expect, alerts = run.experiment.expect, alerts_of(run)
     if not alerts and not expect.is_about_alerts:
         return None, []
-    injected = min((fault.injected_at for fault in met.faults), default=0.0)
+    injected = _alerting.injected_at(met)
     new = [alert for alert in alerts if alert.fired_at > injected]
-    first = next((alert for alert in new if alert.expected and not alert.muted), None)
+    deciding = _alerting.deciding(alerts, injected)
+    first = deciding if deciding and not deciding.muted else None
+    sent_at = first.delivery_at if first and first.delivery == delivery.SENT else None
     alerting = Alerting(
         tuple(alerts),
         fired_after=round(first.fired_at - injected, 6) if first else None,
         resolved_after=round(first.resolved_at - injected, 6) if first and first.resolved_at else None,
+        sent_after=round(sent_at - injected, 6) if sent_at else None,
+        has_unrelated=_source(run).get("has_unrelated", False),
     )
     if expect.no_alerts:
         return alerting, [_none_fired(run, met, alerts, injected)]
     if expect.alert_within is None:
         return alerting, []
     judgement = _fired(run, met, alerts, injected, expect.alert_within)
-    is_unheard = judgement.verdict is Verdict.VIOLATED and all(alert.muted for alert in new)
+    is_unheard = judgement.verdict is Verdict.VIOLATED and all(map(_alerting.why_not_sent, new))
     down = _down_for(met)
     if is_unheard and down > (expect.users_recover_within or expect.alert_within):
-        reason = f"the alert was {new[0].muted}" if new else "no alert fired"
+        reason = f"the alert {_alerting.why_not_sent(deciding or new[0])}" if new else _no_alert(run)
         verb = "were down" if met.impact == "down" and not met.impact_basis else "were affected"
         headline = f"Users {verb} for {text.seconds(down)}, and {reason}"
         return replace(alerting, is_silent_outage=True), [replace(judgement, headline=headline)]
@@ -63,47 +84,64 @@ def judged(run: Recording, met: Result) -> tuple[Alerting | None, list[Judgement
 def _fired(run: Recording, met: Result, alerts: Sequence[Alert], injected: float, within: float) -> Judgement:
     expect, limit = run.experiment.expect, text.limit(within, "duration")
     expected = f"≤ {limit}{_with(expect)}"
-    own = [alert for alert in alerts if alert.expected and alert.fired_at > injected]
-    first = next((alert for alert in own if not alert.muted), None)
-    timing = first and timed(ALERT, f"Alert {first.name} fired after", first.fired_at - injected, within)
-    if timing and timing.verdict is Verdict.HELD:
-        return replace(timing, expected=expected)
-    if why := _why_unknown(run, met, alerts, injected, injected + within):
+    first, end = _alerting.deciding(alerts, injected), injected + within
+    own = _of_alert(first, injected, within, expected) if first else None
+    if own and own.verdict is Verdict.HELD:
+        return own
+    if why := _why_unknown(run, met, alerts, injected, end) or _why_unconfirmed(run, alerts, injected, end):
         return not_tested(ALERT, why, expected)
-    if timing:
-        return replace(timing, expected=expected)
-    if own:
-        line = f"Alert {own[0].name} fired after {text.seconds(own[0].fired_at - injected)}, but was {own[0].muted}"
-        return Judgement(ALERT, Verdict.VIOLATED, line, expected, own[0].muted)
+    needs_more_time = first and first.delivery in (delivery.WAITING, delivery.ENDED)
+    if own and not needs_more_time:
+        return own
     needed, lasted = max(within, expect.alert_for or 0.0), _lasted(run, met)
     if lasted < needed - SLACK:
-        why = f"the fault lasted {text.seconds(lasted)}, and a rule may wait {text.limit(needed, 'duration')}"
+        waiter = "a route" if first else "a rule"
+        why = (
+            f"the fault lasted {text.seconds(lasted)}, and {waiter} may wait {text.limit(needed, 'duration')}"
+        )
         return not_tested(ALERT, why, expected)
+    if own:
+        return own
     if other := next((alert for alert in alerts if alert.fired_at > injected), None):
         lacking = {
             name: value for name, value in expect.alert_labels or () if other.labels.get(name) != value
         }
         line = f"Alert {other.name} fired without {labels.line(lacking)}"
         return Judgement(ALERT, Verdict.VIOLATED, line, expected, "other labels")
-    return Judgement(ALERT, Verdict.VIOLATED, f"No alert fired within {limit}", expected, "no alert")
+    return Judgement(
+        ALERT, Verdict.VIOLATED, f"{text.capitalize(_no_alert(run))} within {limit}", expected, "no alert"
+    )
+
+
+def _of_alert(alert: Alert, injected: float, within: float, expected: str) -> Judgement:
+    line, at = f"Alert {alert.name} {_alerting.story(alert, injected)}", _alerting.counts_at(alert)
+    if at is None:
+        late = ", but not in time" if alert.delivery == delivery.UNCONFIRMED else ""
+        return Judgement(ALERT, Verdict.VIOLATED, line + late, expected, alert.muted or "not sent in time")
+    measured = text.seconds(at - injected)
+    if at - injected <= within:
+        return Judgement(ALERT, Verdict.HELD, line + _alerting.caveat(alert), expected, measured)
+    return Judgement(
+        ALERT, Verdict.VIOLATED, f"{line} (limit {text.limit(within, 'duration')})", expected, measured
+    )
 
 
 def _none_fired(run: Recording, met: Result, alerts: Sequence[Alert], injected: float) -> Judgement:
     expect = run.experiment.expect
     expected = f"none{_with(expect)}"
-    if fired := [alert for alert in alerts if alert.expected and alert.fired_at > injected]:
-        line = f"Alert {fired[0].name} fired after {text.seconds(fired[0].fired_at - injected)}, and none may"
+    fired = [alert for alert in alerts if alert.expected and alert.fired_at > injected]
+    if fired and (met.faults or not run.experiment.faults):
+        line = f"Unexpected alert {fired[0].name} fired after {text.seconds(fired[0].fired_at - injected)}"
         return Judgement(NO_ALERT, Verdict.VIOLATED, line, expected, text.count(len(fired), "alert"))
     if why := _why_unknown(run, met, alerts, injected, run.at(run.end)):
         return replace(not_tested(ALERT, why, expected), name=NO_ALERT)
-    return Judgement(NO_ALERT, Verdict.HELD, f"No alert{_with(expect)} fired", expected, "none")
+    return Judgement(NO_ALERT, Verdict.HELD, text.capitalize(_no_alert(run, _with(expect))), expected, "none")
 
 
 def _why_unknown(run: Recording, met: Result, alerts: Sequence[Alert], start: float, end: float) -> str:
     """Why an alert between these two times could have gone unseen; "" where it could not."""
-    facts = (event.data for event in run.events if event.kind == "fact")
-    source = next((fact["value"] for fact in facts if fact["name"] == "alerts"), None)
-    if source is None or met.ending != "finished" or (run.experiment.faults and not met.faults):
+    source = _source(run)
+    if not source or met.ending != "finished" or (run.experiment.faults and not met.faults):
         return "the run ended early"
     for alert in alerts:
         if (
@@ -112,12 +150,33 @@ def _why_unknown(run: Recording, met: Result, alerts: Sequence[Alert], start: fl
             and (alert.resolved_at is None or alert.resolved_at > start)
         ):
             return f"{alert.name} was already firing before the fault"
+    if (source.get("truncated") or 0.0) > start:
+        return "there were too many alerts, and some were left out"
     if source["source"] == "webhook":
         return "" if source["heard"] > start else "no message reached the webhook during the fault"
     for begin, until in source["gaps"]:
         if begin < end and until > start:
             return f"Alertmanager did not answer for {text.seconds(until - begin)}"
     return ""
+
+
+def _why_unconfirmed(run: Recording, alerts: Sequence[Alert], start: float, end: float) -> str:
+    """Names an alert that may have been sent between these two times, although that was not confirmed by then."""
+    for change in (event.data.get("delivery") for event in run.events if event.kind == "note"):
+        if change and change["earliest"] is not None and change["earliest"] <= end:
+            for alert in alerts:
+                if alert.labels == change["labels"] and start < alert.fired_at <= end:
+                    return f"can't tell whether {alert.name} was sent in time"
+    return ""
+
+
+def _source(run: Recording) -> Json:
+    facts = (event.data for event in run.events if event.kind == "fact")
+    return next((fact["value"] for fact in facts if fact["name"] == "alerts"), {})
+
+
+def _no_alert(run: Recording, condition: str = "") -> str:
+    return f"no {'matching ' if _source(run).get('has_unrelated') else ''}alert{condition} fired"
 
 
 def _lasted(run: Recording, met: Result) -> float:

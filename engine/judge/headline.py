@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from engine import _alerts, text
 from engine._causes import Cause, aborts, cause_of, subject_of
-from engine.judge import _journey_words, _users
+from engine.judge import _alerting, _journey_words, _users
 from engine.judge._passed_headline import passed
 from engine.judge.anomalies import short_name
 from engine.judge.expectations import NOT_RECOVERED, lost_writes
@@ -95,10 +95,17 @@ def headline(
     if verdict is Verdict.UNKNOWN:
         return _fitting([_untested(expected, counted)])
     line = _fitting(*passed(run, met, recovery, operations))
-    if run.experiment.expect.alert_within and met.alerting:
-        after = text.seconds(met.alerting.fired_after)
-        return _fitting([f"{line}, and an alert fired after {after}", f"{line}, alert after {after}", line])
-    return line
+    return _with_alert(line, met) if run.experiment.expect.alert_within else line
+
+
+def _with_alert(line: str, met: Result) -> str:
+    if not met.alerting or not (alert := _alerting.deciding(met.alerting.alerts, _alerting.injected_at(met))):
+        return line
+    if met.alerting.sent_after is not None:
+        fact = f"was sent after {text.seconds(met.alerting.sent_after)}"
+    else:
+        fact = f"fired after {text.seconds(met.alerting.fired_after)}{_alerting.caveat(alert)}"
+    return _fitting([f"{line}, and an alert {fact}", f"An alert {fact}"])
 
 
 def missed(result: Result) -> list[Judgement]:

@@ -1,49 +1,75 @@
 """Records the alerts of a run that expects one, or none: from Alertmanager's API, or else from its webhook."""
 
-import json
 import time
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Callable, Sequence
 
-from engine._alerts import FIRING, RESOLVED, Sighting, alertmanager
+from engine._alerts import (
+    FIRING,
+    RESOLVED,
+    Labels,
+    Scope,
+    Sighting,
+    Subject,
+    Tracker,
+    alertmanager,
+    delivery,
+    key_of,
+)
 from engine.errors import Refused
 from engine.experiment import Expect
 from engine.run.interventions import AlertMessage
 from engine.run.reporter import Reporter
+from engine.target import Target
 
-MAX_ALERTS = 50  # that are recorded of those without the expected labels, and as many with them
+MAX_ALERTS = 50  # that are recorded of each kind: expected, already firing, and with other labels
 MAX_SILENCE = 5.0  # seconds between two answers of the API; an alert may have come and gone in a longer gap
 MAX_DELIVERY = (
     5.0  # seconds; an alert that shows up later than that counts from then, since a clock may be wrong
 )
+ONLY_WEBHOOK = f"Without {alertmanager.URL}, chaosboard can't see other receivers."
 
 
 class AlertWatch:
-    """Does nothing for an experiment without such an expectation. `services` are the names of those in the run."""
+    """Does nothing for an experiment without such an expectation. For `permit`, see `runner.run`."""
 
-    def __init__(self, expect: Expect, services: Sequence[str], report: Reporter) -> None:
-        self._expect, self._services, self._report = expect, services, report
+    def __init__(
+        self,
+        expect: Expect,
+        services: Sequence[Target],
+        report: Reporter,
+        permit: Callable[[Labels], bool] | None,
+    ) -> None:
+        self._expect, self._report, self._permit = expect, report, permit
+        subjects = [Subject.of(service.to_dict()) for service in services]
+        self._scope = Scope(subjects, dict(expect.alert_labels or ()), bool(expect.no_alerts))
+        self._tracker: Tracker | None = None
         self._poller: alertmanager.Poller | None = None
         self._began = self._heard = time.time()  # `_heard`: the latest answer or message
         self._error = ""  # of the latest request that failed
         self._gaps: list[tuple[float, float]] = []
         self._open: dict[str, Sighting] = {}  # by their labels
-        self._ignored: set[str] = set()  # unrelated ones that fired before the run
-        self._recorded = {True: 0, False: 0}  # by whether they are expected
-        self._has_fired = False
+        self._ignored: set[str] = set()
+        self._recorded = Counter[tuple[bool, bool]]()  # by whether they are expected, and old
+        self._deliveries: dict[str, str] = {}  # the state of each expected alert that may still be sent
+        self._truncated: float | None = None  # when an alert that may count was last left out
+        self._is_delivered = self._has_unrelated = False
 
     def start(self, *, has_webhook: bool) -> None:
         """Raises Refused without a source."""
         if not self._expect.is_about_alerts:
             return
         if alertmanager.is_set():
-            if (first := alertmanager.ask()).error:
+            poller = alertmanager.Poller(checks_delivery=not self._expect.no_alerts)
+            if (first := poller.ask()).error:
                 raise Refused(
                     f"Can't read alerts from Alertmanager: {first.error}.",
-                    f"Start it, or correct {alertmanager.URL}.",
+                    f"Start it, or check {alertmanager.URL}, {alertmanager.TOKEN} and {alertmanager.TENANT}.",
                 )
             self._began = self._heard = first.at
+            self._tracker = Tracker(first)
             self._take(first, is_first=True)
-            self._poller = alertmanager.Poller()
+            self._poller = poller
             self._poller.start()
         elif not has_webhook:
             raise Refused(
@@ -59,14 +85,26 @@ class AlertWatch:
         if answer.error:
             self._error = answer.error
             return
-        listed = {_key(alert): alert for alert in answer.alerts}
+        listed = {key_of(alert): alert for alert in answer.alerts}
         self._ignored &= listed.keys()
+        if self._tracker:
+            self._tracker.take(answer)
         for key in self._open.keys() - listed.keys():
+            self._follow_delivery(key)
             self._change({**self._open[key], "state": RESOLVED}, (self._heard + answer.at) / 2)
         for alert in listed.values():
             starts = alert["starts"] or answer.at
-            is_prompt = _key(alert) not in self._open and starts > self._heard - MAX_DELIVERY
+            is_prompt = key_of(alert) not in self._open and starts > self._heard - MAX_DELIVERY
             self._change(alert, min(starts, answer.at) if is_prompt else answer.at, is_old=is_first)
+            if alert["state"] == FIRING:
+                self._follow_delivery(key_of(alert))
+            else:  # it may have been muted while it waited to be sent
+                self._deliver(
+                    key_of(alert),
+                    delivery.Delivery(
+                        delivery.MUTED, answer.at, detail=f"It was {alert['state']} after it fired."
+                    ),
+                )
         if answer.at - self._heard > MAX_SILENCE:
             self._gaps.append((self._heard, answer.at))
         self._heard = answer.at
@@ -75,34 +113,43 @@ class AlertWatch:
         if self._poller or not self._expect.is_about_alerts:
             return
         self._heard = message.arrived
+        self._has_unrelated |= message.has_unrelated
+        if message.is_truncated:
+            self._truncated = self._at(message.arrived)
         for alert in message.alerts:
             starts = min(alert["starts"] or message.arrived, message.arrived)
             if alert["state"] == FIRING:
                 self._change(alert, starts, is_old=starts < self._began)
+                self._deliver(
+                    key_of(alert), delivery.Delivery(delivery.WEBHOOK, message.arrived, detail=ONLY_WEBHOOK)
+                )
             else:
                 self._change(alert, min(alert["ends"] or message.arrived, message.arrived))
 
     def _change(self, alert: Sighting, at: float, *, is_old: bool = False) -> None:
         """Writes a note where a known alert has ended or is no longer muted, and where a new one concerns the run."""
-        key, labels, state = _key(alert), alert["labels"], alert["state"]
-        is_expected = self._expect.covers_alert(labels, self._services)
+        key, labels, state = key_of(alert), alert["labels"], alert["state"]
         if key in self._ignored:
+            if state == RESOLVED:
+                self._ignored.remove(key)
             return
+        is_expected = self._scope.counts(labels)
         if known := self._open.get(key):
             if state != RESOLVED and (known["state"] == FIRING or state != FIRING):
                 return
-        elif state == RESOLVED or not self._concerns(labels, is_expected=is_expected, is_old=is_old):
-            if is_old:
-                self._ignored.add(key)
+        elif state == RESOLVED:
             return
-        else:
-            self._recorded[is_expected] += 1
+        elif not self._admits(labels, is_expected=is_expected, is_old=is_old):
+            self._ignored.add(key)
+            return
         self._open[key] = alert
         if state == RESOLVED:
             del self._open[key]
-        name = labels.get("alertname", "")[:100] or "unnamed"
+            self._deliveries.pop(key, None)
+        elif state == FIRING and is_expected and not is_old and not self._expect.no_alerts:
+            self._deliveries[key] = ""
+        name = _name(labels)
         words = {FIRING: "was already firing" if is_old else "fired", RESOLVED: "resolved"}.get(state)
-        self._has_fired |= is_expected and state == FIRING and not is_old
         self._report.log.add(
             "note",
             0.0 if is_old else self._at(at),
@@ -111,23 +158,60 @@ class AlertWatch:
             alerting={"name": name, "labels": labels, "state": state, "expected": is_expected},
         )
 
-    def _concerns(self, labels: dict[str, str], *, is_expected: bool, is_old: bool) -> bool:
-        """Alerts with other labels explain a miss. An old one matters only if the expectation means just that one."""
-        service = labels.get("service")
-        if self._recorded[is_expected] >= MAX_ALERTS:
+    def _admits(self, labels: Labels, *, is_expected: bool, is_old: bool) -> bool:
+        """Alerts with other labels explain a miss. Earlier alerts count only if their labels and service match."""
+        is_related = self._scope.is_related(labels)
+        if (is_old and not (is_expected and is_related)) or (self._permit and not self._permit(labels)):
             return False
-        if is_old:
-            return is_expected and bool(self._expect.alert_labels or service)
-        return is_expected or service is None or service in self._services
+        if not is_expected and not is_related:
+            self._has_unrelated = True
+            return False
+        self._recorded[is_expected, is_old] += 1
+        is_full = self._recorded[is_expected, is_old] > MAX_ALERTS
+        if is_full and is_expected:
+            self._truncated = self._report.at()
+        return not is_full
+
+    def _follow_delivery(self, key: str, *, is_last: bool = False) -> None:
+        if self._tracker and key in self._deliveries:
+            outcome = self._tracker.delivery_of(self._open[key], is_last=is_last)
+            is_over = is_last or outcome.state == delivery.ENDED
+            if not (
+                is_over and self._deliveries[key] == delivery.MUTED
+            ):  # keeps the reason why it was not sent
+                self._deliver(key, outcome)
+
+    def _deliver(self, key: str, outcome: delivery.Delivery) -> None:
+        """Writes a note if the state of an expected alert's delivery has changed."""
+        if self._deliveries.get(key) in (None, outcome.state):
+            return
+        self._deliveries[key], labels = outcome.state, self._open[key]["labels"]
+        if outcome.state in (delivery.SENT, *delivery.NOT_CHECKED):
+            del self._deliveries[key]
+            self._is_delivered = True
+        self._report.log.add(
+            "note",
+            self._at(outcome.at),
+            level="info",
+            text=f"Alert {_name(labels)} {delivery.WORDS[outcome.state]}",
+            delivery={
+                "labels": labels,
+                "state": outcome.state,
+                "receivers": list(outcome.receivers),
+                "detail": outcome.detail,
+                "earliest": outcome.earliest and self._at(outcome.earliest),
+            },
+        )
 
     def is_awaited(self, since_injection: float) -> bool:
-        """Whether the expected alert may still fire in time, or has yet to resolve."""
+        """Whether the expected alert may still be sent in time, or has yet to resolve."""
         if (within := self._expect.alert_within) is None:
             return False
-        if not self._has_fired:
-            return since_injection < within + 2 * alertmanager.INTERVAL
-        firing = (alert["labels"] for alert in self._open.values() if alert["state"] == FIRING)
-        return any(self._expect.covers_alert(labels, self._services) for labels in firing)
+        if not self._is_delivered:
+            return since_injection < within + 2 * alertmanager.INTERVAL or bool(self._deliveries)
+        return any(
+            alert["state"] == FIRING and self._scope.counts(alert["labels"]) for alert in self._open.values()
+        )
 
     def close(self) -> None:
         """Writes down when the source worked."""
@@ -137,6 +221,12 @@ class AlertWatch:
             return
         if self._poller:
             self.follow()
+            if (
+                self._expect.no_alerts
+            ):  # the webhook may have aborted the run for an alert since the last answer
+                self._take(self._poller.ask())
+            for key in list(self._deliveries):
+                self._follow_delivery(key, is_last=True)
             if time.time() - self._heard > MAX_SILENCE:
                 self._gaps.append((self._heard, time.time()))
         value = {
@@ -144,6 +234,8 @@ class AlertWatch:
             "heard": self._at(self._heard),
             "gaps": [[self._at(start), self._at(end)] for start, end in self._gaps],
             "error": self._error,
+            "truncated": self._truncated,
+            "has_unrelated": self._has_unrelated,
         }
         text = "asked Alertmanager for alerts" if self._poller else "took alerts from the webhook"
         self._report.emit("fact", name="alerts", value=value, text=text)
@@ -152,5 +244,5 @@ class AlertWatch:
         return round(max(self._report.at() - max(time.time() - epoch, 0.0), 0.0), 6)
 
 
-def _key(alert: Sighting) -> str:
-    return json.dumps(alert["labels"], sort_keys=True)
+def _name(labels: Labels) -> str:
+    return labels.get("alertname", "")[:100] or "unnamed"

@@ -46,6 +46,8 @@ class AlertMessage:
     by: str
     arrived: float
     alerts: list[Sighting]
+    is_truncated: bool = False  # whether it left out alerts that may count
+    has_unrelated: bool = False  # whether it had new alerts about something else
 
 
 Intervention = Note | Extension | Alert | AlertMessage

@@ -1,7 +1,7 @@
 """The one algorithm: preflight, baseline, faults, recovery, judging; whatever happens, it heals."""
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -86,6 +86,7 @@ def run(
     services: Sequence[Target] = (),
     permit_fault: Callable[[Target], None] | None = None,
     permit_reading: Callable[[Target, Node], None] | None = None,
+    permit_alert: Callable[[Mapping[str, str]], bool] | None = None,
 ) -> Result:
     """Performs `experiment` on `target` and returns its result.
 
@@ -99,6 +100,7 @@ def run(
 
     `permit_fault` gets a service with the nodes that are about to be hit: before the run, and before each fault.
     `permit_reading` gets a node before its logs, stacks or events are read. Both may raise Refused, in any thread.
+    `permit_alert` gets the labels of an alert, and says whether the run may record it.
     """
     this = _Run(
         experiment,
@@ -113,6 +115,7 @@ def run(
         services=services,
         permit_fault=permit_fault,
         permit_reading=permit_reading,
+        permit_alert=permit_alert,
     )
     try:
         return this.perform()
@@ -179,6 +182,7 @@ class _Run:
         services: Sequence[Target] = (),
         permit_fault: Callable[[Target], None] | None = None,
         permit_reading: Callable[[Target, Node], None] | None = None,
+        permit_alert: Callable[[Mapping[str, str]], bool] | None = None,
     ) -> None:
         if (directory / "events.jsonl").exists():
             raise Refused(f"{directory} already contains a run.", "Use a new directory for each run.")
@@ -236,7 +240,7 @@ class _Run:
         self.interventions = InterventionHandler(
             interventions, self.injector, self.report, experiment.recovery.timeout
         )
-        self.alerts = AlertWatch(experiment.expect, [service.name for service in self.services], self.report)
+        self.alerts = AlertWatch(experiment.expect, self.services, self.report, permit_alert)
         self.interventions.on_alerts = self.alerts.receive
         self.has_webhook = interventions is not no_interventions
         self.redirects = Redirects(state, run_id, self.report)

@@ -14,5 +14,6 @@ receivers:
     webhook_configs:
       - url: http://127.0.0.1:8000/api/v1/alerts
         send_resolved: true
+        max_alerts: 2000  # keeps a message below the 20 MB that chaosboard accepts
         http_config:
           authorization: {credentials_file: chaosboard.token}

@@ -46,7 +46,7 @@ def describe(recipe: Recipe) -> Iterator[str]:
         yield f"{_listed(spared)} {'gets' if len(spared) == 1 else 'get'} no fault."
     if recipe.action == ALERTS:
         within = limit(recipe.values["alert"], "duration")
-        yield f"The run fails unless an alert fires within {within}. That alert is real, so warn the person on call."
+        yield f"The run fails unless an alert is sent within {within}. That alert is real, so warn the person on call."
     if recipe.service.kind == WORKER and recipe.producers:
         yield "The report says whether the writes of the journeys were late, lost or repeated."
 

@@ -4,7 +4,9 @@ from typing import NamedTuple
 
 from apps.reports._page.statuses import DOWN, PARTLY, Span
 from engine import _alerts, text
-from engine.judge.result import Alerting, Result
+from engine._alerts import delivery
+from engine.judge import _alerting
+from engine.judge.result import Alert, Alerting, Result
 from engine.verdict import Verdict
 
 
@@ -14,12 +16,14 @@ class AlertRow(NamedTuple):
     fired: str
     resolved: str
     remark: str
+    delivery: str
+    route: str
 
 
 def spans(alerting: Alerting, end: float) -> list[Span]:
     return [
         Span(
-            DOWN if alert.expected and not alert.muted else PARTLY,
+            DOWN if alert.expected and not _alerting.why_not_sent(alert) else PARTLY,
             alert.fired_at,
             min(alert.resolved_at or end, end),
         )
@@ -29,17 +33,24 @@ def spans(alerting: Alerting, end: float) -> list[Span]:
 
 
 def note(result: Result) -> str:
+    if result.alerting and result.alerting.sent_after is not None:
+        return f"sent after {text.seconds(result.alerting.sent_after)}"
+    alerts = result.alerting.alerts if result.alerting else ()
+    if (alert := _alerting.deciding(alerts, _alerting.injected_at(result))) and _alerting.why_not_sent(alert):
+        return "fired, not sent"
     if result.time_to_alert is not None:
         return f"fired after {text.seconds(result.time_to_alert)}"
     judged = [each for each in result.expectations if each.name in _alerts.JUDGEMENTS]
     if any(each.verdict is Verdict.UNKNOWN for each in judged):
         return "not tested"
-    return "none that counts" if result.alerting and result.alerting.alerts else "none fired"
+    return (
+        "no matching alert" if alerts or (result.alerting and result.alerting.has_unrelated) else "none fired"
+    )
 
 
 def rows(result: Result) -> list[AlertRow]:
     """The times count from the first injection."""
-    injected = min((fault.injected_at for fault in result.faults), default=0.0)
+    injected = _alerting.injected_at(result)
 
     def after(at: float | None) -> str:
         if at is None:
@@ -52,7 +63,19 @@ def rows(result: Result) -> list[AlertRow]:
             _alerts.labels.line({name: value for name, value in alert.labels.items() if name != "alertname"}),
             after(alert.fired_at),
             after(alert.resolved_at),
-            text.capitalize(alert.muted) or ("" if alert.expected else "Other labels"),
+            "" if alert.expected else "Other labels",
+            text.capitalize(_delivery(alert, injected).removeprefix("was ")),
+            _alerting.route(alert),
         )
         for alert in (result.alerting.alerts if result.alerting else ())
     ]
+
+
+def _delivery(alert: Alert, injected: float) -> str:
+    if alert.delivery_at is not None:
+        after = alert.delivery_at - injected
+        when = f"after {text.seconds(after)}" if after > 0 else "before the fault"
+        return f"{delivery.WORDS[alert.delivery]} {when}{_alerting.caveat(alert)}"
+    if alert.delivery == delivery.UNCONFIRMED:
+        return delivery.WORDS[alert.delivery]
+    return _alerting.why_not_sent(alert) or "not checked"

@@ -42,6 +42,8 @@ def findings_of(record: RunRecord) -> list[Finding]:
 def why_not_cleared(record: RunRecord, finding: Finding) -> str:
     """Returns "" if this later run would have shown the finding, and did not. The finding may be an assessment's."""
     is_repeat = finding.experiment == record.experiment_id
+    if is_repeat and finding.kind in alerts.KINDS:
+        return alerts.why_not_gone(record, finding)
     if not finding.step:
         return failures.why_not_gone(record, finding) if is_repeat else "The run is of another experiment."
     if finding.is_risk and is_repeat:  # it was a finding only because of the missed limit

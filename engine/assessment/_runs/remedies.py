@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
 from engine import kinds, text
+from engine._alerts import ALERT
 from engine.assessment._settings import USUAL as USUAL
 from engine.assessment._settings import as_fix, remedy
 from engine.faults import FaultTrait
@@ -45,6 +46,9 @@ def for_run(result: Result, kind: str, nodes: Collection[str]) -> list[Advice]:
 
 def for_limits(result: Result, kind: str, nodes: Collection[str]) -> list[Advice]:
     single = len(nodes) == 1
+    missed = {each.name for each in result.expectations if each.verdict is Verdict.VIOLATED}
+    if missed <= {ALERT} and any(each.name == ALERT for each in result.expectations):
+        return []  # an alert test causes its outage on purpose
     return [
         *_leaders(result),
         *_effects(result),

@@ -5,7 +5,7 @@ from math import inf
 from typing import NamedTuple
 
 from engine import text
-from engine.judge import _journey_words
+from engine.judge import _alerting, _journey_words
 from engine.judge._users.basis import PROCESS_CHECKS, impact_label
 from engine.judge._users.impact import MIN_FOR_PERCENTILE, UNAFFECTED, slow_above
 from engine.judge._users.limits import AFTER_ROLLBACK, IMPACT, P99, RECOVER
@@ -56,9 +56,11 @@ def key_figures(result: Result) -> list[str]:
         lines.append(f"Impact on users: not measured ({_why_no_requests(result)})")
     if result.faults:
         lines += [str(tile) for tile in tiles(result).values() if tile.value != NOT_MEASURED]
-    if (alerting := result.alerting) and alerting.fired_after is not None:
+    injected = _alerting.injected_at(result)
+    if (alerting := result.alerting) and (alert := _alerting.deciding(alerting.alerts, injected)):
         resolved = alerting.resolved_after and f", resolved after {text.seconds(alerting.resolved_after)}"
-        lines.append(f"Alert: fired after {text.seconds(alerting.fired_after)}{resolved or ''}")
+        lines.append(f"Alert: {_alerting.story(alert, injected)}{_alerting.caveat(alert)}{resolved or ''}")
+        lines += filter(None, [_alerting.route(alert)])
     return [*lines, result.outage_end_text] if result.outage_end_text else lines
 
 

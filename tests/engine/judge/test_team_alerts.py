@@ -4,10 +4,12 @@ from dataclasses import replace
 
 import pytest
 
+from apps.reports.recommendations import advice
 from engine._alerts import labels
 from engine.assessment._runs import RunRecord, findings_of, why_not_cleared
 from engine.errors import BadInput
 from engine.experiment import Experiment
+from engine.judge._users import key_figures
 from engine.judge.recording import load
 from tests.engine.judge.test_evidence import DOWN, WELL, judged
 
@@ -21,8 +23,13 @@ def alert(at, state="firing", given=PAGE):
     return at, "note", {"level": "warn", "text": "", "alerting": change}
 
 
-def source(kind="api", heard=40, gaps=()):
-    value = {"source": kind, "heard": heard, "gaps": gaps, "error": ""}
+def delivery(at, state, earliest=None, detail=""):
+    change = {"labels": PAGE, "state": state, "receivers": ["pager"], "detail": detail, "earliest": earliest}
+    return at, "note", {"level": "info", "text": "", "delivery": change}
+
+
+def source(kind="api", heard=40, gaps=(), **more):
+    value = {"source": kind, "heard": heard, "gaps": gaps, "error": "", **more}
     return 40, "fact", {"name": "alerts", "value": value, "text": ""}
 
 
@@ -60,8 +67,12 @@ def record(folder, result):
         ([source()], {"alert_within": "30s"}, "unknown", "the fault lasted 15.0 s, and a rule may wait 30 s"),
         ([source()], EXPECT | {"alert_for": "1m"}, "unknown", "a rule may wait 1 min"),
         ([source()], QUIET, "held", "Users noticed nothing"),
-        ([alert(30), source()], QUIET, "violated", "Alert Down fired after 25.0 s, and none may"),
+        ([alert(30), source()], QUIET, "violated", "Unexpected alert Down fired after 25.0 s"),
         ([source(gaps=[[30, 40]])], QUIET, "unknown", "Alertmanager did not answer"),
+        ([source("webhook", truncated=8)], EXPECT, "unknown", "left out"),
+        ([source("webhook", truncated=8)], QUIET, "unknown", "left out"),
+        ([source("webhook", truncated=2)], EXPECT, "violated", "No alert fired"),
+        ([source(has_unrelated=True)], EXPECT, "violated", "No matching alert fired within 10 s"),
         ([source("webhook", 0)], QUIET, "unknown", "no message reached the webhook"),
     ],
 )
@@ -71,6 +82,76 @@ def test_the_verdict_rests_on_the_alerts_and_on_their_source(tmp_path, events, e
     assert headline in result.headline
     kinds = [finding.kind for finding in findings_of(record(tmp_path, result))]
     assert kinds == ["wrong-alert"] * (verdict == "violated")
+
+
+@pytest.mark.parametrize(
+    ("change", "verdict", "words", "title"),
+    [
+        (delivery(11, "sent", 10), "held", "and was sent after 6.00", None),
+        (delivery(19, "sent", 18), "violated", "and was sent after 14.0", "Late notification"),
+        (delivery(16, "sent", 12), "unknown", "can't tell whether Down was sent in time", None),
+        (delivery(30, "unconfirmed", 12), "unknown", "can't tell whether Down was sent in time", None),
+        (delivery(30, "unconfirmed", 18), "violated", "but not in time", "Late notification"),
+        (delivery(9, "unrouted"), "violated", "but was routed to no one", "Alert routed to no one"),
+        (delivery(9, "muted"), "violated", "but was muted", "Muted alert"),
+        (delivery(11, "failed"), "violated", "but could not be sent", "Failed notification"),
+        (delivery(21, "ended"), "violated", "but ended before it was sent", "Late notification"),
+        (delivery(9, "waiting"), "violated", "but was not sent", "Late notification"),
+        (delivery(10, "webhook"), "held", "delivery not checked", None),
+        (delivery(19, "webhook"), "violated", "reached chaosboard after 14.0", "Late notification"),
+        (delivery(19, "due"), "violated", "was due after 14.0", "Late notification"),
+        (delivery(9, "unchecked"), "held", "delivery not checked", None),
+    ],
+)
+def test_an_alert_counts_when_it_is_sent(tmp_path, change, verdict, words, title):
+    result = run(tmp_path, [alert(9), change, source()])
+    assert result.verdict.value == verdict
+    assert words in result.expectations[0].headline
+    assert [each.title for each in findings_of(record(tmp_path, result))] == [title] * bool(title)
+    assert ("delivery not checked" in result.headline) == (words == "delivery not checked")
+    if change[2]["delivery"]["state"] != "unconfirmed" and verdict != "unknown":
+        assert words in " ".join(key_figures(result))
+
+
+def test_a_gap_never_passes_an_alert_that_was_not_sent(tmp_path):
+    result = run(tmp_path, [alert(9), delivery(9, "waiting"), source(gaps=[[10, 40]])])
+    assert result.verdict.value == "unknown"
+
+
+def test_a_recording_without_delivery_says_only_fired(tmp_path):
+    result = run(tmp_path, [alert(9), source()])
+    assert " ".join(key_figures(result)[-1].split()) == "Alert: fired after 4.00 s"
+
+
+def test_only_a_sent_alert_closes_a_finding_about_delivery(tmp_path):
+    unrouted, unchecked, sent = (
+        record(tmp_path / state, run(tmp_path / state, [alert(9), delivery(10, state), source()], down=True))
+        for state in ("unrouted", "unchecked", "sent")
+    )
+    [found] = findings_of(unrouted)
+    assert found.text.endswith("and the alert was routed to no one.")
+    assert why_not_cleared(unchecked, found) == "The run did not check that the alert was sent."
+    assert why_not_cleared(sent, found) == ""
+
+
+@pytest.mark.parametrize("events", [[alert(9), source()], [source()], [source("webhook", 0)]])
+def test_the_outage_of_an_alert_test_needs_no_second_node(tmp_path, events):
+    tips = advice(run(tmp_path, events, EXPECT | {"impact": "down"}, down=True), "tcp", (), nodes=["db1"])
+    assert not [tip for tip in tips if "second node" in tip.words]
+
+
+@pytest.mark.parametrize(
+    ("line", "value"),
+    [
+        ("{a='x, y'}", "x, y"),
+        (r"a='it\'s'", "it's"),
+        ("""a='"x"'""", '"x"'),
+        (r"a=`x\y`", r"x\y"),
+        ("a=it's", "it's"),
+    ],
+)
+def test_a_label_may_have_any_quotes_of_promql(line, value):
+    assert labels.read(line) == {"a": value}
 
 
 def test_both_times_count_from_the_injection(tmp_path):
@@ -123,11 +204,13 @@ def test_labels_are_a_mapping_or_one_line(given):
     [
         ({"alert_within": "1m", "no_alerts": True}, "Remove one of the two"),
         ({"alert_labels": "a=b"}, "Add `alert_within` or `no_alerts`"),
+        ({"no_alerts": True, "alert_labels": "a='b"}, "Can't read"),
+        ({"no_alerts": True, "alert_labels": "a=“b”"}, "Can't read"),
         ({"alert_for": "1m"}, "Add `alert_within`"),
         ({"no_alerts": True, "alert_labels": 'a=~"b.*"'}, "only = compares a label"),
         ({"no_alerts": True, "alert_labels": "a!=b"}, "only = compares a label"),
         ({"no_alerts": True, "alert_labels": {"page": True}}, "Put it in quotes"),
-        ({"no_alerts": True, "alert_labels": ["a=b"]}, "These are no labels"),
+        ({"no_alerts": True, "alert_labels": ["a=b"]}, "Invalid labels"),
     ],
 )
 def test_a_mistake_has_its_remedy(expect, error):

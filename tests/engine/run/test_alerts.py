@@ -71,6 +71,7 @@ def right_rule(folder: Path, web: Json, own: Monitoring) -> None:
     )
     print("chaosboard", result["time_to_alert"], "Alertmanager", (times[0] - injected).total_seconds())
     assert result["time_to_alert"] == pytest.approx((times[0] - injected).total_seconds(), abs=1)
+    assert result["time_to_alert"] <= result["alerting"]["sent_after"]
     assert result["alerting"]["resolved_after"] > WITHIN
 
 

@@ -1,10 +1,13 @@
 """Prometheus with one rule about one server, and the Alertmanager that gets its alerts."""
 
+import json
 import subprocess
+import threading
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import httpx
@@ -28,6 +31,13 @@ class Monitoring:
         )
         return answer.raise_for_status().json()
 
+    def send(self, alerts: list[Json], **times: datetime) -> None:
+        """`alerts` are their labels. `times` are `startsAt` and `endsAt`."""
+        body = [{"labels": each, **{name: at.isoformat() for name, at in times.items()}} for each in alerts]
+        httpx.post(
+            f"{self.url}/api/v2/alerts", json=body, timeout=DEADLINE, trust_env=False
+        ).raise_for_status()
+
     def silence(self) -> None:
         now = datetime.now(UTC)
         period = {"startsAt": now.isoformat(), "endsAt": (now + timedelta(hours=1)).isoformat()}
@@ -49,43 +59,78 @@ def _says(url: str, text: str) -> bool:
 
 
 @contextmanager
+def _started(folder: Path, command: str) -> Iterator["subprocess.Popen[bytes]"]:
+    with (
+        (folder / "log").open("a") as log,
+        subprocess.Popen(command.split(), cwd=folder, stderr=log) as program,
+    ):
+        try:
+            yield program
+        finally:
+            program.kill()
+
+
+@contextmanager
+def pager() -> Iterator[tuple[str, set[str]]]:
+    """The URL of a webhook, and the names of the alerts that it got. The path /broken refuses everything."""
+    paged: set[str] = set()
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            message = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+            paged.update(alert["labels"]["alertname"] for alert in message.get("alerts", ()))
+            self.send_response_only(403 if self.path == "/broken" else 200)
+            self.end_headers()
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}", paged
+        finally:
+            server.shutdown()
+
+
+@contextmanager
+def alertmanager(folder: Path, config: Json) -> Iterator[Monitoring]:
+    address = f"127.0.0.1:{ports.choose(1)[0]}"
+    (folder / "alertmanager.yml").write_text(yaml.safe_dump(config))
+    flags = f"--web.listen-address={address} --storage.path=alerts --cluster.listen-address="
+    with _started(folder, f"prometheus-alertmanager --config.file=alertmanager.yml {flags}") as program:
+        until(lambda: _says(f"http://{address}/-/ready", "OK"))
+        yield Monitoring(f"http://{address}", program)
+
+
+@contextmanager
 def monitoring(
     folder: Path, scraped: str, labels: Json, *, rule: str = "up == 0", webhook: Json | None = None
 ) -> Iterator[Monitoring]:
     """`scraped` is the address of a server with an empty page /metrics. The rule has `for: 2s`."""
     folder.mkdir()
-    own, manager = (f"127.0.0.1:{port}" for port in ports.choose(2))
-    files = {
-        "rules": {
-            "groups": [
-                {"name": "web", "rules": [{"alert": NAME, "expr": rule, "for": "2s", "labels": labels}]}
-            ]
-        },
-        "prometheus": {
-            "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
-            "rule_files": ["rules.yml"],
-            "alerting": {"alertmanagers": [{"static_configs": [{"targets": [manager]}]}]},
-            "scrape_configs": [{"job_name": "web", "static_configs": [{"targets": [scraped]}]}],
-        },
-        "alertmanager": {
+    with ExitStack() as stack:
+        webhook = webhook or {"url": stack.enter_context(pager())[0]}
+        config = {
             "route": {"receiver": "team", "group_wait": "0s", "group_interval": "1s"},
-            "receivers": [{"name": "team", "webhook_configs": [webhook] if webhook else []}],
-        },
-    }
-    for name, content in files.items():
-        (folder / f"{name}.yml").write_text(yaml.safe_dump(content))
-    commands = (
-        f"prometheus-alertmanager --config.file=alertmanager.yml --web.listen-address={manager} "
-        "--storage.path=alerts --cluster.listen-address=",
-        f"prometheus --config.file=prometheus.yml --web.listen-address={own} --storage.tsdb.path=series",
-    )
-    with ExitStack() as stack, (folder / "log").open("w") as log:
-        programs = [
-            stack.enter_context(subprocess.Popen(c.split(), cwd=folder, stderr=log)) for c in commands
-        ]
-        for program in programs:
-            stack.callback(program.kill)
+            "receivers": [{"name": "team", "webhook_configs": [webhook]}],
+        }
+        running = stack.enter_context(alertmanager(folder, config))
+        own, manager = f"127.0.0.1:{ports.choose(1)[0]}", running.url.removeprefix("http://")
+        files = {
+            "rules": {
+                "groups": [
+                    {"name": "web", "rules": [{"alert": NAME, "expr": rule, "for": "2s", "labels": labels}]}
+                ]
+            },
+            "prometheus": {
+                "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
+                "rule_files": ["rules.yml"],
+                "alerting": {"alertmanagers": [{"static_configs": [{"targets": [manager]}]}]},
+                "scrape_configs": [{"job_name": "web", "static_configs": [{"targets": [scraped]}]}],
+            },
+        }
+        for name, content in files.items():
+            (folder / f"{name}.yml").write_text(yaml.safe_dump(content))
+        flags = f"--web.listen-address={own} --storage.tsdb.path=series"
+        stack.enter_context(_started(folder, f"prometheus --config.file=prometheus.yml {flags}"))
         until(lambda: _says(f"http://{own}/api/v1/targets", '"health":"up"'))
         until(lambda: _says(f"http://{own}/api/v1/alertmanagers", manager))
-        until(lambda: _says(f"http://{manager}/-/ready", "OK"))
-        yield Monitoring(f"http://{manager}", programs[0])
+        yield running

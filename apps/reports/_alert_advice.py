@@ -1,0 +1,20 @@
+"""The next step after an alert test that has no finding."""
+
+from engine._alerts import ALERT, delivery
+from engine.judge import _alerting
+from engine.judge.result import Result
+from engine.verdict import Verdict
+
+
+def next_steps(result: Result) -> list[str]:
+    verdict = next((each.verdict for each in result.expectations if each.name == ALERT), None)
+    if verdict in (None, Verdict.VIOLATED) or not result.alerting or result.ending != "finished":
+        return []
+    alert = _alerting.deciding(result.alerting.alerts, _alerting.injected_at(result))
+    if alert and alert.delivery == delivery.UNCONFIRMED:
+        return [f"Ask the person on call when the alert arrived. {alert.delivery_detail}".strip()]
+    if not alert or verdict is Verdict.UNKNOWN:
+        return ["Fix the cause above and test the alert again."]
+    if alert.delivery == delivery.SENT:
+        return ["Repeat this test when your alert rules or routes change."]
+    return [f"Ask the person on call whether the alert arrived. {alert.delivery_detail}".strip()]
