@@ -18,8 +18,10 @@ from apps.runs._public import PublicVeil
 from apps.runs.involved import Involved, of_run
 from apps.runs.veil import Veil
 from apps.targets import dashboard, hidden
+from apps.targets._ownership import alert_filter
 from apps.targets.models import Target
 from engine import state as files
+from engine._alerts import Labels, Subject
 from engine.events import StoredEvent
 from engine.json_object import Json
 from engine.text import recovery_time
@@ -158,22 +160,30 @@ class Run(models.Model):
         return once((Veil, self.is_public, self.pk), self._new_veil)
 
     def _new_veil(self) -> Veil:
-        involved = self._involved()
-        if not self.is_public:
-            veil = Veil(involved)
-            veil.alerts = HiddenAlerts(lambda: self._alerts() if hidden.known().hidden else ())
-            return veil
-        veil = PublicVeil(involved)
-        own = [service["name"] for service in involved if service["name"] not in veil.names]
-        veil.alerts = HiddenAlerts(self._alerts, own or [self.target.name])
+        veil = (PublicVeil if self.is_public else Veil)(self._involved())
+        veil.alerts = HiddenAlerts(self._alerts, self._permits_alert)
         return veil
 
-    @everything()
     def _alerts(self) -> list[Json]:
-        """An active run has them only in its events."""
-        judged = Run.objects.filter(pk=self.pk).values_list("result__alerting__alerts", flat=True).first()
-        noted = self.events.filter(kind="note").values_list("data__alerting", flat=True)
-        return [*(judged or ()), *filter(None, noted)]
+        """Those that may have to be hidden. An active run has them only in its events."""
+        if not (self.is_public or hidden.known().hidden):
+            return []
+        with everything():
+            judged = Run.objects.filter(pk=self.pk).values_list("result__alerting__alerts", flat=True).first()
+            noted = self.events.filter(kind="note").values_list("data__alerting", flat=True)
+            return [*(judged or ()), *filter(None, noted)]
+
+    def _permits_alert(self, labels: Labels) -> bool:
+        """A shared link gets only the alerts about the services of the run."""
+        if self.is_public:
+            with everything():
+                own = [
+                    Subject.of(self.target_document),
+                    *(Subject.named(s["name"]) for s in self._involved()),
+                ]
+            if not any(subject.is_named_in(labels) for subject in own):
+                return False
+        return once((alert_filter, self.target.team_id), lambda: alert_filter(self.target))(labels)
 
     def of_fault(self, text: str) -> str:
         """A sentence about one of its faults, as the present reader may see it."""

@@ -9,15 +9,17 @@ from apps.dashboard._overview.content import Excerpt, IncidentRow, Overview, Upc
 from apps.dashboard._overview.defects import DefectRow
 from apps.dashboard._overview.key_figures import Tile
 from apps.dashboard._overview.objectives import ObjectiveRow
+from apps.paging import Listing
 from apps.targets._fields import Fields, Table
 
 OF_A_SERVICE = "id name label kind status is_down health health_text defects tested_at score url"
 TABLE: Table = {
     Overview: Fields(
         "period start end is_public has_all_changes q page services incidents status tiles changes all_changes_url "
-        "changed_urls comparison applications objectives fix_first nothing_to_fix upcoming headline",
-        signed_in="figures listing needs",
+        "changed_urls comparison listing applications objectives fix_first nothing_to_fix upcoming headline",
+        signed_in="figures needs",
     ),
+    Listing: Fields("q total searchable", signed_in="page given rows previous next"),
     Excerpt: Fields("rows more"),
     IncidentRow: Fields("headline detail url"),
     Tile: Fields("key name value tone note"),

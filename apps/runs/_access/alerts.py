@@ -1,14 +1,11 @@
 """Hides the alerts that a run has recorded about the services of other teams. Their times stay, to explain the verdict."""
 
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from functools import cached_property
 from typing import Any
 
-from apps.accounts.visibility import everything, once
-from apps.targets import hidden
-from apps.targets.services import complete
-from engine import _alerts
+from engine._alerts import Labels
 from engine.json_object import Json
 
 HIDDEN_NAME = "(hidden)"
@@ -17,30 +14,24 @@ WORD = "alert"  # in every headline that names one, so that a list need not load
 
 
 class HiddenAlerts:
-    """For one run and the present reader. `recorded` loads the `name` and `labels` of each of its alerts.
+    """For one run and the present reader. `recorded` loads the `name` and `labels` of each of its alerts."""
 
-    A shared link gives `own`, the names of the run's visible services, and then sees only the alerts about these.
-    """
-
-    def __init__(self, recorded: Callable[[], Iterable[Json]] = tuple, own: list[str] | None = None) -> None:
-        self._recorded, self._own = recorded, own
+    def __init__(
+        self,
+        recorded: Callable[[], Iterable[Json]] = tuple,
+        permits: Callable[[Labels], bool] = lambda _: False,
+    ) -> None:
+        self._recorded, self._permits = recorded, permits
 
     @cached_property
     def _alerts(self) -> list[Json]:
         return list(self._recorded())
 
     @cached_property
-    def labels(self) -> list[Mapping[str, str]]:
+    def labels(self) -> list[Labels]:
         """Of each hidden alert. After the first read of this, nothing here needs the database."""
         every = (alert["labels"] for alert in self._alerts if alert.get("labels"))
-        return [labels for labels in every if self._is_hidden(labels)]
-
-    def _is_hidden(self, labels: Mapping[str, str]) -> bool:
-        if self._own is not None and not any(
-            _alerts.Subject.named(name).is_named_in(labels) for name in self._own
-        ):
-            return True
-        return any(subject.is_named_in(labels) for subject in once(HiddenAlerts, _of_other_teams))
+        return [labels for labels in every if not self._permits(labels)]
 
     def _text(self, text: str) -> str:
         """A name that a visible alert has too stays."""
@@ -79,9 +70,3 @@ def _without_identity(alert: Json) -> Json:
         if isinstance(item, int | float | None) or key in ("state", "muted", "delivery")
     }
     return {**kept, "name": HIDDEN_NAME, "labels": {}}
-
-
-def _of_other_teams() -> "list[_alerts.Subject]":
-    keys = list(hidden.known().hidden.values())
-    with everything():
-        return [_alerts.Subject.of(row.to_engine()) for row in complete().filter(pk__in=keys)]

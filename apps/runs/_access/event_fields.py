@@ -9,6 +9,7 @@ from engine.json_object import Json, fields_of
 from engine.judge._call_table import traced_calls
 from engine.judge.journey_result import EffectResult
 from engine.judge.result import Versions
+from engine.verdict import Finding
 
 KINDS = {field.key: field.type for field in fields_of(events.Kinds)}
 
@@ -99,6 +100,8 @@ def listed(reader: Reader, kind: str, data: Json) -> Json:
     if kind not in TABLE[events.Kinds].anyone:
         return {}
     shown: Json = reader.read(KINDS[kind], data)
+    if kind == "violation":  # it has the details of the checker's finding too
+        shown |= reader.read(Finding, data)
     if kind != "fact":
         return shown
     if shown.get("name") not in FACTS:

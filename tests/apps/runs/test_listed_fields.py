@@ -4,13 +4,16 @@ import json
 
 import pytest
 from asgiref.sync import async_to_sync
+from django.template.loader import render_to_string
 from django.test import Client
 
-from apps.dashboard._overview import sharing
+from apps.dashboard._overview import Overview, sharing
+from apps.dashboard._overview.listed import listed
 from apps.live.feed import Feed
 from apps.reports.exports import FORMATS
 from apps.reports.services import share
 from apps.runs import consumers, outcomes
+from apps.targets.models import Target
 from engine._alerts import NO_ALERT
 from tests.apps.runs.test_veil import Scene, as_blue, scene
 from tests.support.records import ordinary_runs
@@ -117,6 +120,18 @@ def test_the_socket_replays_no_alert_of_another_team(scene: Scene, as_blue: Clie
     monkeypatch.setattr(Feed, "messages", messages)
     (text,) = async_to_sync(received)(as_blue.session)
     assert ("OrdersDown" in text, "Crimson" in text) == (True, False)
+
+
+def test_the_shared_overview_lacks_nothing_that_its_templates_show(scene: Scene):
+    Target.objects.update(max_downtime=5)
+    alerted(scene, {"alertname": "Other"})
+    whole = Overview(is_public=True)
+    full, shared = (
+        render_to_string("dashboard/overview/paper.html", {"overview": one, "paper": True})
+        for one in (whole, listed(whole))
+    )
+    assert shared == full
+    assert not hasattr(listed(whole), "needs")
 
 
 def test_a_stopped_service_of_another_team_shows_no_nodes(scene: Scene):
