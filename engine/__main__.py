@@ -39,11 +39,9 @@ from engine._recording import options as init_options
 from engine.errors import BadInput, EngineError, Problem
 from engine.installation import ENGINE
 from engine.run import assess_arguments
-from engine.text import shown
 
 if TYPE_CHECKING:
     from engine import proxy as link_proxy
-    from engine import undo
 
 
 def main(
@@ -160,7 +158,7 @@ def _parser(
     sub.add_argument("--env-file", type=Path, metavar="FILE", help="variables in place of .env", **many)
     sub.add_argument("--profile", help="compose profile to enable, or * for all", **many)
     sub.add_argument("--json", action="store_true")
-    sub = command("heal", heal, "roll back faults; exits 0 if all are verified, else 1")
+    sub = command("heal", heal, "roll back the faults of dead runs; exits 0 if no fault is left, else 1")
     sub.add_argument("--all", action="store_true", help="also roll back faults of active runs")
     sub.add_argument("--json", action="store_true")
     sub = command("halt", halt, "stop all runs, roll back all faults, block new runs until `resume`")
@@ -388,26 +386,23 @@ def discover(arguments: Any) -> int:
 
 def heal(arguments: Any) -> int:
     from engine import undo
+    from engine.undo._leftovers import outcomes
 
-    healed = undo.heal_all(arguments.state.absolute(), expired_only=not arguments.all)
+    folder = arguments.state.absolute()
+    faults = outcomes(folder, undo.heal_all(folder, expired_only=not arguments.all))
+    gone = sum(fault.state == "clean" for fault in faults)
     if arguments.json:
-        print(json.dumps([{"fault": h.record.line, "state": h.state, "text": h.text} for h in healed]))
+        print(json.dumps([fault._asdict() for fault in faults]))
+    elif faults:
+        print(*faults, f"{gone} of {words.count(len(faults), 'fault')} rolled back.", sep="\n")
     else:
-        _print_healed(healed)
-        gone = sum(h.state == "clean" for h in healed)
-        print(
-            f"{gone} of {words.count(len(healed), 'fault')} rolled back." if healed else "No active faults."
-        )
-    return 0 if all(h.state == "clean" for h in healed) else 1
-
-
-def _print_healed(healed: "list[undo.Healed]") -> None:
-    for result in healed:
-        print(f"{result.record.line}: {shown(result.state)}, {result.text}")
+        print("No active faults.")
+    return 0 if gone == len(faults) else 1
 
 
 def halt(arguments: Any) -> int:
     from engine import undo
+    from engine.undo._leftovers import outcomes
 
     if not arguments.reason.strip():
         raise BadInput([Problem("--reason", "Enter a reason.")])
@@ -417,12 +412,11 @@ def halt(arguments: Any) -> int:
         state.halt(folder, arguments.by, arguments.reason.strip())
     except OSError as error:
         why_not = f"Can't store the halt in {folder}: {error.strerror}. Runs can still inject faults."
-    healed = undo.heal_all(folder)
-    _print_healed(healed)
-    print(why_not or f"All experiments halted. Resume with: {ENGINE} resume")
+    faults = outcomes(folder, undo.heal_all(folder))
+    print(*faults, why_not or f"All experiments halted. Resume with: {ENGINE} resume", sep="\n")
     if why_not:
         return 1
-    return 0 if all(h.state == "clean" for h in healed) else 1
+    return 0 if all(fault.state == "clean" for fault in faults) else 1
 
 
 def resume(arguments: Any) -> int:
@@ -479,7 +473,7 @@ def links(arguments: Any) -> int:
         link["since"] = datetime.fromtimestamp(time.time() - link.pop("seconds"), UTC).isoformat(
             " ", "seconds"
         )
-        link["faults"] = [record.line for record in records if record]
+        link["faults"] = [record.line if record else "unknown fault" for record in records]
     if arguments.json:
         print(json.dumps(open_links))
         return 0

@@ -19,6 +19,7 @@ from apps.targets.hidden import as_team_of, is_hidden
 from apps.targets.models import Target
 from engine import undo
 from engine.json_object import Json
+from engine.undo.recorded_fault import STANDING
 
 
 def state_directory() -> Path:
@@ -94,21 +95,21 @@ def in_sight() -> QuerySet[Injection]:
 class ActiveRow(TypedDict):
     """An active fault on one node, for the top of every page."""
 
-    run_id: int
+    run_id: int  # 0 for a run from the command line
     target: str
     node: str
     line: str
     state: str
     text: str
     expires_at: str | None
-    is_foreign: bool  # its run belongs to a team that the reader can't see
+    is_foreign: bool  # the reader can't open its run
 
 
 def active_faults() -> list[ActiveRow]:
-    """The active faults as the database knows them; those that did not heal stay until they are clean."""
+    """The faults in the database and those from this host's command line, until their rollback is verified."""
     rows = in_sight().select_related("run__target", "service")
     rows = rows.defer("run__result", "run__target_document")
-    return [
+    stored: list[ActiveRow] = [
         {
             "run_id": row.run_id,
             "target": row.place.service,
@@ -120,4 +121,23 @@ def active_faults() -> list[ActiveRow]:
             "is_foreign": bool(row.service) and is_hidden(row.run.target_id, row.run.target.team_id),
         }
         for row in rows.order_by("pk")
+    ]
+    return stored + _of_command_line()
+
+
+def _of_command_line() -> list[ActiveRow]:
+    """These runs have no row and no team, so every user sees their faults, as on the page of active faults."""
+    return [
+        {
+            "run_id": 0,
+            "target": fault.node_name,
+            "node": fault.node_name,
+            "line": fault.line,
+            "state": fault.state,
+            "text": fault.text,
+            "expires_at": datetime.fromtimestamp(fault.expires_at - undo.LEASE, UTC).isoformat(),
+            "is_foreign": True,
+        }
+        for fault in undo.records(state_directory())
+        if not fault.run.isdecimal() and fault.fault not in STANDING
     ]

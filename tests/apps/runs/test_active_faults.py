@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+from django.urls import reverse
 
 from apps.runs import services
 from engine import undo
@@ -97,3 +98,16 @@ def test_a_person_closes_what_could_not_be_read_back(
     assert "ada looked at it and answers for it" in closed
     assert ">Resolved manually</span>" in closed
     assert undo.records(state) == []
+
+
+def test_no_page_denies_a_fault_from_the_command_line(browser, state: Path) -> None:
+    node = Node("orders-n1", "127.0.0.1:1", control="memory")
+    undo.inject(state, undo.prepare(state, "cli-a", "f0", "kill", Kill(), node, 600))
+    for address in (reverse("runs:halt"), "/faults/", "/runs/"):
+        page = browser.get(address).content.decode()
+        assert "No active faults" not in page
+        assert "kill orders-n1 (SIGKILL)" in page
+        assert "/runs/0/" not in page
+    assert [(row["run_id"], row["state"]) for row in services.active_faults()] == [(0, "active")]
+    undo.heal_all(state)
+    assert services.active_faults() == []

@@ -4,9 +4,10 @@ from typing import Any
 from django.core.management.base import BaseCommand, CommandError, CommandParser
 
 from apps.runs import services
+from apps.runs.injections import state_directory
 from engine.errors import EngineError
 from engine.installation import MANAGE
-from engine.text import shown
+from engine.undo._leftovers import outcomes
 
 
 class Command(BaseCommand):
@@ -22,9 +23,10 @@ class Command(BaseCommand):
             healed = services.halt(options["reason"], options["by"])
         except EngineError as error:
             raise CommandError(str(error), returncode=3) from None
-        for result in healed:
-            self.stdout.write(f"{result.record.line}: {shown(result.state)}, {result.text}")
+        faults = outcomes(state_directory(), healed)
+        for fault in faults:
+            self.stdout.write(str(fault))
         self.stdout.write(f"All experiments halted. Resume with: {MANAGE} resume")
-        left = [result for result in healed if result.state != "clean"]
+        left = [fault for fault in faults if fault.state != "clean"]
         if left:
             raise CommandError(f"{len(left)} not rolled back yet. chaosboard keeps trying.")
