@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from engine import units
-from engine.drivers import driver_for
-from engine.drivers._stores import exposed_sessions, still_open, write_marker
+from engine.drivers import driver_for, why_not_supported
+from engine.drivers._stores import exposed_sessions, scope_of, starting_point, still_open, write_marker
 from engine.faults import DataWarning, Fault, Part, Wording
 from engine.host import actor
 from engine.host._actors import actor_notes
@@ -34,15 +34,17 @@ class ReadOnly(Fault):
     """End the sessions of a user, and make new ones read-only for a moment. They stay so until they close.
 
     It changes a setting of the store, so it also works with TLS. In PostgreSQL it hits all clients of that user in one
-    database, and behind a pooler the pooler's sessions. In MySQL it hits the new sessions of all users. The rollback
-    restores the setting, ends each session that it may have reached, and verifies that they are gone.
+    database, and behind a pooler the pooler's sessions. In MySQL it needs a user or a database, and the setting reaches
+    the new sessions of the whole server. The rollback restores the setting, ends each session that it may have reached,
+    and verifies that they are gone.
     """
 
     title = "Read-only sessions"
     wording = Wording(of_nodes="read-only")
     data_warning = DataWarning(
         "changes a setting of",
-        "Other clients may lose their sessions and be refused too.",
+        "Other clients of its database may lose their sessions and be refused too. "
+        "In MySQL and MariaDB, so may all that connect to the server during the fault.",
         "changes a setting",
     )
 
@@ -67,6 +69,13 @@ class ReadOnly(Fault):
     def line(self, nodes: Sequence[str]) -> str:
         return f"open new sessions in {join(nodes)} read-only for {units.show(self.lasts, 'duration')}"
 
+    def announced(self, target: Target) -> str:
+        line, database = super().announced(target), self.database or target.connection.database
+        for node in self.candidates(target):
+            if not why_not_supported(node, Sessions):
+                return f"{line}, and end {scope_of(driver_for(node, Sessions)[1], self.user, database)}"
+        return line
+
     def rehearse(self, target: Target) -> None:
         for node in self.candidates(target)[:1]:
             self.capture(driver_for(node, Sessions)[1], node)
@@ -79,7 +88,8 @@ class ReadOnly(Fault):
 
     def act(self, driver: Sessions, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
         mark, seen, markers = os.environ[MARK], set[str](), set[str]()
-        notes: Json = {"seen": 0}
+        notes: Json = {"seen": 0, "start": starting_point(driver, captured)}
+        captured |= notes["start"]
         actor_notes.write(mark, notes)  # from now on, a rollback must end sessions
         driver.set_read_only(captured, on=True)
         driver.end_sessions(captured, ended := exposed_sessions(driver, captured))
@@ -90,7 +100,7 @@ class ReadOnly(Fault):
             if time.monotonic() > looked + WRITES_INTERVAL:
                 markers.add(write_marker(driver, captured))
                 looked = time.monotonic()
-            notes = {"seen": len(seen), "is_written": len(markers) > 1 and all(markers)}
+            notes |= {"seen": len(seen), "is_written": len(markers) > 1 and all(markers)}
             actor_notes.write(mark, notes)
             time.sleep(POLL_INTERVAL)  # the store does not announce new sessions
         driver.set_read_only(captured, on=False)
@@ -114,6 +124,7 @@ class ReadOnly(Fault):
         """Without the actor's list, any exposed session may be read-only. The notes stay until all of them are gone."""
         actor.end(mark)
         notes = actor_notes.read(mark)
+        captured |= notes.get("start", {})
         if "sessions" not in notes:
             time.sleep(LATE_ORDER_TIME)  # a killed actor's change of the setting may still be on its way
         if was_set := driver.is_read_only(captured):
@@ -130,6 +141,7 @@ class ReadOnly(Fault):
         if actor.left(mark) or driver.is_read_only(captured):
             return ReadBack(False, f"new sessions in {node.name} are still read-only")
         if notes := actor_notes.read(mark):
+            captured |= notes.get("start", {})
             sessions = notes["sessions"] if "sessions" in notes else exposed_sessions(driver, captured)
             if left := still_open(driver, captured, sessions):
                 return ReadBack(False, f"{node.name} still has {count(left, 'read-only session')}")

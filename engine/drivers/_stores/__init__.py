@@ -10,7 +10,7 @@ from engine.target import Node
 from engine.target.capabilities import Captured, Sessions
 from engine.target.connection import Connection
 
-__all__ = ["LacksRight", "exposed_sessions", "still_open", "write_marker"]
+__all__ = ["LacksRight", "exposed_sessions", "scope_of", "starting_point", "still_open", "write_marker"]
 
 RENEW_INTERVAL = 0.25  # seconds
 LEASE = 15  # seconds after which the server ends a session that holds a lock and has gone silent
@@ -29,6 +29,26 @@ def connection_to(node: Node, database: str) -> Connection:
 class _SharesSetting(Protocol):
     def exposed_sessions(self, captured: Captured) -> list[str]: ...
     def write_marker(self, captured: Captured) -> str: ...
+
+
+@runtime_checkable
+class _SetsWholeServer(Protocol):
+    def starting_point(self, captured: Captured) -> Captured: ...
+
+
+def scope_of(driver: object, user: str, database: str) -> str:
+    """Names the sessions that a read-only fault and its rollback may end."""
+    whose, where = user and f"the user {user}", database and f"the database {database}"
+    if isinstance(driver, _SetsWholeServer):
+        selected = f"the sessions of {whose or 'all users'} in {where or 'all databases'}"
+        return f"{selected}, and all that open on the server during the fault"
+    whose = whose or "the service's login"
+    return f"the sessions of {whose} in {where or 'the default database'}"
+
+
+def starting_point(driver: Sessions, captured: Captured) -> Captured:
+    """Returns an update of `captured` that marks the sessions so far as older than the setting."""
+    return driver.starting_point(captured) if isinstance(driver, _SetsWholeServer) else {}
 
 
 def exposed_sessions(driver: Sessions, captured: Captured) -> list[str]:

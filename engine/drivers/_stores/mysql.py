@@ -91,16 +91,18 @@ class MysqlStore:
                 f"Can't make the sessions in {node.name} read-only: the login lacks {join(missing)}.",
                 "Grant that, or use refuse-writes where a managed service does not allow it.",
             )
-        ((own, database, newest),) = _ask(
-            captured, "SELECT substring_index(user(), '@', 1), database(), connection_id()"
-        )
-        return captured | {
-            "setting": setting,
-            "user": user,
-            "own": own,
-            "database": database,
-            "newest": newest,
-        }
+        ((own, database),) = _ask(captured, "SELECT substring_index(user(), '@', 1), database()")
+        if not user and not database:
+            raise Refused(
+                f"read-only would end every session in {node.name}.",
+                "Set `user` or `database` in the fault, or a database in the service's connection.",
+            )
+        captured |= {"setting": setting, "user": user, "own": own, "database": database}
+        return captured | self.starting_point(captured)
+
+    def starting_point(self, captured: Captured) -> Captured:
+        ((newest, now),) = _ask(captured, "SELECT connection_id(), unix_timestamp()")
+        return {"newest": newest, "server_time": now}
 
     def set_read_only(self, captured: Captured, *, on: bool) -> None:
         _ask(captured, f"SET GLOBAL {captured['setting']} = {int(on)}")
@@ -116,6 +118,8 @@ class MysqlStore:
 
     def exposed_sessions(self, captured: Captured) -> list[str]:
         """In an undo record of 0.3.0, any session may be newer than the fault."""
+        if _has_restarted(captured):
+            return []
         return [
             str(session.id)
             for session in _all_sessions(captured)
@@ -148,10 +152,21 @@ def _all_sessions(captured: Captured) -> list[_Session]:
 
 
 def _is_selected(captured: Captured, session: _Session) -> bool:
-    """Whether the fault aims at it: by the user, or else by the database."""
-    if captured["user"]:
-        return bool(session.user == captured["user"])
-    return captured["database"] in (None, session.database)
+    """Whether it has the fault's user and database. An undo record of 0.4.0 may name neither, and selects none."""
+    user, database = captured["user"], captured.get("database")
+    return bool(user or database) and user in ("", session.user) and database in (None, session.database)
+
+
+def _has_restarted(captured: Captured) -> bool:
+    """A restart ends the setting and all sessions, and the server then gives their ids to new sessions."""
+
+    async def started_at(member: Member) -> int:
+        ((now,),) = await member.server.ask("SELECT unix_timestamp()")  # first, so a delay fakes no restart
+        ((_, uptime),) = await member.server.ask("SHOW GLOBAL STATUS LIKE 'Uptime'")
+        return int(now) - int(uptime)
+
+    began = captured.get("server_time")
+    return began is not None and Servers.of(captured).ask(captured["me"], started_at) > began
 
 
 def _kill(captured: Captured, sessions: Sequence[int]) -> None:

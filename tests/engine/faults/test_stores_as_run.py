@@ -4,6 +4,7 @@ import os
 import socket
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 
 import asyncmy
 import psycopg
@@ -12,6 +13,8 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from engine import undo
+from engine.assessment import planning
 from engine.drivers._stores.mysql import MysqlStore
 from engine.errors import Refused
 from engine.faults import read_only
@@ -19,13 +22,17 @@ from engine.faults.detach_replica import DetachReplica
 from engine.host import actor, ports
 from engine.host._actors import actor_notes
 from engine.lab.programs import MARIADB_CLIENT
+from engine.lab.systems import REGISTRY as SYSTEMS
+from engine.parameters import build
 from engine.proxy import effect
+from engine.target import Target
 from tests.engine.faults.test_refusing_stores import INSERT, OWNER, link_port, maria_session, session, store
 from tests.engine.faults.test_refusing_stores import cache as cache
 from tests.engine.faults.test_refusing_stores import maria as maria
 from tests.engine.faults.test_refusing_stores import pg as pg
 from tests.support.databases import mysql
 from tests.support.databases.pgbouncer import pgbouncer
+from tests.support.databases.systems import running
 from tests.support.faults.injections import injected, prepared
 from tests.support.faults.injections import state as state
 from tests.support.harness.deadline import DEADLINE, until
@@ -264,3 +271,95 @@ def test_sessions_of_mysql_that_turn_the_setting_off_are_not_tested(maria, state
     with maria_session(maria) as execute:
         execute("SET SESSION TRANSACTION READ WRITE")
         writes_are_noticed(fault, lambda: execute(INSERT))
+
+
+def is_open(execute):
+    try:
+        return bool(execute("SELECT 1"))
+    except asyncmy.errors.OperationalError:
+        return False
+
+
+def test_mysql_needs_a_user_or_a_database_before_the_run(maria):
+    with pytest.raises(Refused, match="Set `user` or `database`"):
+        read_only.ReadOnly(nodes=["all"]).rehearse(store("mariadb", maria, user="root"))
+
+
+@pytest.mark.parametrize(
+    ("scope", "words", "ended"),
+    [
+        ({"database": "lab"}, "of all users in the database lab", {"shop", "guest"}),
+        ({"user": "shop"}, "of the user shop in all databases", {"shop", "elsewhere"}),
+        ({"user": "shop", "database": "lab"}, "of the user shop in the database lab", {"shop"}),
+    ],
+)
+def test_mysql_ends_only_the_sessions_that_the_plan_names(maria, state, scope, words, ended):
+    """They open between the undo record and the injection, and the rollback has no list from the actor."""
+    target = store("mariadb", maria, user="root")
+    fault = prepared(state, target, "one", "read-only", lasts="60s", **scope)
+    with maria_session(maria) as shop, maria_session(maria, "guest") as guest, maria_session(maria) as other:
+        other("USE information_schema")
+        fault.inject().roll_back()
+        sessions = {"shop": shop, "guest": guest, "elsewhere": other}
+        assert {name for name, execute in sessions.items() if not is_open(execute)} == ended
+    line = read_only.ReadOnly(nodes=["all"], **scope).announced(target)
+    assert f"end the sessions {words}, and all that open on the server during the fault" in line
+
+
+def test_postgres_ends_only_the_sessions_that_the_plan_names(pg, state):
+    target = store("postgres", pg.info.port, **OWNER)
+    with psycopg.connect(host="127.0.0.1", port=pg.info.port, user="shop", dbname="postgres") as elsewhere:
+        injected(state, target, "one", "read-only", lasts="60s").roll_back()
+        elsewhere.execute("SELECT 1")
+        pg.execute("SELECT 1")
+    line = read_only.ReadOnly(nodes=["all"]).announced(target)
+    assert line.endswith("end the sessions of the service's login in the database board")
+
+
+def test_an_old_record_without_a_scope_ends_only_sessions_that_may_be_read_only(maria, state):
+    with maria_session(maria, "root") as before:
+        fault = prepared(state, store("mariadb", maria, **mysql.ROOT), "one", "read-only")
+        fault.record.captured.pop("server_time", None)
+        fault.record.captured["database"] = None
+        undo.store.write(state, fault.record)
+        before(f"SET GLOBAL {fault.record.captured['setting']} = 1")
+        with maria_session(maria) as during:
+            fault.roll_back()
+            assert (is_open(before), is_open(during)) == (True, False)
+
+
+def test_a_record_with_only_a_user_rolls_back(maria, state):
+    fault = prepared(state, store("mariadb", maria, **mysql.ROOT), "one", "read-only", user="shop")
+    for key in ("own", "database", "newest", "server_time"):  # 0.3.0 stored none of these
+        del fault.record.captured[key]
+    undo.store.write(state, fault.record)
+    MysqlStore().set_read_only(fault.record.captured, on=True)
+    with maria_session(maria) as during:
+        fault.roll_back()
+        assert not is_open(during)
+
+
+def test_a_rollback_ends_no_session_of_a_server_that_has_restarted(tmp_path, state):
+    with contextmanager(running)(build(SYSTEMS.get("mariadb"), {"nodes": 1}), tmp_path) as cluster:
+        node = cluster.nodes[0]
+        fault = injected(state, store("mariadb", node.port, **mysql.ROOT), "one", "read-only", lasts="60s")
+        mysql.sql(node, "DO SLEEP(1); SHUTDOWN")  # the server counts its uptime in whole seconds
+        until(lambda: not node.running)
+        cluster.restore()
+        with maria_session(node.port, "root") as after:
+            fault.roll_back()
+            assert is_open(after)
+
+
+@pytest.mark.parametrize("database", ["", "lab"])
+def test_an_assessment_plans_the_fault_for_tls_or_asks_for_the_database(maria, monkeypatch, database):
+    monkeypatch.setattr(MysqlStore, "offers_tls", lambda *_: True)
+    nodes = [{"name": "api", "address": "127.0.0.1:1", "driver": {"memory": {}}}]
+    api = Target.from_dict({"name": "api", "kind": "http", "nodes": nodes, "depends_on": ["db"]})
+    order = {"name": "order", "steps": [{"post": "/orders", "json": {"ref": "{mark}"}}]}
+    plan = planning.plan(api, [store("mariadb", maria, user="root", database=database)], [order])
+    if database:
+        assert "connect to the server during the fault" in plan.step("api -> db (read-only)").warning
+    else:
+        (gap,) = (gap for gap in plan.not_tested if gap.question == "read-only")
+        assert "a database in the service's connection" in gap.remedy
