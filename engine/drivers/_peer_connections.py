@@ -184,7 +184,7 @@ def block(
 def effect(mark: str) -> Effect:
     """Reads only parts of the table, since libxtables may print a warning when it lists the rule of a queue."""
     if not nft.marks().get(mark):
-        return Effect(False)
+        return Effect(False, interrupted=True)
     table = nft.table_of(mark)
     holds = nft.is_live(nft.order(f"list set inet {table} live")) and bool(actor.left(mark))
     return Effect.counted(holds, nft.counted(nft.order(f"list chain inet {table} hit")), "packet")

@@ -70,7 +70,7 @@ class QueuedPackets(Driver):
         try:
             answer = in_container.call(mark, {"do": "read", "count": True})
         except proxy.Gone:
-            return Effect(False)
+            return Effect(False, interrupted=True)
         effect = proxy.effect(answer, mark)
         # The node has ended if only the actor is left in its network.
         has_ended = not networks.path(captured["namespace"], but=[answer["pid"]])

@@ -14,6 +14,7 @@ from engine.drivers._queued_packets import QUEUED, QueuedPackets, resolved
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import actor, listening, networks, nft, packet_queue, processes, shaping
 from engine.host.managers import patroni
+from engine.host.ports import TCP, sockets
 from engine.target import Node, split_address
 from engine.target.capabilities import Captured, Effect, ReadBack, Shaping
 from engine.target.disturbances import LinkDisturbance, PacketDisturbance
@@ -84,6 +85,7 @@ class Kernel(QueuedPackets):
             "alike": _sharing(node.name, alike) if alike else "",
             "ports": networks.listening(pids, pids[0]) if shared else [],
             "port": _own_port(node),
+            "listening": [] if shared else sorted({*sockets(pids[0], TCP).values()}),
             "forwarded": not shared and networks.is_forwarded(place, resolved(node)),
             "theirs": sorted({_own_port(peer) for peer in peers}),
             "bound": _bound([pids]),
@@ -167,10 +169,14 @@ class Kernel(QueuedPackets):
             _peer_connections.block(entry, captured, mark, how, alive)
 
     def packet_effect(self, captured: Captured, mark: str, how: PacketDisturbance) -> Effect:
-        entry = networks.path(captured["namespace"])
-        if entry and _by_connection(captured, how):
+        if not (entry := networks.path(captured["namespace"])):
+            return Effect(False)
+        if _by_connection(captured, how):
             return networks.inside(entry, lambda: _peer_connections.effect(mark))
-        return networks.inside(entry, lambda: _effect(mark, how)) if entry else Effect(False)
+        effect = networks.inside(entry, lambda: _effect(mark, how))
+        if effect.interrupted and not captured["shared"] and processes.status(captured["pid"]) == "gone":
+            return Effect(False)  # the rules ended with the node, and a new network has reused the number
+        return effect
 
     def undisturb_packets(self, captured: Captured, mark: str) -> None:
         if entry := networks.path(captured["namespace"]):
@@ -203,7 +209,7 @@ def _effect(mark: str, how: PacketDisturbance) -> Effect:
     """What the counters of `mark` show in the network namespace of this thread."""
     tables = nft.read(mark)
     if not tables:
-        return Effect(False)
+        return Effect(False, interrupted=True)
     holds, packets = all(map(nft.is_live, tables)), sum(map(nft.counted, tables))
     if len(tables) == 1:  # no second table sends packets to a queueing discipline
         return Effect.counted(holds, packets, "packet")
@@ -332,6 +338,12 @@ def _served(captured: Captured) -> tuple[int, ...]:
     return (port,) if port in bound or not bound else tuple(bound)
 
 
+def _client_ports(captured: Captured, how: PacketDisturbance) -> tuple[int, ...]:
+    """A partition leaves clients no other way in, such as a second port or the proxy of a service mesh."""
+    others = captured.get("listening", ()) if how.get("cut") else ()
+    return tuple(sorted({*_served(captured), *others}))
+
+
 def _place(captured: Captured, how: PacketDisturbance) -> Place:
     """Whose packets to disturb. Raises Refused where those of node, peers and clients look the same."""
     theirs = sorted({a for addresses in captured["peers"].values() for a in addresses})
@@ -339,9 +351,8 @@ def _place(captured: Captured, how: PacketDisturbance) -> Place:
     endpoints = tuple((a, p) for a, p in (*captured.get("endpoints", ()), *captured.get("names", ())))
     coordinators = tuple(sorted({split_address(a)[1] for a in captured.get("coordinators", ())}))
     if not captured["shared"]:
-        spares_own_calls = how.get("between") == "clients" and not how.get("cut")
         reaches_clients = captured.get("forwarded") and how.get("between", "peers") != "peers"
-        meant = _served(captured) if spares_own_calls else asked
+        meant = asked or (_client_ports(captured, how) if how.get("between") == "clients" else ())
         return Place(
             peers=tuple(theirs),
             own=tuple(captured["mine"]),

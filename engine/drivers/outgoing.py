@@ -110,9 +110,10 @@ class Outgoing(Driver):
     def calls_effect(self, node: Node, captured: Captured, mark: str) -> Effect:
         try:
             answers = _order(node, captured, mark, {"do": "read", "count": True})
+        except proxy.Gone:  # the kernel's actor ends with its rules, but a relay ends with its node
+            return Effect(False, interrupted=captured["way"] == "kernel")
         except EngineError as error:
-            hangs = isinstance(error, Unreachable) and not isinstance(error, proxy.Gone)
-            return Effect(None if hangs else False)
+            return Effect(None if isinstance(error, Unreachable) else False)
         figures: Counter[str] = Counter()
         for answer in answers:
             figures.update(answer.get("figures", {}).get(mark, {}))

@@ -138,7 +138,7 @@ class Redirect(QueuedPackets):
         try:
             return proxy.effect(_call(through, {"do": "read", "count": True}), mark)
         except proxy.Gone:
-            return Effect(False)
+            return Effect(False, interrupted=True)
 
     def unredirect(self, captured: Captured, mark: str) -> None:
         from engine.proxy import in_container

@@ -34,6 +34,7 @@ class Sampler:
         self.began = self._sampled_at = now_ns()
         self._held = 0.0  # seconds
         self._holds = False
+        self._is_interrupted = False
         self._stopped_at: int | None = None  # monotonic ns
         self._deadline = 0.0  # for the last sample, in monotonic seconds
         self._lock = threading.Lock()
@@ -57,7 +58,9 @@ class Sampler:
 
     def _add(self, effect: Effect) -> None:
         now = now_ns()
-        ended = effect.ended or (self._fault.continuous and self._holds and not effect.holds)
+        has_stopped = self._fault.continuous and self._holds and not effect.holds
+        ended = effect.ended or effect.interrupted or has_stopped
+        self._is_interrupted = effect.interrupted
         if effect.holds or effect.ended or not self._held:
             self.figure = effect if effect.text or not self._held else self.figure
         if effect.holds:
@@ -88,6 +91,7 @@ class Sampler:
     def end(self) -> None:
         """Notes that something else than the run has rolled the fault back."""
         self.stop()
+        self._is_interrupted = False  # a sample may have seen that rollback
         self.ended_after = self.ended_after or (now_ns() - self.began) / 1e9
 
     @property
@@ -110,6 +114,8 @@ class Sampler:
 
     def why_too_short(self, ends: int, planned: float) -> str:
         """Why the fault held too briefly, if it held at all; `ends` is its planned end in monotonic ns."""
+        if self._is_interrupted and self.ended_after and self._sampled_at < ends:
+            return ended_early(self.ended_after, planned)  # however late: the service recovered by accident
         silence = ((self._stopped_at or now_ns()) - self._sampled_at) / 1e9
         held = self._held + (min(silence, MAX_SILENCE) if self._holds else 0.0)
         if self.figure is None:  # not measured: only a rollback by others is known

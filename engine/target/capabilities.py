@@ -92,6 +92,7 @@ class Effect:
     calls: Sequence[Json] = ()  # readings of the meters on a node's outgoing calls
     unread: bool = False  # TLS kept the fault from the calls, and `text` has the remedy
     mechanism: str = ""  # see `Fault.mechanism_of`
+    interrupted: bool = False  # its rules or its process were removed, as by a reload of nftables
 
     @classmethod
     def counted(cls, holds: bool, hits: int, unit: str, *, estimated: bool = False) -> "Effect":

@@ -16,6 +16,7 @@ import pytest
 from engine import ROOT
 from engine.drivers import drivers_of
 from engine.faults import REGISTRY as FAULTS
+from engine.host import networks, nft
 from engine.host._actors.failed_writes import tracer_of
 from engine.target import Node
 from engine.target.capabilities import ways_of
@@ -139,6 +140,34 @@ def test_a_killed_link_proxy_lets_connections_through(web: Inside) -> None:
     web.start()
     web.heal()
     assert "chaosboard_" not in tables(web.space)
+
+
+def test_a_reload_of_nftables_leaves_the_redirect_to_a_link_proxy_in_place(web: Inside) -> None:
+    web.order("http-abort", status=503)
+    networks.inside(web.space.path, lambda: nft.order("flush ruleset"))
+    assert web.get().startswith("503")
+    web.heal()
+
+
+def test_a_partition_from_clients_spares_own_calls_and_ends_when_everything_is_killed(web: Inside) -> None:
+    def connects(port: int) -> bool:
+        with web.engine.joined(), socket.socket() as client:
+            client.settimeout(0.3)
+            return client.connect_ex((web.address, port)) == 0
+
+    called = web.engine.run("called", "httpd -f -p 80 -h /www", network="shop")
+    called.reload()
+    address = called.attrs["NetworkSettings"]["Networks"]["shop"]["IPAddress"]
+    until(lambda: web.engine.fetch(address) and connects(6379))
+    before = tables(web.space)
+    web.order("partition")
+    assert web.run("timeout", "5", "wget", "-qO-", address) == "ok"
+    assert (connects(80), connects(6379)) == (False, False)
+    web.kill_all()
+    web.start()
+    web.heal()
+    assert (web.get(), tables(web.space)) == ("200 ok", before)
+    called.remove(force=True)
 
 
 def test_a_full_disk_has_room_again_when_everything_is_killed(web: Inside) -> None:

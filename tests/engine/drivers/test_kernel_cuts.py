@@ -51,9 +51,9 @@ def test_a_topology_cuts_exactly_its_links_and_heals_whole(
     wanted = Topology.read(text, links).cuts(three, "n2", random.Random(0))
     inject(state, three, Partition(topology=text, links=links))
     everywhere = [replace(net.hub, name="clients"), *net.spaces]
-    assert seen(everywhere) == wanted
+    assert seen(everywhere, 80) == wanted
     assert {healed.state for healed in undo.heal_all(state)} == {"clean"}
-    assert seen(everywhere) == set()
+    assert seen(everywhere, 80) == set()
     assert [tables(space) for space in net.spaces] == ["", "", ""]
 
 

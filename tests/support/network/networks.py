@@ -134,7 +134,7 @@ def _end(process: "subprocess.Popen[bytes]") -> None:
     process.wait()
 
 
-def reaches(sender: Space, receiver: Space, port: int = 7, within: float = 0.25) -> bool:
+def reaches(sender: Space, receiver: Space, port: int = 7, within: float = 0.25, source: int = 0) -> bool:
     """Whether a datagram from `sender` arrives at `receiver`."""
     message = os.urandom(8)
     with (
@@ -142,6 +142,7 @@ def reaches(sender: Space, receiver: Space, port: int = 7, within: float = 0.25)
         networks.inside(sender.path, lambda: socket.socket(socket.AF_INET, socket.SOCK_DGRAM)) as mouth,
     ):
         ear.bind((receiver.address, port))
+        mouth.bind(("", source))
         ear.settimeout(within)
         with contextlib.suppress(
             PermissionError
@@ -153,9 +154,11 @@ def reaches(sender: Space, receiver: Space, port: int = 7, within: float = 0.25)
             return False
 
 
-def seen(spaces: Sequence[Space]) -> set[tuple[str, str]]:
-    """The ordered pairs (from, to) of spaces between which no datagram arrives."""
-    return {(a.name, b.name) for a in spaces for b in spaces if a is not b and not reaches(a, b, within=0.1)}
+def seen(spaces: Sequence[Space], port: int = 7) -> set[tuple[str, str]]:
+    """The ordered pairs (from, to) of spaces between which no datagram arrives, with `port` at both ends."""
+    return {
+        (a.name, b.name) for a in spaces for b in spaces if a is not b and not reaches(a, b, port, 0.1, port)
+    }
 
 
 def tables(space: Space) -> str:
