@@ -51,6 +51,7 @@ class Drawing:
     words: tuple[tuple[str, str], ...]
     whole: float  # seconds from the left end to the right end
     installs: tuple[str, ...] = ()
+    backends: tuple[str, ...] = ()
 
 
 def draw(experiment: Experiment, plan: Plan) -> Drawing:
@@ -66,7 +67,9 @@ def draw(experiment: Experiment, plan: Plan) -> Drawing:
             Lane(service or "probe", _outside_faults(label, plan, whole), service or experiment.target)
         )
     words = _words(experiment, plan)
-    return Drawing(_phases(plan.phases, whole), tuple(lanes), _ticks(whole), words, whole, plan.installs)
+    return Drawing(
+        _phases(plan.phases, whole), tuple(lanes), _ticks(whole), words, whole, plan.installs, plan.backends
+    )
 
 
 def sketch(baseline: float, faults: Sequence[tuple[str, float, float]], recovery: float) -> Drawing:

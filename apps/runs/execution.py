@@ -23,6 +23,7 @@ from apps.runs.halt import reconcile
 from apps.runs.injections import state_directory
 from apps.runs.models import Run
 from apps.runs.recorder import Recorder
+from apps.targets import _backends
 from apps.targets._ownership import RunGuard, alert_filter
 from engine import extras, undo
 from engine import state as files
@@ -90,7 +91,8 @@ def why_waiting(run: Run) -> str:
 
 def _perform(run: Run, recorder: Recorder, perform: Perform) -> Result:
     experiment = Experiment.from_dict(run.version.document)
-    for service in other_services.checked(run.version, run.target):  # it may have changed in the queue
+    others = other_services.checked(run.version, run.target)
+    for service in others:  # it may have changed in the queue
         rights.refuse_unlisted(service.privileges())
     services = surroundings.of_run(experiment, Target.from_dict(run.target_document), run.target)
     # An error may name these before the run has its first event.
@@ -99,6 +101,8 @@ def _perform(run: Run, recorder: Recorder, perform: Perform) -> Result:
     rights.refuse_unlisted(services.privileges())  # a journey may have changed since the run was requested
     for label in extras.install(plug_ins(experiment, services.target, *services.watched, *services.others)):
         recorder.note(f"Installed {label}.")
+    for service in (run.target, *others):
+        _backends.remember(service)
     return perform(
         experiment,
         services.target,

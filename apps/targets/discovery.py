@@ -9,6 +9,7 @@ from apps.rights import By
 from apps.targets import _ownership
 from apps.targets.models import Node, Target
 from apps.targets.services import save_target
+from engine.drivers import _backends
 from engine.errors import BadInput, EngineError
 from engine.inspection import Discovered
 from engine.inspection.discovery import free_name
@@ -17,7 +18,7 @@ from engine.target import Node as EngineNode
 from engine.target import Target as EngineTarget
 from engine.target import identity
 
-PODS = ("workload", "port", "context", "kubeconfig")  # with the namespace, these tell selectors of pods apart
+PODS = ("workload", "port", "server", "kubeconfig")  # with the namespace, these tell selectors of pods apart
 
 
 @dataclass(frozen=True)
@@ -85,6 +86,7 @@ def _owners() -> dict[str, int]:
 
 def _keys(service: EngineTarget) -> list[str]:
     """Those of its nodes. A selector finds workers under other drivers than discovery does, so it counts too."""
+    service = _backends.by_address(service)
     keys = [identity(node.key) for node in service.nodes]
     if (pods := service.selector.get("kubernetes", {})).get(
         "workload"

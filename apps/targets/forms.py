@@ -64,6 +64,8 @@ SELECTOR_LABELS = {
     "service": "Compose services",
     "base_url": "Docker address",
     "kubeconfig": "Kubeconfig file",
+    "server": "API server",
+    "ca_fingerprint": "CA fingerprint",
     "match": "Command line",
     "user_manager": "User unit",
 }

@@ -11,7 +11,7 @@ from django.utils import timezone
 
 from apps import rights
 from apps.rights import By
-from apps.targets import guard_rails, results
+from apps.targets import _backends, guard_rails, results
 from apps.targets.check import examine, examine_entry, release, start
 from apps.targets.dependencies import complete as complete
 from apps.targets.dependencies import dependent_keys as dependent_keys
@@ -44,7 +44,9 @@ BEFORE_DELETION: list[Callable[[Target], None]] = []  # other apps add what must
 WITH_JOURNEYS: list[Callable[[Target, Sequence[Json], By, bool], None]] = []
 
 
-def save_target(data: object, *, instance: Target | None = None, force: bool = False, by: By = "") -> Target:
+def save_target(
+    data: object, *, instance: Target | None = None, force: bool = False, by: By = "", from_form: bool = False
+) -> Target:
     """Stores the service described by `data` in one transaction.
 
     `data`: the document of `engine.target.Target.from_dict`, with `description` and `look_every`.
@@ -55,6 +57,7 @@ def save_target(data: object, *, instance: Target | None = None, force: bool = F
     if instance is not None and _has_active_run(instance):
         raise Refused(f"{instance.name} has an active run.", "Wait until the run ends.")
     described, own = read(data, instance)
+    described = _backends.for_saving(described, instance, from_form=from_form)
     extras.install(described.plug_ins)
     described = _find(described, instance, by)
     if described.selector and (why := why_too_many_nodes(described.nodes, node_count(instance))):
@@ -80,6 +83,16 @@ def save_target(data: object, *, instance: Target | None = None, force: bool = F
             raise BadInput([Problem("name", name_taken(described.name))]) from None
     release(known.values(), keeping=described.nodes)
     return target
+
+
+def update_backend(target: Target, shown: str, by: By) -> None:
+    """Moves the service to the Docker engine or cluster that its page has `shown`. Raises as `save_target`."""
+    update = _backends.offered_update(target)
+    if update is None or not shown or update.destination != shown:
+        raise Refused("The context has changed since the page was loaded.", "Check it, and try again.")
+    unchanged = dict.fromkeys(("max_down", "depends_on", "optional"))
+    document = {**update.service.to_dict(), **unchanged, "description": target.description}
+    save_target(document, instance=target, by=by)
 
 
 def _has_active_run(target: Target) -> bool:

@@ -16,6 +16,7 @@ urlpatterns = [
     path("<int:pk>/edit/", views.edit, name="edit"),
     path("<int:pk>/links/", views.links, name="links"),
     path("<int:pk>/calls/", call_views.offers, name="calls"),
+    path("<int:pk>/backend/", views.backend, name="backend"),
     path("<int:pk>/check/", views.check, name="check"),
     path("<int:pk>/delete/", views.delete, name="delete"),
 ]

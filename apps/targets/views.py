@@ -4,7 +4,7 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_http_methods, require_POST, require_safe
 
-from apps.targets import _grouped, _health, _ownership, discovery, node_map, services
+from apps.targets import _backends, _grouped, _health, _ownership, discovery, node_map, services
 from apps.targets.forms import TargetForm
 from apps.targets.models import Target
 from engine.errors import BadInput, EngineError, Refused
@@ -30,6 +30,7 @@ def detail(request: HttpRequest, pk: int) -> HttpResponse:
         "runs": target.runs.listed().select_related("version__experiment")[:8],
         "asked": f"service={pk}",
         "health": _health.context(target),
+        "update": _backends.offered_update(target),
         "takes_journeys": target.kind in ("http", "grpc") or target.journey_count,
     }
     return render(request, "targets/detail.html", context)
@@ -75,12 +76,28 @@ def save(request: HttpRequest, form: TargetForm, target: Target | None = None) -
         return None
     try:
         force = form.cleaned_data["force"]
-        saved = services.save_target(form.data_of_target(), instance=target, force=force, by=request.user)
+        saved = services.save_target(
+            form.data_of_target(), instance=target, force=force, by=request.user, from_form=True
+        )
     except (BadInput, Refused) as error:
         form.blame(error)
         return None
     messages.success(request, f"{saved.name} {'saved' if target else 'added'}.")
     return saved
+
+
+@require_POST
+def backend(request: HttpRequest, pk: int) -> HttpResponse:
+    target, shown = get_object_or_404(_targets(), pk=pk), request.POST.get("shown", "")
+    try:
+        services.update_backend(target, shown, request.user)
+    except BadInput as error:
+        messages.error(request, f"{target.name} not updated: {error.problems[0].message}")
+    except EngineError as error:
+        messages.error(request, str(error))
+    else:
+        messages.success(request, f"{target.name} updated.")
+    return redirect("targets:detail", pk)
 
 
 @require_POST

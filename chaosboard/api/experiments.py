@@ -97,6 +97,7 @@ class Plan(Schema):
     phases: list[PlannedPhase]
     steps: list[PlannedStep]
     installs: Annotated[list[str], "the clients that the run installs first"]
+    backends: Annotated[list[str], "the Docker engines and Kubernetes clusters that get a fault"]
     watched: list[str]
 
 
@@ -176,7 +177,7 @@ def _get(pk: int) -> Experiment:
 
 def _plan(definition: Definition, target: Target) -> Json:
     plan = services.planned(definition, target)
-    return {**plan.to_dict(), "installs": plan.installs}
+    return {**plan.to_dict(), "installs": plan.installs, "backends": plan.backends}
 
 
 def _document(request: HttpRequest) -> Json | str:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar
 
-from engine.drivers import Driver, Life, Selector
+from engine.drivers import Driver, Life, Selector, _backend_errors
 from engine.drivers import _bare_databases as databases
 from engine.drivers._docker import (
     addresses,
@@ -63,7 +63,7 @@ class Docker(Driver):
         if capability is Contained and not why:
             return self._why_not_here()
         if capability is Limit and not why and not limits.controllers(info):
-            return f"the Docker engine at {self._url()} has no control groups to limit resources with."
+            return f"the Docker engine{_backend_errors.at(self._url())} has no control groups to limit resources with."
         return why
 
     def why_not_inject(self, node: Node) -> str:
@@ -128,7 +128,7 @@ class Docker(Driver):
         with containers.engine(self._url(), READ_TIMEOUT) as api:
             if (attrs := swarm.find(api, self.container)) is None:
                 raise Unreachable(
-                    f"The Docker engine at {self._url()} has no container {self.container}.",
+                    f"The Docker engine{_backend_errors.at(self._url())} has no container {self.container}.",
                     "`docker ps -a` shows what it has.",
                 )
             yield api, attrs

@@ -19,6 +19,7 @@ from engine.assessment._commands import changes, live_progress, sarif, verificat
 from engine.assessment.plan_parts import FINDINGS, Known
 from engine.assessment.plan_scope import Scope
 from engine.assessment.result import Finding, Report
+from engine.drivers import _backends
 from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.events import Event
 from engine.host._processes import host_snapshot
@@ -170,7 +171,7 @@ def assess(arguments: Any) -> int:
         options = replace(verification.options_for(verified), restart=options.restart)
     if arguments.dry_run:
         with status_line.Status(live_progress.PLANNING), prepared(described.services, links_only=True):
-            print_plan(_plan(described, options, is_dry=True))
+            print_plan(_plan(described, options, is_dry=True), _backends.lines(described.services))
         return 0
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # as when a build is canceled
     with (
@@ -190,7 +191,7 @@ def assess(arguments: Any) -> int:
         else:
             line.begin(live_progress.PLANNING)
             journal.begin(plan := _plan(described, options, writes=not files.halted(state)))
-            (print_plan if verbose else print_short_plan)(plan)
+            (print_plan if verbose else print_short_plan)(plan, _backends.lines(described.services))
         is_done, live = False, live_progress.LiveProgress(plan, line, old)
         with suppress(KeyboardInterrupt):
             is_done = _drive(plan, journal, described, state, wait, verbose, live)

@@ -19,8 +19,8 @@ def about(seconds: float) -> str:
     return f"about {estimates.rounded(seconds)}"
 
 
-def print_plan(plan: Plan) -> None:
-    print(_heading(plan))
+def print_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
+    print(_heading(plan), *backends, sep="\n")
     if plan.journeys:
         print(f"Journeys: {', '.join(journey.name for journey in plan.journeys)}")
     width = max((len(step.key) for step in plan.steps), default=0)
@@ -34,10 +34,10 @@ def print_plan(plan: Plan) -> None:
     print(flush=True)
 
 
-def print_short_plan(plan: Plan) -> None:
+def print_short_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
     """Keeps what the steps do to nodes and stores, since no later line tells that."""
     gaps = f" · {len(plan.not_tested):,} not tested, see --dry-run" if plan.not_tested else ""
-    print(_heading(plan) + gaps)
+    print(_heading(plan) + gaps, *backends, sep="\n")
     if plan.steps and not plan.time_limit:
         print(estimates.explanation(plan.steps))
     if warnings := _wording.warnings_of(plan.steps):

@@ -17,7 +17,7 @@ from apps.experiments._start.recipe import AFTER_ROLLBACK, Recipe
 from apps.experiments.models import Experiment
 from apps.experiments.views import open_editor
 from apps.rights import By
-from apps.targets import calls
+from apps.targets import _backends, calls
 from apps.targets.models import Target
 from apps.targets.services import remembered
 from engine.errors import BadInput, EngineError, Refused
@@ -135,6 +135,7 @@ def _summary(form: StartForm, by: By) -> dict[str, object]:
         "warning": sentences.warning(recipe, form.why_outage_lasts),
         "risks": _risk.risks(definition, recipe.service),
         "users": found,
+        "backends": _backends.lines([recipe.service.name]),
         "takes": limit(round(takes), "duration"),
     }
 

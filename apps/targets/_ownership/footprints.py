@@ -7,6 +7,7 @@ from celery import shared_task
 
 from apps import rights, sites
 from engine import drivers
+from engine.drivers import _backends
 from engine.errors import EngineError
 from engine.host._footprints import Footprint, of_address, of_server
 from engine.host._processes import host_snapshot
@@ -75,7 +76,8 @@ def _of_sockets(node: Node, look_up: bool) -> Footprint:
 def _of_parameters(node: Node) -> Footprint:
     """A worker that does not run is known by the parameters of its driver alone."""
     worker = replace(node, address="", upstream="")
-    found = Footprint.of([f"driver {worker.key} {sites.here()[1] if drivers.is_local(worker) else ''}"])
+    key = _backends.node_key(worker)
+    found = Footprint.of([f"driver {key} {sites.here()[1] if drivers.is_local(worker) else ''}"])
     return found if node.portless else found.as_near()
 
 

@@ -12,6 +12,7 @@ from django.db import transaction
 from apps.accounts.visibility import all_that_is_seen, everything
 from apps.targets import discovery
 from apps.targets.models import Target
+from engine.drivers import _backends
 from engine.inspection._dependencies import call_learning
 from engine.inspection.discovery import free_name
 from engine.json_object import Json
@@ -145,7 +146,7 @@ def _id(end: Json, owners: dict[str, int]) -> str:
     if "key" in end:
         return str(end["key"])
     service = EngineTarget.from_dict({name: end["document"][name] for name in ("name", "kind", "nodes")})
-    keys = [identity(node.key) for node in service.nodes]
+    keys = [identity(_backends.node_key(node)) for node in service.nodes]
     return next((str(owners[key]) for key in keys if key in owners), keys[0])
 
 

@@ -19,6 +19,7 @@ from apps.assessments.models import Assessment, Finding
 from apps.live import presence
 from apps.live.answers import BROKER_ERRORS
 from apps.runs.approvals import ApprovalNeeded
+from apps.targets import _backends
 from apps.targets.models import Target
 from chaosboard.management.verdicts import VerdictCommand
 from engine._terminal import status as status_line
@@ -72,7 +73,7 @@ def _assess(arguments: Namespace) -> int:
         options = replace(verification.options_for(verified), restart=options.restart)
     if arguments.dry_run:
         with status_line.Status(live_progress.PLANNING):
-            assess_progress.print_plan(services.preview(target, options, by=by))
+            _print_plan(services.preview(target, options, by=by), verbose=True)
         return 0
     if arguments.resume:
         assessment = _resumed(target, by, arguments.confirm)
@@ -81,9 +82,7 @@ def _assess(arguments: Namespace) -> int:
             assessment = services.begin(
                 target, options, by=by, trigger="command", confirmation=arguments.confirm, finding=row
             )
-        (assess_progress.print_plan if verbose else assess_progress.print_short_plan)(
-            services.plan_of(assessment)
-        )
+        _print_plan(services.plan_of(assessment), verbose=verbose)
     if assessment.state == State.ASKED and assessment.approval:
         raise Refused(str(ApprovalNeeded(assessment.approval)), "Then add --resume to follow it.")
     print(f"Assessment {assessment.pk}: {_links.absolute(assessment.get_absolute_url())}", flush=True)
@@ -111,6 +110,11 @@ def _service(name: str) -> Target:
         raise BadInput([Problem("", f"{name!r} is no file and no service; {suggest(name, names)}")])
     target: Target = Target.objects.get(name=name)
     return target
+
+
+def _print_plan(plan: Plan, *, verbose: bool) -> None:
+    show = assess_progress.print_plan if verbose else assess_progress.print_short_plan
+    show(plan, _backends.lines(service.name for service in plan.services))
 
 
 def _to_verify(target: Target, key: str, old: Report | None) -> tuple[Found, Finding | None]:

@@ -24,9 +24,10 @@ __all__ = [
     "node_key",
     "pin",
     "pinned",
+    "repinned",
     "statuses",
-    "unpinned",
     "why_changed",
+    "without_outdated_addresses",
 ]
 
 
@@ -48,7 +49,8 @@ class Status(NamedTuple):
     label: str
     text: str
     is_pinned: bool
-    problem: EngineError | None
+    problem: str
+    remedy: str
 
 
 def pin(driver: str, params: Json) -> Json:
@@ -63,15 +65,29 @@ def pinned(service: Target) -> Target:
     return _changed(service, pin)
 
 
-def unpinned(service: Target) -> Target:
-    """Keeps a context that still exists, and forgets its address. Pins without a problem stay."""
+def repinned(service: Target) -> Target:
+    """Follows a context that points elsewhere now, and replaces a missing one with the current context."""
 
     def release(driver: str, params: Json) -> Json:
         bare = _without(params, _PINS)
         choices = (params, bare | _pins({"context": params.get("context")}))
         return next((one for one in choices if not _status(driver, _backend(driver, one)).problem), bare)
 
-    return _changed(service, release)
+    return pinned(_changed(service, release))
+
+
+def without_outdated_addresses(service: Target, earlier: Target) -> Target:
+    """Drops the address that `earlier` has stored wherever a person has entered another context beside it."""
+    known = [_backend(driver, params) for driver, params in _places(earlier)]
+
+    def drop(driver: str, params: Json) -> Json:
+        own = _backend(driver, params)
+        contexts = {one.context for one in known if one.address == own.address}
+        if own.context and contexts and own.context not in contexts:
+            return _without(params, _PINS) | {"context": own.context}
+        return params
+
+    return _changed(service, drop)
 
 
 def inheriting(service: Target, earlier: Target) -> Target:
@@ -110,7 +126,10 @@ def statuses(service: Target) -> list[Status]:
 
 def why_changed(service: Target) -> str:
     """Why a backend to which the service is pinned can't get a fault; "" if all can."""
-    return next((str(one.problem) for one in statuses(service) if one.is_pinned and one.problem), "")
+    return next(
+        (f"{one.problem} {one.remedy}".strip() for one in statuses(service) if one.is_pinned and one.problem),
+        "",
+    )
 
 
 def lines(services: Iterable[Target]) -> list[str]:
@@ -118,22 +137,22 @@ def lines(services: Iterable[Target]) -> list[str]:
     names: dict[tuple[str, str], list[str]] = {}
     for service in {one.name: one for one in services}.values():
         for status in statuses(service):
-            text = f"{status.text}. {status.problem.message}" if status.problem else status.text
+            text = f"{status.text}. {status.problem}" if status.problem else status.text
             names.setdefault((status.label, text), []).append(service.name)
     return [f"{label} of {join(own)}: {text}" for (label, text), own in names.items()]
 
 
 def _status(driver: str, backend: Engine | Cluster) -> Status:
     try:
-        found, problem = backend.resolved(), None
+        found, problem, remedy = backend.resolved(), "", ""
     except EngineError as error:
-        found, problem = backend, error
+        found, problem, remedy = backend, error.message, error.remedy
     text = found.address or "unknown"
     if backend.context:
         text += f" (context {backend.context})"
     elif found.context and not backend.address:
         text += f" (current context {found.context})"
-    return Status(_KINDS[driver].label, text, bool(backend.address), problem)
+    return Status(_KINDS[driver].label, text, bool(backend.address), problem, remedy)
 
 
 def _backend(driver: str, params: Json) -> Engine | Cluster:

@@ -17,6 +17,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from engine import _in_run
+from engine.drivers import _backend_errors
 from engine.drivers._docker import addresses
 from engine.errors import EngineError, Refused, Unreachable, _TimedOut
 from engine.json_object import Json
@@ -80,7 +81,8 @@ def engine(url: str, patience: float) -> Iterator[Any]:
         raise kind(f"The Docker engine says: {error.explanation or error}") from None
     except requests.exceptions.Timeout:
         raise _TimedOut(
-            f"The Docker engine at {url} did not answer within {patience:g} s.", "Is it halted or overloaded?"
+            f"The Docker engine{_backend_errors.at(url)} did not answer within {patience:g} s.",
+            "Check whether it is overloaded.",
         ) from None
     except (docker.errors.DockerException, requests.exceptions.RequestException, OSError) as error:
         raise _silent(url, error) from None
@@ -113,7 +115,10 @@ def _way(url: str) -> dict[str, object]:
 def _silent(url: str, error: BaseException) -> Unreachable:
     text = str(error)
     if "timed out" in text.lower():
-        return _TimedOut(f"The Docker engine at {url} is not responding.", "Check whether it is overloaded.")
+        return _TimedOut(
+            f"The Docker engine{_backend_errors.at(url)} is not responding.",
+            "Check whether it is overloaded.",
+        )
     for sign, why in (
         ("FileNotFound", "there is no such socket"),
         ("ConnectionRefused", "connection refused"),
@@ -124,9 +129,24 @@ def _silent(url: str, error: BaseException) -> Unreachable:
     remedy = "Start it, or change base_url in the service."
     if "PermissionError" in str(error):
         remedy = "Add this user to the group docker, or run chaosboard as root."
+    if url != USUAL and _lacks_socket(
+        url
+    ):  # any user can enter a path, and must not learn what else is there
+        text, remedy = "there is no such socket", "Start it, or check base_url and its permissions."
     if url == USUAL and shutil.which("podman"):
         remedy += f" For Podman, run `systemctl{' --user' if os.geteuid() else ''} start podman.socket`."
-    return Unreachable(f"The Docker engine at {url} can't be reached: {text}.", remedy)
+    return Unreachable(
+        f"The Docker engine{_backend_errors.at(url)} can't be reached: {_backend_errors.quoted(text, url)}.",
+        remedy,
+    )
+
+
+def _lacks_socket(url: str) -> bool:
+    scheme, _, path = url.strip().partition("://")
+    try:
+        return scheme.lower().endswith("unix") and not Path("/", path).is_socket()
+    except OSError:
+        return True
 
 
 def about(url: str) -> tuple[Attrs, str]:

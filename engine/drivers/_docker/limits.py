@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from engine import units
+from engine.drivers import _backend_errors
 from engine.drivers._docker import engine
 from engine.errors import Refused
 from engine.host import container_flags, group_limits
@@ -39,7 +40,7 @@ def refuse_missing(url: str, groups: Captured, cpu: float | None, memory: int | 
     for controller, amount, what in (("cpu", cpu, "computing time"), ("memory", memory, "memory")):
         if amount is not None and (groups or info) and controller not in (groups or controllers(info)):
             raise Refused(
-                f"The Docker engine at {url} has no control group for {what}.",
+                f"The Docker engine{_backend_errors.at(url)} has no control group for {what}.",
                 f"Enable the controller {controller}. For a rootless engine, add it to Delegate= of user@.service.",
             )
 

@@ -3,6 +3,7 @@
 import json
 from dataclasses import dataclass
 
+from engine.drivers import _backend_errors
 from engine.errors import EngineError, Refused, Unreachable, _TimedOut
 from engine.json_object import Json
 
@@ -94,14 +95,17 @@ def in_words(error: Exception, host: str, method: str, place: Place, sub: str) -
         reason = str(getattr(error, "reason", "") or error).strip().splitlines()[-1]
         is_slow = isinstance(getattr(error, "reason", error), ReadTimeoutError)
         return (_TimedOut if is_slow else Unreachable)(
-            f"The Kubernetes API at {host} did not answer: {reason}.", "Is it up and reachable?"
+            f"The Kubernetes API{_backend_errors.at(host)} did not answer: {_backend_errors.quoted(reason, host)}.",
+            "Is it up and reachable?",
         )
     if not isinstance(error, ApiException):
         raise error
     said = str(answer.get("message") or getattr(error, "reason", "") or "").rstrip(".")
     thing = f"{place.resource}/{sub}" if sub else place.resource
     if code == 401:
-        return Unreachable(f"The Kubernetes API at {host} does not accept the credentials.", "Renew them.")
+        return Unreachable(
+            f"The Kubernetes API{_backend_errors.at(host)} does not accept the credentials.", "Renew them."
+        )
     if code == 403:
         verb = {"GET": "get" if place.name else "list", "POST": "create", "PUT": "update"}.get(
             method, method.lower()
@@ -118,7 +122,8 @@ def in_words(error: Exception, host: str, method: str, place: Place, sub: str) -
         return TooMany(f"Kubernetes says not now to {place}: {said}.", "Try it later.", reasons)
     if code >= 500:
         return Unreachable(
-            f"The Kubernetes API at {host} failed ({code}) on {place}: {said}.", "Try it later."
+            f"The Kubernetes API{_backend_errors.at(host)} failed ({code}) on {place}: {said}.",
+            "Try it later.",
         )
     known = {404: NotThere, 409: Conflict, 410: Gone, 400: Refused, 422: Refused}
     return known.get(code, EngineError)(f"Kubernetes answered {code} on {place}: {said}.")

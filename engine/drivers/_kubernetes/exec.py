@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from typing import Any
 from urllib.parse import urlencode
 
+from engine.drivers import _backend_errors
 from engine.drivers._kubernetes import marks
 from engine.drivers._kubernetes.answers import Object, Place
 from engine.drivers._kubernetes.api import CONNECT_TIMEOUT, Api
@@ -153,7 +154,9 @@ def open_session(api: Api, captured: Captured, command: Sequence[str], *, stdin:
             ) from None
         raise Unreachable(f"No command could be run in the pod {captured['pod']}: {error}.") from None
     except (OSError, websocket.WebSocketException) as error:
-        raise Unreachable(f"The Kubernetes API at {api.host} did not answer: {error}.") from None
+        raise Unreachable(
+            f"The Kubernetes API{_backend_errors.at(api.host)} did not answer: {_backend_errors.quoted(error, api.host)}."
+        ) from None
 
 
 def _status(session: Any, what: str) -> int:

@@ -10,6 +10,8 @@ import pytest
 import trustme
 
 from engine import _in_run, drivers, experiment, faults, inspection, undo
+from engine.drivers import _backends
+from engine.drivers._kubernetes import contexts
 from engine.errors import EngineError
 from engine.inspection import discovery
 from engine.inspection.sources import containers, kubernetes
@@ -61,7 +63,7 @@ def test_a_service_of_a_compose_file_stays_on_its_engine(engines, state, tmp_pat
     (file := tmp_path / "compose.yaml").write_text("name: shop\nservices: {worker: {image: shop}}")
     (found,) = inspection.read_files(file, environment={}).services
     engines.use("live")
-    inject(state, found.service, "pause")
+    inject(state, Target.from_dict(discovery.as_worker(found.document())), "pause")
     assert (engines.dev.actions, engines.live.actions) == (["pause"], [])
 
 
@@ -125,7 +127,7 @@ def test_a_container_is_rolled_back_after_its_context_has_changed(engines, state
 
 @pytest.mark.systems
 def test_a_run_stays_on_the_engine_on_which_it_began(engines, docker_engine, state, monkeypatch):
-    bear_stalls(monkeypatch)
+    bear_stalls(monkeypatch.setattr)
     container = docker_engine.run(CONTAINER)
     engines.point("dev", docker_engine.url)
     service, frozen = worker("docker", container=CONTAINER), []
@@ -193,9 +195,6 @@ def test_another_cluster_at_the_same_address_is_known_by_its_authority(clusters,
 
 
 def test_a_service_from_inside_a_cluster_is_refused_in_any_other(clusters, monkeypatch, tmp_path):
-    from engine.drivers import _backends
-    from engine.drivers._kubernetes import contexts
-
     monkeypatch.setattr(contexts, "ACCOUNT", tmp_path)
     (tmp_path / "token").write_text("of the account")
     trustme.CA().cert_pem.write_to_path(tmp_path / "ca.crt")
@@ -216,3 +215,19 @@ def test_a_damaged_kubeconfig_file_is_refused(clusters, state, text):
     clusters.file.write_text(text)
     with pytest.raises(EngineError, match="context “dev”"):
         inject(state, service, "isolate")
+
+
+@pytest.mark.parametrize(
+    ("pair", "service", "url"),
+    [
+        ("engines", worker("docker", container=CONTAINER), "tcp://127.0.0.77:1"),
+        ("engines", worker("docker", container=CONTAINER), "unix:///missing/127.0.0.77"),
+        ("clusters", worker("kubernetes", **JOBS), "https://127.0.0.77:1"),
+    ],
+)
+def test_errors_in_a_run_leave_out_the_address_since_reports_are_shared(request, pair, service, url):
+    request.getfixturevalue(pair).point("dev", url)
+    driver = drivers.control(node := service.nodes[0])
+    assert url in driver.why_not_inject(node)
+    with _in_run.running():
+        assert "127.0.0.77" not in driver.why_not_inject(node)

@@ -1,0 +1,83 @@
+"""Stores the Docker engine or Kubernetes cluster with a service. See `engine.drivers._backends`."""
+
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import NamedTuple
+
+from django.db import transaction
+
+from apps import sites
+from apps.targets.dependencies import complete
+from apps.targets.models import Target
+from apps.targets.storing import store_found
+from engine import drivers
+from engine.drivers import _backends
+from engine.errors import BadInput, EngineError, Problem
+from engine.target import Target as EngineTarget
+from engine.text import join
+
+__all__ = ["Update", "for_saving", "lines", "offered_update", "remember"]
+
+
+class Update(NamedTuple):
+    """`service` is on the backends that `destination` names. That is empty if no context is usable."""
+
+    now: _backends.Status
+    service: EngineTarget
+    destination: str
+
+
+def for_saving(described: EngineTarget, instance: Target | None, *, from_form: bool) -> EngineTarget:
+    """Pins the service. Raises BadInput if a new context and address disagree.
+
+    A document that names no backend keeps the stored one. The form shows the stored one, so empty fields there mean
+    the current context.
+    """
+    stored = instance.to_engine() if instance else EngineTarget("", ())
+    before = _backends.statuses(stored)
+    if from_form:
+        described = _backends.without_outdated_addresses(described, stored)
+    described = _backends.inheriting(described, described if from_form else stored)
+    # Editing the description of a service from an earlier version must not choose its backend.
+    if instance and (_is_elsewhere(instance) or _backends.statuses(described) == before):
+        return described
+    if why := _backends.why_changed(described):
+        raise BadInput([Problem("selector" if described.selector else "nodes", why)])
+    return _backends.pinned(described)
+
+
+def remember(target: Target) -> None:
+    """Pins a service of an earlier version, if the current context has one of its nodes."""
+    stored = target.to_engine()
+    if (pinned := _backends.pinned(stored)) == stored:
+        return
+    with suppress(EngineError):
+        found = drivers.find(pinned)
+        moved = [node for node in found.nodes if node not in stored.nodes]
+        if any((own := drivers.control(node)) and own.victim(node) for node in moved):
+            with transaction.atomic():
+                target.selector = found.selector
+                target.save(update_fields=["selector", "updated_at"])
+                store_found(target, found.nodes)
+
+
+def offered_update(target: Target) -> Update | None:
+    """None unless the context has changed, or no backend is stored yet."""
+    stored = target.to_engine()
+    due = [one for one in _backends.statuses(stored) if one.problem or not one.is_pinned]
+    if not due or _is_elsewhere(target):
+        return None
+    service = _backends.repinned(stored)
+    then = _backends.statuses(service)
+    is_usable = not any(one.problem for one in then)
+    return Update(due[0], service, join([one.text for one in then]) if is_usable else "")
+
+
+def lines(names: Iterable[str]) -> list[str]:
+    """For a plan. Leaves out the services that the reader may not see."""
+    return _backends.lines(row.to_engine() for row in complete().filter(name__in=list(names)))
+
+
+def _is_elsewhere(target: Target) -> bool:
+    """The contexts of this host say nothing about the containers of another site."""
+    return target.site not in sites.here() and target.local and target.site in sites.others()

@@ -1,0 +1,26 @@
+"""Keeps the address of a Docker engine or cluster out of the errors that a run records, since its report may be shared."""
+
+import os
+import re
+from contextlib import suppress
+from urllib.parse import urlsplit
+
+from engine import _in_run
+from engine.state import PART
+
+
+def at(url: str) -> str:
+    """Returns ` at URL` for a sentence, or "" where a run may record it."""
+    return "" if _is_recorded() else f" at {url}"
+
+
+def quoted(text: object, url: str) -> str:
+    """The error of a library, which may name the host."""
+    with suppress(ValueError):
+        if _is_recorded() and (host := urlsplit(url).hostname):
+            return re.sub(re.escape(host), "…", str(text), flags=re.IGNORECASE)
+    return str(text)
+
+
+def _is_recorded() -> bool:
+    return _in_run.is_running() or os.environ.get(PART) == "warden"
