@@ -27,7 +27,16 @@ def of_report(stored: Json, seen: Collection[str], *, sees_all: bool) -> Json:
             else gap
             for gap in stored["not_tested"]
         ]
+    if "coverage" in stored:
+        shown["coverage"] = [_of_coverage(row, seen) for row in stored["coverage"]]
     return shown
+
+
+def _of_coverage(row: Json, seen: Collection[str]) -> Json:
+    """Only the teams of both services see the name of a call, which the reason may have too."""
+    if _is_between(row, seen) or not (row.get("call") or row["question"] == CALLS):
+        return row
+    return row | {"call": "", "reason": UNTRIED if row.get("reason") else ""}
 
 
 def without_alerts(finding: Json) -> Json:

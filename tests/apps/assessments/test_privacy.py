@@ -9,7 +9,7 @@ from django.test import Client
 from apps.accounts import teams
 from apps.accounts.models import Team
 from apps.accounts.roles import Role
-from apps.assessments import findings, keeping, services, views
+from apps.assessments import _private, findings, keeping, services, views
 from apps.assessments.models import Finding
 from apps.audit.models import Entry
 from apps.notifications.models import Notice, Route
@@ -138,3 +138,15 @@ def test_nothing_goes_to_people_without_a_login_or_into_the_audit_log(row: Findi
     for model in (Notice, Entry):  # webhooks and e-mails send a notice
         stored = str(list(model.objects.values()))
         assert ("marked optional" in stored, PLANTED in stored) == (True, False)
+
+
+def test_coverage_names_a_call_only_to_the_teams_of_both_services() -> None:
+    row = {
+        "service": "api",
+        "dependency": "db",
+        "question": "calls",
+        "call": "GET cart",
+        "reason": "GET cart hung",
+    }
+    for seen, times in (({"api", "db"}, 2), ({"api"}, 0), ({"db"}, 0)):
+        assert str(_private.of_report({"coverage": [row]}, seen, sees_all=False)).count("GET cart") == times
