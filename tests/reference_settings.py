@@ -89,7 +89,7 @@ SECTIONS = {
         "OIDC_CREATE_USERS": "`1` adds unknown people as viewers when they sign in",
         "OIDC_ROLES": "roles of groups, also in a team: `sre=operator,pay=Payments:owner`",
         "OIDC_SCOPES": "add `groups` if your provider asks for it",
-        "CHAOSBOARD_COMMANDS": "programs that chaosboard [may run](security.md#a-login-is-no-shell)",
+        "CHAOSBOARD_COMMANDS": "programs that chaosboard [may run](security.md#signing-in-does-not-give-shell-access)",
         "CHAOSBOARD_ACTIONS": "modules of Chaos Toolkit extensions that it may call",
         "CHAOSBOARD_SSH_HOSTS": "hosts that it may reach with its own SSH keys",
         "CHAOSBOARD_PRELOAD": "`0` keeps `exec` from adding its [preload](drivers.md#calls-without-root) to the command",
