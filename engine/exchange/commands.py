@@ -137,7 +137,7 @@ def _signaled(signal: str, victim: Victim) -> Effect:
         return End(("pause",), victim)
     name = next((key for key, value in SIGNALS.items() if str(int(value)) == name), name)
     if name not in SIGNALS:
-        raise NotKept(f"{signal} is no signal that kills.")
+        raise NotKept(f"{signal} does not terminate a process.")
     return Begin("kill", {"signal": name} if name != "KILL" else {}, victim, _each(victim))
 
 
