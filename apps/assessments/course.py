@@ -110,9 +110,10 @@ def _act(assessment: Assessment, last: Attempt | None) -> None:
         return
     plan, tries = _read(assessment)
     may_restart = assessment.restart or assessment.options["restart"]
-    action = course.next_action(plan if may_restart else without_restarts(plan), tries)
-    if last and last.run.created_at < assessment.since and not assessment.restart:
-        action = course._after_pause(plan, tries, action)
+    is_resumed = bool(last and last.run.created_at < assessment.since and not assessment.restart)
+    action = course.next_action(
+        plan if may_restart else without_restarts(plan), tries, after_pause=is_resumed
+    )
     if action.kind == course.DONE:
         end(assessment, State.DONE, action.text)
         return

@@ -44,6 +44,9 @@ class Cause(StrEnum):
 
     # A run has not answered a question.
     NO_EFFECT = "no effect"
+    BUSY_HOST = "busy host"  # overload or a gap may explain what a journey met
+    NO_REQUEST = "no request"  # a journey sent none during the fault
+    NO_TIMEOUT = "no timeout"  # the fault would only show a missing timeout again
 
     # A note on a proposed journey.
     BLANK = "blank"  # the subject is the name of a variable without a value

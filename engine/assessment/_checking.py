@@ -5,11 +5,13 @@ from functools import cached_property
 from typing import NamedTuple
 
 from engine import text
+from engine._causes import cause_of
 from engine.assessment import _key_suffixes, sign
 from engine.assessment._call_question import outcomes as of_table
 from engine.assessment._call_question.observed import Part
 from engine.assessment.kinds import severity
 from engine.assessment.observations import Observation
+from engine.assessment.question_answers import _FOR_JOURNEY
 from engine.assessment.questions import LIFECYCLE, MIN_CALLS, Trait, named
 from engine.assessment.result import DEFECT, RISK, Cleared
 from engine.assessment.rules import RECOVERY, REGISTRY, About, Clear, Found, History, NotMeasured, Outcome
@@ -84,6 +86,9 @@ def check(observation: Observation, history: History, *kinds: str) -> Checked:
             for scope, own in clear.items()
         }
         clear = {scope: own for scope, own in timeouts.items() if own and calls.gave_up}
+    for reason in observation.unknown_journeys.values():
+        gaps.append(NotMeasured(reason, _FOR_JOURNEY[cause_of(reason)], is_inconclusive=True))
+        clear = {}  # that journey might have shown any weakness
     if observation.hit_nothing and (why := named(observation.question).if_missed):
         gaps.append(_missed(observation, why))
     cleared = [

@@ -231,7 +231,10 @@ def _advised(finding: Finding, observation: Observation, history: Sequence[Obser
         finding = replace(finding, missing="")
     if not advice:
         return finding
-    return replace(finding, library=advice.library, fix=advice.fix, general_fix=finding.fix)
+    rest = rule.after_borrowed_fix if rule.borrows_fixes_of(observation) else ""
+    return replace(
+        finding, library=advice.library, fix=f"{advice.fix} {rest}".rstrip(), general_fix=finding.fix
+    )
 
 
 def _programs(observations: Sequence[Observation], service: str) -> set[str]:

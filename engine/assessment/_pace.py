@@ -39,6 +39,7 @@ class Pacing:
     """`tries` lack the runs that were refused for their load, and the rejections that faults have caused."""
 
     def __init__(self, plan: Plan, tries: Sequence[Try]) -> None:
+        self.all_tries = tries
         self.tries: list[Try] = []
         self.obstacle: tuple[str, str] | None = None  # reason and remedy, where no lower load is left to try
         self.has_changed = False  # by the latest run

@@ -1,18 +1,34 @@
 """An earlier report as the baseline: only what it lacks is new."""
 
 import json
+import math
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from engine import plugins, text
 from engine.assessment import _key_suffixes, _old_formats, kinds, rules
-from engine.assessment.plan_parts import NotTested
+from engine.assessment._coverage import single_calls
+from engine.assessment._coverage.table import row_of
+from engine.assessment.plan_parts import ALL_CALLS, NotTested
 from engine.assessment.questions import Trait
 from engine.assessment.reporting import concluded
-from engine.assessment.result import DEFECT, FOUND, RISK, Answer, Cell, Finding, KindState, Report
+from engine.assessment.result import (
+    CLEAR,
+    DEFECT,
+    FOUND,
+    RISK,
+    UNKNOWN,
+    Answer,
+    Cell,
+    CodeLine,
+    CoverageRow,
+    Finding,
+    KindState,
+    Report,
+)
 from engine.assessment.sign import circumstance, key
 from engine.encoding import encoding_of
 from engine.errors import BadInput, Problem, shape, suggest
@@ -64,12 +80,29 @@ def _unreadable(name: str, why: str) -> BadInput:
 def _report(document: Any) -> Report:
     if not isinstance(document, dict) or "findings" not in document:
         raise _Wrong("it has no `findings`")
-    return Report(
+    report = Report(
         _text(document, "entry", ""),
         tuple(_finding(*entry) for entry in _entries(document, "findings", "")),
         tuple(_cell(*entry) for entry in _entries(document, "matrix", "")),
         calls=tuple(_call(*entry) for entry in _entries(document, "calls", "")),
     )
+    return replace(report, coverage_table=tuple(_coverage(document, report)))
+
+
+def _coverage(document: dict[str, Any], report: Report) -> Iterator[CoverageRow]:
+    """A file without the table, as earlier releases wrote it, has a result for each answer in its matrix."""
+    yield from (single_calls.row_of(call, result) for call in report.calls for result in call.results)
+    for entry, place in _entries(document, "coverage_table", ""):
+        names = ("service", "dependency", "question", "state", "run", "call")
+        service, dependency, question, state, run, call = (_text(entry, name, place) for name in names)
+        if not call:
+            yield CoverageRow(
+                service, dependency, question, state, run=run, blocks_pass=bool(entry.get("blocks_pass"))
+            )
+    for cell in () if document.get("coverage_table") else report.matrix:
+        for answer in cell.answers:
+            service = cell.dependency if answer.step.startswith(ALL_CALLS) else cell.service
+            yield CoverageRow(service, cell.dependency, answer.question, CLEAR, cell.journey)
 
 
 def _call(entry: dict[str, Any], place: str) -> traced_calls.TracedCall:
@@ -78,8 +111,24 @@ def _call(entry: dict[str, Any], place: str) -> traced_calls.TracedCall:
     )
     number = entry.get("number")
     return traced_calls.TracedCall(
-        0, journey, service, dependency, call, number if isinstance(number, int) else 1
+        0,
+        journey,
+        service,
+        dependency,
+        call,
+        number if isinstance(number, int) else 1,
+        results=tuple(_call_result(*each) for each in _entries(entry, "results", place)),
     )
+
+
+def _call_result(entry: dict[str, Any], place: str) -> traced_calls.CallResult:
+    fault, result, level = (_text(entry, name, place) for name in ("fault", "result", "level"))
+    began, ended = (_seconds(entry.get(name)) for name in ("began", "ended"))
+    return traced_calls.CallResult(fault, result, level, "", began=began, ended=ended)
+
+
+def _seconds(value: object) -> float:
+    return value if isinstance(value, float) and math.isfinite(value) else 0.0
 
 
 def _entries(parent: dict[str, Any], name: str, place: str) -> Iterator[tuple[dict[str, Any], str]]:
@@ -129,6 +178,11 @@ def _finding(entry: dict[str, Any], place: str) -> Finding:
         location=location if location.isprintable() and _LOCATION.fullmatch(location) else None,
         fix=fix if isinstance(fix, str) else "",
         severity=severity if isinstance(severity, str) else kinds.LOW,
+        code=tuple(
+            CodeLine(each["line"], _text(each, "text", at))
+            for each, at in _entries(entry, "code", place)
+            if isinstance(each.get("line"), int)
+        ),
     )
 
 
@@ -137,7 +191,15 @@ def _cell(entry: dict[str, Any], place: str) -> Cell:
         _text(entry, name, place) for name in ("journey", "service", "dependency", "impact")
     )
     answers = tuple(
-        Answer(_text(answer, "question", at), _text(answer, "impact", at), None, None, None, "")
+        Answer(
+            _text(answer, "question", at),
+            _text(answer, "impact", at),
+            None,
+            None,
+            None,
+            "",
+            step=_text(answer, "step", at),
+        )
         for answer, at in _entries(entry, "answers", place)
     )
     return Cell(journey, service, dependency, impact, answers=answers)
@@ -173,16 +235,31 @@ def compared(report: Report, baseline: Report) -> Report:
     present = {name for f in (*findings.values(), *report.unconfirmed) for name in (f.key, *f.covers)}
     absent = [finding for finding in baseline.findings if not _is_among(finding, present)]
     fixed = [finding for finding in absent if any(cleared.closes(finding) for cleared in report.cleared)]
-    gaps = (gap for finding in absent if finding not in fixed and (gap := _still_open(finding, report)))
+    gaps = [gap for finding in absent if finding not in fixed and (gap := _still_open(finding, report))]
     settled = {name for f in findings.values() for name in (f.key, *f.covers)} | {f.key for f in fixed}
     still_open = {f.key: replace(f, new=False) for f in baseline.findings if not _is_among(f, settled)}
-    report = replace(report, not_tested=(*report.not_tested, *gaps), still_open=tuple(still_open.values()))
+    rows = [
+        *(_marked(row, findings.values()) for row in report.coverage_table),
+        *(row_of(gap, UNKNOWN) for gap in gaps),
+    ]
+    report = replace(
+        report,
+        coverage_table=tuple(rows),
+        not_tested=(*report.not_tested, *gaps),
+        still_open=tuple(still_open.values()),
+    )
     ranked = sorted(
         findings.values(), key=lambda finding: (finding.is_risk, not finding.new, -finding.harm, finding.key)
     )
     shown = {finding.kind for finding in ranked}
     states = tuple(KindState(each.kind, FOUND) if each.kind in shown else each for each in report.kinds)
     return concluded(replace(report, findings=tuple(ranked), kinds=states, fixed=tuple(fixed)))
+
+
+def _marked(row: CoverageRow, findings: Iterable[Finding]) -> CoverageRow:
+    """A row that no rule objected to may have a finding now, because the baseline had a better result."""
+    keys = tuple(f.key for f in findings if (f.step, f.run, f.journey) == (row.step, row.run, row.journey))
+    return replace(row, state=FOUND, findings=keys) if keys and row.state == CLEAR else row
 
 
 def _is_among(finding: Finding, keys: set[str]) -> bool:

@@ -7,12 +7,17 @@ from dataclasses import dataclass, replace
 
 from engine import text
 from engine.assessment import _blind_checks, _broken, _order, _quick, reading
+from engine.assessment._call_question import continuing
+from engine.assessment._call_question import steps as each_call
+from engine.assessment._coverage import planned, single_calls
+from engine.assessment._coverage.table import Table
 from engine.assessment._stopped import first_stop
-from engine.assessment.course_record import Record, has_begun
+from engine.assessment.course_record import MAX_FAILURES, Record, has_begun
 from engine.assessment.observations import observations
 from engine.assessment.plan_parts import CHECK, CONTINUE, NotTested, Plan, Step, Try
 from engine.assessment.question_answers import left_blocked, left_exited, stays_broken
 from engine.assessment.questions import is_search, next_search_step
+from engine.assessment.result import CoverageRow
 from engine.experiment.reader import shown
 from engine.judge.result import Result
 
@@ -22,6 +27,7 @@ ENDINGS = ("finished", "failed")  # of a run that nothing has stopped
 OUT_OF_TIME = "The quick assessment ran out of time."
 PREFLIGHT = 2.0  # seconds of a run that its duration leaves out
 FIRST_CHECKS = 2  # of an application that has not worked yet
+_UNFINISHED_SEARCH = "A search is not finished."
 
 
 @dataclass(frozen=True)
@@ -37,8 +43,11 @@ class Action:
     services: tuple[str, ...] = ()
 
 
-def next_action(plan: Plan, tries: Sequence[Try]) -> Action:
-    """`tries` are in the order in which they ran. No fault begins before the application works as at first."""
+def next_action(plan: Plan, tries: Sequence[Try], *, after_pause: bool = False) -> Action:
+    """`tries` are in the order in which they ran. No fault begins before the application works as at first.
+
+    Set `after_pause` for the first action of a resumed assessment: the application may no longer need its restart.
+    """
     record = Record(plan, tries)
     if stuck := _stuck(record):
         return Action(DONE, text=f"Rollback failed: {stuck[0]}. Resolve that, then assess again.")
@@ -54,17 +63,11 @@ def next_action(plan: Plan, tries: Sequence[Try]) -> Action:
     action = _at_any_load(plan, record)
     if action.step is None:
         return action
+    if after_pause and _is_restart(action.step):
+        return Action(RUN, pacing.paced(plan.step(CHECK)))
     why = pacing.sentence if pacing.has_changed and action.kind == RUN else action.text
     step = _blind_checks.without_wait(plan, pacing.paced(action.step), record.runs)
     return replace(action, step=_after_backlog(step, record), text=why)
-
-
-def _after_pause(plan: Plan, tries: Sequence[Try], action: Action) -> Action:
-    """For the first action of a resumed assessment: the application may have healed, and need no restart."""
-    check = next((step for step in plan.repairs if step.key == CHECK), None)
-    if check and action.step and _is_restart(action.step):
-        return Action(RUN, Record(plan, tries).pacing.paced(check))
-    return action
 
 
 def _after_backlog(step: Step, record: Record) -> Step:
@@ -97,6 +100,10 @@ def _is_out_of_time(plan: Plan, record: Record, upcoming: Action) -> bool:
     spent = sum((result.duration or 0.0) + PREFLIGHT for _, result in record.runs)
     if spent + upcoming.step.duration <= plan.time_limit:
         return False
+    return _has_defect(plan, record)
+
+
+def _has_defect(plan: Plan, record: Record) -> bool:
     return any(not found.is_risk for found in reading.read(observations(plan, record.tries)).findings)
 
 
@@ -115,7 +122,19 @@ def _upcoming(plan: Plan, record: Record) -> Action:
         with suppress(KeyError):  # a quick plan may lack the hang that confirms a held call
             if record.may_repeat(step := plan.step(key)) and not record.breaks(step):
                 return Action(RUN, step, "Again, to confirm a surprising result.")
+    if (calls := _undecided_calls(plan, record)) and (plan.has_baseline or not _has_defect(plan, record)):
+        return Action(RUN, calls, "The single calls that have no result yet.")
     return Action(RUN, load) if (load := _next_load(plan, record)) else Action(DONE)
+
+
+def _undecided_calls(plan: Plan, record: Record) -> Step | None:
+    """An assessment can't pass with calls that a run had no time for, so further runs try them."""
+    step, results = next(filter(each_call.is_step, plan.steps), None), record._call_results
+    if not (step and results) or len(record.of(step, step.asked[0]).failures) >= MAX_FAILURES:
+        return None
+    if sum(own.key == step.key for own, _ in record.runs) >= continuing.MAX_FURTHER_RUNS:
+        return None
+    return continuing.undecided(step, results, single_calls.rows(plan, results))
 
 
 def _next_load(plan: Plan, record: Record) -> Step | None:
@@ -217,21 +236,29 @@ def is_complete(
 
     `breaking` are the dependencies with a finding that the application stays broken. It stands for their other faults.
     """
-    record = Record(plan, tries)
-    if _stuck(record) or _next_load(plan, record):
-        return False
-    return all(
-        (step.whole in observed and record.is_settled(step))
-        or (step.dependency in breaking and record.breaks(step))
-        for step in plan.steps
-        if not is_search(step)
-    )
+    return Table(_open_rows(plan, Record(plan, tries), observed, breaking)).is_complete
 
 
 def left_out(plan: Plan, tries: Sequence[Try]) -> list[NotTested]:
     """Each planned question that has no answer so far, except those of searches."""
-    record = Record(plan, tries)
-    usual = "The assessment has not reached these faults.", "Resume the assessment.", CONTINUE
+    return list(Table(_open_rows(plan, Record(plan, tries), (), ())).not_tested)
+
+
+def _open_rows(
+    plan: Plan, record: Record, proven: Collection[str], breaking: Collection[str]
+) -> list[CoverageRow]:
+    """Returns the coverage rows of all that the course has not finished."""
+    rows = list(planned.unanswered(plan, record, _why_not_reached(plan, record), proven, breaking))
+    if _stuck(record):
+        rows.append(planned.obstacle(plan, "A rollback failed."))
+    if _next_load(plan, record):
+        rows.append(planned.obstacle(plan, _UNFINISHED_SEARCH))
+    return rows
+
+
+def _why_not_reached(plan: Plan, record: Record) -> tuple[str, str, str]:
+    """Returns the reason, the remedy and the action."""
+    usual, tries = planned.NOT_REACHED, record.pacing.all_tries
     if (repair := _repair(plan, record)) and repair.kind == WAIT:
         option = ", or allow it to restart services" if _may_restart(plan, tries, repair.services) else ""
         remedy = f"Restart {text.join(repair.services)} and resume the assessment{option}."
@@ -241,9 +268,4 @@ def left_out(plan: Plan, tries: Sequence[Try]) -> list[NotTested]:
         usual = "The application failed before any fault.", "Fix that, and assess again.", ""
     elif plan.time_limit and _is_out_of_time(plan, record, _upcoming(plan, record)):
         usual = OUT_OF_TIME, _quick.REMEDY, CONTINUE
-    return [
-        NotTested(step.service, step.dependency, question, *(record.why_unanswered(step, question) or usual))
-        for step in plan.steps
-        for question in step.asked
-        if not is_search(step) and not record.of(step, question).is_answered
-    ]
+    return usual

@@ -68,7 +68,7 @@ def _explanation(finding: Finding) -> list[str]:
 
 def text(report: Report) -> str:
     """All of it, and then the verdict. The matrix is a list, since its cells are too wide for columns."""
-    lines = [report.pace] if report.pace else []
+    lines = _conditions(report)
     lines += ["Matrix"] if report.matrix else []
     width = max(map(len, report.journeys), default=0)
     for service, dependency in report.columns:
@@ -94,8 +94,8 @@ def short_text(report: Report) -> str:
     failing = list(filter(report.fails_on, report.findings))
     worst = _wording.habits([f for f in failing if not f.is_risk] or failing)[:MAX_EXPLAINED]
     explained = [finding for habit in worst for finding in habit]
-    clear = () if report.defects else [each for each in report.kinds if each.state == CLEAR]
-    lines = [report.pace] if report.pace else []
+    clear = () if report.defects else [each for each in report.kinds if each.state == CLEAR or each.only_with]
+    lines = _conditions(report)
     lines += [
         f"{state}: {names}" for state, names in _kinds(replace(report, kinds=tuple(clear)), reasons=False)
     ]
@@ -108,6 +108,10 @@ def short_text(report: Report) -> str:
     lines += [f"Risks: {_risks(report)}"] if report.risks else []
     lines += _in_short([risk for risk in explained if risk.is_risk], explained)
     return _with_verdict(lines, report)
+
+
+def _conditions(report: Report) -> list[str]:
+    return [*filter(None, [report.pace]), *_wording.budget_lines(report.budget)]
 
 
 def _with_verdict(lines: Sequence[str], report: Report) -> str:
@@ -180,8 +184,7 @@ def _kinds(report: Report, *, reasons: bool) -> list[tuple[str, str]]:
     """Each state with its kinds. With `reasons`, those that were not tested have a row for each."""
     names: dict[tuple[str, str], list[str]] = {}
     for each in report.kinds:
-        shown = "tested and not found" if each.state == CLEAR else each.state.replace("-", " ")
-        state = f"{words.capitalize(shown)} {each.scope}".strip()
+        state = f"{each.label} {each.scope}".strip()
         names.setdefault((state, each.reason if reasons else ""), []).append(each.kind)
     return [(state, ", ".join(own) + (why and f". {why}.")) for (state, why), own in names.items()]
 
@@ -278,7 +281,7 @@ def markdown(report: Report) -> str:
             f"## Assessment of {plain(report.entry)}: {words.shown(report.verdict)}",
             "",
             report.headline,
-            *(["", plain(report.pace)] if report.pace else []),
+            *(line for condition in _conditions(report) for line in ("", plain(condition))),
             *section("Defects", _findings(report.defects)),
             *risks,
             *section("Fixed since the baseline", table(["Kind", "Service"], fixed)),

@@ -8,16 +8,23 @@ from functools import cached_property
 from typing import NamedTuple
 
 from engine import units
+from engine._causes import Reason, cause_of
 from engine.assessment import _pace, paths, questions
 from engine.assessment._call_question import observed
 from engine.assessment._timeouts import observed as held_calls
 from engine.assessment.plan_parts import CHECK, HANGING, HELD_CALLS, PART, Plan, Step, Try
-from engine.assessment.question_answers import answers, left_exited
+from engine.assessment.question_answers import (
+    _FOR_JOURNEY,
+    _is_in_doubt,
+    _unknown_journeys,
+    answers,
+    left_exited,
+)
 from engine.assessment.questions import Trait
 from engine.experiment.until import Until
 from engine.json_object import Json
 from engine.judge.call_result import CallsUnderFault
-from engine.judge.journey_result import FAILED, UNAFFECTED, UNTESTED, JourneyResult, JourneyUnderFault
+from engine.judge.journey_result import FAILED, UNAFFECTED, JourneyResult, JourneyUnderFault
 from engine.judge.result import Fault, Outage, Recovery, Result
 from engine.verdict import Verdict
 
@@ -172,6 +179,14 @@ class Observation:
         own = (p for p in self.result.probes if p.journey or not self.plan.journeys)
         return self.result.doubt if any(probe.in_doubt for probe in own) else ""
 
+    @cached_property
+    def unknown_journeys(self) -> dict[str, Reason]:
+        """Why the run can't tell what the fault did to a journey, by its name."""
+        if self.part or self.has(Trait.HOLDS_ONE_CALL):
+            return {}
+        pulses = [fault for fault in self.result.faults if self.step.question(fault.id) == self.question]
+        return _unknown_journeys(self.step, pulses, self.result)
+
     @property
     def last_pass(self) -> float:
         """When the run stopped waiting for the recovery."""
@@ -309,7 +324,8 @@ def _of_run(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
         seen = Observation(plan, step, tried.run, result, fault, tuple(journeys))
         if seen.has(Trait.STOPS_REPLICATION) and fault == seen.first_fault:
             continue
-        if spoiled.get(seen.question) == "" and _proves_something(seen):
+        why = spoiled.get(seen.question)
+        if why is not None and (not why or cause_of(why) in _FOR_JOURNEY) and _proves_something(seen):
             yield seen
         if not all(journey.under.recovered for journey in seen.journeys):
             return
@@ -342,7 +358,7 @@ def _journeys(step: Step, result: Result, fault: Fault) -> Iterator[Seen]:
     outages = {probe.probe: probe.outages for probe in result.probes if probe.journey}
     for whole in result.journeys:
         for under in whole.faults:
-            if under.fault == fault.id and under.impact != UNTESTED:
+            if under.fault == fault.id and under.passes and not _is_in_doubt(under, result):
                 name, service = step.journeys.get(whole.name, whole.name), whole.service or result.target
                 yield Seen(name, service, whole, under, outages.get(whole.name, ()))
 

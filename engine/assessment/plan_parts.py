@@ -52,10 +52,14 @@ class Known(JsonObject):
     """What a baseline has tested. An arrow is written as `web -> db`."""
 
     arrows: tuple[str, ...] = ()
-    calls: Annotated[dict[str, list[str]], "by arrow, the calls without an open defect"] = field(
-        default_factory=dict
+    calls: Annotated[dict[str, list[str]], "by arrow, the tested faults of calls without an open defect"] = (
+        field(default_factory=dict)
     )
     open_steps: Annotated[tuple[str, ...], "the keys that repeat its defects, each with its question"] = ()
+    answered: Annotated[
+        tuple[str, ...] | None, "the questions with a result, as `web -> db#down`; null for all"
+    ] = None
+    try_duration: Annotated[float, "that one fault on a single call took on average"] = 0.0
 
 
 @dataclass(frozen=True)
@@ -75,6 +79,8 @@ class Options(JsonObject):
         "try only these entries of a finding's `shown_by`, on the calls of the services in `only`",
     ] = ()
     known: Annotated[Known | None, "test only what has changed since; null to test all"] = None
+    budget: Annotated[float, "with `known`: seconds for faults on the calls that have not changed"] = 0.0
+    has_baseline: Annotated[bool, "whether a baseline may accept the defects that are found"] = False
 
 
 @dataclass(frozen=True)
@@ -278,6 +284,10 @@ class Plan(JsonObject):
     fallbacks: Annotated[
         tuple[str, ...], "keys of the hangs that run only if `timeouts` leaves their arrow open"
     ] = ()
+    budget: Annotated[float | None, "with --changed: the seconds planned for unchanged calls, at most"] = None
+    has_baseline: Annotated[bool, "whether it may pass with known defects, and so tries all single calls"] = (
+        False
+    )
 
     def step(self, key: str) -> Step:
         """The step or the part of a step with this key. Raises KeyError."""

@@ -97,8 +97,10 @@ def plan(
     unlisted = list(_seen_calls.unlisted(calls, scope))
     gaps = [*unlisted, *_lacking(scope, has_calls=bool(unlisted)), *planner.not_tested]
     chosen, not_tested = plan_choice.chosen(steps, gaps, options.only, options.calls)
+    fallbacks: tuple[str, ...] = ()
     if options.known:
-        chosen, not_tested = changes.chosen(chosen, not_tested, options.known)
+        fallbacks = changes.fallbacks(chosen, options.known, options.budget)
+        chosen, not_tested = changes.chosen(chosen, not_tested, options.known, options.budget)
     if options.quick:
         steps, gaps = list(chosen), list(not_tested)
         chosen, not_tested = _quick.chosen(chosen, not_tested)
@@ -132,7 +134,9 @@ def plan(
         full=None if full == chosen else FullPlan(full, tuple(gaps), tuple(repairs(full))),
         restarts=options.restart,
         widest_first=True,
-        fallbacks=changes.fallbacks(chosen, options.known) if options.known else (),
+        fallbacks=fallbacks,
+        budget=options.budget if options.known else None,
+        has_baseline=options.has_baseline,
         refused_restarts=planner.refused_restarts(chosen),
     )
 

@@ -7,7 +7,7 @@ from engine._causes import Cause, Reason
 from engine.assessment._stopped import first_stop, left_waiting
 from engine.assessment.plan_parts import HELD_CALLS, Step
 from engine.judge._traffic import host_bans
-from engine.judge.journey_result import UNTESTED
+from engine.judge.journey_result import FAILED, UNAFFECTED, UNTESTED, JourneyUnderFault
 from engine.judge.result import Fault, Result
 from engine.verdict import Verdict
 
@@ -17,6 +17,11 @@ AFTERMATH = 5.0  # seconds after a rollback in which a stall may be why the appl
 UNDER_WAY = 1.0  # seconds before an injection in which a pass that it hits may have begun
 NO_EFFECT = "The fault had no effect"
 RATE_LIMIT = "A rate limit may have rejected"
+# The remedies for a question that lacks its answer only for some of the journeys
+_FOR_JOURNEY = {
+    Cause.BUSY_HOST: "Assess again on a less busy host.",
+    Cause.NO_REQUEST: "Raise the rate of that journey, or allow longer faults.",
+}
 
 
 def answers(step: Step, result: Result) -> dict[str, str]:
@@ -32,10 +37,10 @@ def answers(step: Step, result: Result) -> dict[str, str]:
     if step.key == HELD_CALLS and result.ending == "finished":  # `hanging` asks what it leaves open
         cut = (f for f in result.faults if f.untested_cause == Cause.CUT_SHORT and not f.ended_by_restart)
         return dict.fromkeys(faults, next(map(_why_untested, cut), ""))
-    return {question: _why_spoiled(pulses, result) for question, pulses in faults.items()}
+    return {question: _why_spoiled(step, pulses, result) for question, pulses in faults.items()}
 
 
-def _why_spoiled(pulses: Sequence[Fault], result: Result) -> str:
+def _why_spoiled(step: Step, pulses: Sequence[Fault], result: Result) -> str:
     if result.ending != "finished":
         return f"The run ended early: {text.uncapitalize(result.ending_reason.rstrip('.'))}."
     last = pulses[-1]
@@ -65,10 +70,32 @@ def _why_spoiled(pulses: Sequence[Fault], result: Result) -> str:
     ids = {fault.id for fault in pulses}
     under = [each for journey in result.journeys for each in journey.faults if each.fault in ids]
     if {each.impact for each in under} != {UNTESTED}:
-        return ""
+        return next(iter(_unknown_journeys(step, pulses, result).values()), "")
     if result.doubt and any(each.passes for each in under):
         return f"Can't tell what the fault did: {result.doubt}."
     return "No request was sent while the fault was active."
+
+
+def _unknown_journeys(step: Step, pulses: Sequence[Fault], result: Result) -> dict[str, Reason]:
+    """Returns why the faults of one question tell nothing about a journey, by the journey's name."""
+    ids, unknown = {fault.id for fault in pulses}, {}
+    for journey in result.journeys:
+        name = step.journeys.get(journey.name, journey.name)
+        under = [each for each in journey.faults if each.fault in ids]
+        if any(_is_in_doubt(each, result) for each in under):
+            why = f"Can't tell what the fault did to journey {name}: {result.doubt}."
+            unknown[name] = Reason(why, Cause.BUSY_HOST)
+        elif under and not any(each.passes for each in under):
+            why = f"Journey {name} sent no request while the fault was active."
+            unknown[name] = Reason(why, Cause.NO_REQUEST)
+    return unknown
+
+
+def _is_in_doubt(under: JourneyUnderFault, result: Result) -> bool:
+    """Whether requests failed, and the judge has excused that because of overload or a gap."""
+    had_outage = not under.recovered or under.time_to_recover_from_injected is not None
+    has_failed = had_outage or under.availability not in (1, None)
+    return bool(result.doubt) and has_failed and under.impact not in (FAILED, UNAFFECTED)
 
 
 def _why_untested(fault: Fault) -> Reason:

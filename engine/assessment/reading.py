@@ -5,7 +5,8 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from engine.assessment import _key_suffixes
-from engine.assessment._checking import Checked, check_all, last_runs
+from engine.assessment._checking import Checked, check_all
+from engine.assessment._coverage import observed
 from engine.assessment._key_suffixes import may_be_same as may_be_same
 from engine.assessment.observations import Observation, observations
 from engine.assessment.plan_parts import Plan, Try
@@ -37,11 +38,7 @@ def doubted(plan: Plan, tries: Sequence[Try]) -> list[str]:
 def passed(finding: Finding, plan: Plan, tries: Sequence[Try]) -> bool:
     """Whether the latest run that could show the finding did not, and no other question still shows it."""
     every = observations(plan, tries)
-    latest = last_runs(check_all(every))
-    shown = {sign.finding.key for checked in latest for sign in checked.signs}
-    waiting = {other.key for other in read(every).unconfirmed}
-    is_shown = any(may_be_same(finding.key, key) for key in shown | waiting)
-    return not is_shown and any(_clears(checked, finding) for checked in latest)
+    return observed.table(every, read(every).unconfirmed).closes(finding)
 
 
 def read(every: Sequence[Observation]) -> Reading:

@@ -14,6 +14,7 @@ from engine.verdict import Verdict
 HARD, OPTIONAL = "hard", "optional"
 DEFECT, RISK = "defect", "risk"
 FOUND, CLEAR, NOT_TESTED = "found", "clear", "not-tested"
+LEFT_OUT, UNKNOWN = "left-out", "unknown"  # with FOUND and CLEAR, the states of a coverage row
 _FIRST_SENTENCE = re.compile(r"(?:`[^`]*`|(?![.:](?: |$)).)*")  # or up to a colon; code may contain both
 
 
@@ -162,6 +163,30 @@ class Cleared(JsonObject):
 
 
 @dataclass(frozen=True)
+class CoverageRow(JsonObject):
+    """What an assessment knows about one journey under one fault on a dependency or on a single call."""
+
+    service: Annotated[str, "the caller; the same as `dependency` for a fault on its own nodes"]
+    dependency: str
+    question: Annotated[str, "such as hanging; empty for all"]
+    state: Annotated[str, "found, clear, left-out on purpose, or unknown"]
+    journey: Annotated[str, "empty for all journeys, and for a background call"] = ""
+    call: Annotated[str, "the single call with its fault, as in `shown_by`"] = ""
+    step: Annotated[str, "the key of the step that asks only this question"] = ""
+    run: Annotated[str, "the run that measured it; empty for single calls"] = ""
+    findings: Annotated[tuple[str, ...], "keys of the findings and symptoms that the fault showed"] = ()
+    reason: Annotated[str, "why it is left out or unknown"] = ""
+    remedy: str = ""
+    action: Annotated[str, "as in `not_tested`"] = ""
+    blocks_pass: Annotated[bool, "whether the assessment can't pass while this row is unknown"] = False
+    listed: Annotated[bool, "whether `not_tested` has it"] = False
+
+    @property
+    def has_result(self) -> bool:
+        return self.state in (FOUND, CLEAR)
+
+
+@dataclass(frozen=True)
 class KindState(JsonObject):
     """Whether the assessment tested for one kind of weakness, and with which result."""
 
@@ -169,10 +194,24 @@ class KindState(JsonObject):
     state: Annotated[str, "found, clear or not-tested"]
     reason: Annotated[str, "why it was not tested"] = ""
     scope: Annotated[str, "what a clear result covers, such as `for the effect stored`"] = ""
+    only_with: Annotated[
+        tuple[str, ...], "the questions that did not show it, if others that might were skipped or unanswered"
+    ] = ()
 
     @property
     def title(self) -> str:
         return getattr(rules.named(self.kind), "title", self.kind)
+
+    @property
+    def label(self) -> str:
+        if self.only_with:
+            return "Partly tested"
+        return {FOUND: "Found", CLEAR: "Tested and not found"}.get(self.state, "Not tested")
+
+    @property
+    def heading(self) -> str:
+        """The reason where there is one, for a list that has no column for reasons."""
+        return self.reason or self.label
 
 
 @dataclass(frozen=True)
@@ -281,6 +320,10 @@ class Report(JsonObject):
     ] = ()
     max_rate: Annotated[float | None, "with `pace`: passes per second of each journey, at most"] = None
     check_interval: Annotated[float, "with `pace`: between two HTTP checks, at least"] = 0.0
+    coverage_table: Annotated[
+        tuple[CoverageRow, ...], "what was tested, and what was not; empty before release 0.5.0"
+    ] = ()
+    budget: Annotated[float | None, "with --changed: the seconds planned for unchanged calls, at most"] = None
 
     @property
     def coverage(self) -> str:

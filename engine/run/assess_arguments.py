@@ -30,7 +30,12 @@ def add_arguments(parser: Any) -> None:
     add(
         "--changed",
         action="store_true",
-        help="with --baseline: test only new calls and dependencies, open defects and timeouts",
+        help="with --baseline: test only new and untried calls, new dependencies, open defects and timeouts",
+    )
+    add(
+        "--budget",
+        metavar="DURATION",
+        help="with --changed: also test unchanged calls for about this long, such as 2m",
     )
     add(
         "--verbose", action="store_true", help="also print each fault, the matrix, the calls and the evidence"

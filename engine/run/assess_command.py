@@ -45,7 +45,7 @@ FINISHED = (
     "note: Nothing is left to resume, so this is the earlier result. Leave out --resume to assess again."
 )
 # A stored plan has these already.
-_OF_PLAN = ("--only", "--quick", "--tipping-point", "--restart", "--changed")
+_OF_PLAN = ("--only", "--quick", "--tipping-point", "--restart", "--changed", "--budget")
 OUTPUTS = {"json": formats.as_json, "junit": formats.junit, "markdown": formats.markdown}
 
 
@@ -74,7 +74,24 @@ def options_of(arguments: Any, fail_on: str = FINDINGS) -> Options:
     ):
         why = "Repeats what showed the finding. Leave out --only, --quick, --resume and --tipping-point."
         raise BadInput([Problem("--verify", why)])
-    return replace(options, fail_on=_fail_on(arguments, fail_on), known=_known(arguments, options))
+    return replace(
+        options,
+        fail_on=_fail_on(arguments, fail_on),
+        known=_known(arguments, options),
+        budget=_budget(arguments),
+        has_baseline=bool(getattr(arguments, "baseline", None)),
+    )
+
+
+def _budget(arguments: Any) -> float:
+    if (given := getattr(arguments, "budget", None)) is None:
+        return 0.0
+    if not getattr(arguments, "changed", False):
+        raise BadInput([Problem("--budget", "Add --changed. Without it, all calls are tested anyway.")])
+    try:
+        return 0.0 if given == "0" else units.parse(given, "duration")
+    except ValueError as error:
+        raise BadInput([Problem("--budget", str(error))]) from None
 
 
 def _known(arguments: Any, options: Options) -> Known | None:
@@ -241,9 +258,7 @@ def _drive(
     """Whether the assessment came to its end. It stops with any run that is stopped, and after `wait` in vain."""
     waiting_since, resumed_after = None, len(journal.tries)
     while True:
-        action = course.next_action(plan, journal.tries)
-        if len(journal.tries) == resumed_after:
-            action = course._after_pause(plan, journal.tries, action)
+        action = course.next_action(plan, journal.tries, after_pause=len(journal.tries) == resumed_after)
         if not action.step:
             break
         if halt := files.halted(state):

@@ -20,7 +20,7 @@ def about(seconds: float) -> str:
 
 
 def print_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
-    print(_heading(plan), *backends, sep="\n")
+    print(_heading(plan), *backends, *_wording.budget_lines(plan.budget), sep="\n")
     if plan.journeys:
         print(f"Journeys: {', '.join(journey.name for journey in plan.journeys)}")
     width = max((len(step.key) for step in plan.steps), default=0)
@@ -37,7 +37,7 @@ def print_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
 def print_short_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
     """Keeps what the steps do to nodes and stores, since no later line tells that."""
     gaps = f" · {len(plan.not_tested):,} not tested, see --dry-run" if plan.not_tested else ""
-    print(_heading(plan) + gaps, *backends, sep="\n")
+    print(_heading(plan) + gaps, *backends, *_wording.budget_lines(plan.budget), sep="\n")
     if plan.steps and not plan.time_limit:
         print(estimates.explanation(plan.steps))
     if warnings := _wording.warnings_of(plan.steps):

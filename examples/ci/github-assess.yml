@@ -3,6 +3,7 @@ name: Resilience
 on:
   pull_request:
 permissions:
+  actions: read  # for upload-sarif in a private repository
   contents: read
   security-events: write
 jobs:

@@ -11,11 +11,14 @@ inputs:
   changed:
     description: With false, the whole assessment runs, as at night.
     default: "true"
+  budget:
+    description: With `changed`, the time for faults on the calls that have not changed.
+    default: 2m
   root:
     description: Run as root, which faults on calls need unless the application runs under `chaosboard exec` or uses links.
     default: "true"
   arguments:
-    description: More options of `chaosboard assess`, separated by spaces.
+    description: More options of `chaosboard assess`, on one or several lines. Quotes and comments work as in a shell.
     default: ""
   results:
     description: The folder for the reports.
@@ -44,6 +47,7 @@ runs:
         FILE: ${{ inputs.file }}
         BASELINE: ${{ inputs.baseline }}
         CHANGED: ${{ inputs.changed }}
+        BUDGET: ${{ inputs.budget }}
         AS_ROOT: ${{ inputs.root }}
         ARGUMENTS: ${{ inputs.arguments }}
         RESULTS: ${{ inputs.results }}

@@ -9,8 +9,26 @@ command=(env "CHAOSBOARD_STATE=$RUNNER_TEMP/chaosboard" "PATH=$PATH" "$root/.ven
 if [ "$AS_ROOT" = true ] && [ "$EUID" != 0 ]; then
     command=(sudo --preserve-env "${command[@]}")
 fi
-read -ra options <<< "$ARGUMENTS"
-[ "$CHANGED" != true ] || options+=(--changed)
+options=()
+case ${CHANGED,,} in
+    true) options=(--changed --budget "${BUDGET:-2m}") ;;
+    false) ;;
+    *) echo "The input changed must be true or false." >&2 && exit 3 ;;
+esac
+# Split as a shell would, but expand nothing. A # inside a word stays, since the keys of steps have one.
+splitter='
+import shlex, sys
+try:
+    for line in sys.stdin.read().replace("\\\n", " ").splitlines():
+        words = shlex.shlex(line, posix=True)
+        words.whitespace_split, words.commenters = True, ""
+        while (rest := line[words.instream.tell():].lstrip()) and not rest.startswith("#"):
+            print(words.get_token())
+except ValueError as error:
+    sys.exit(f"Invalid input arguments: {error}. Correct its quotes.")
+'
+words=$("$root/.venv/bin/python" -I -c "$splitter" <<< "$ARGUMENTS") || exit 3
+[ -z "$words" ] || mapfile -t -O "${#options[@]}" options <<< "$words"
 
 mkdir -p "$RESULTS"
 rm -f "$RESULTS"/assess.{json,xml,sarif,md}

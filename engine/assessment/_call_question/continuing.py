@@ -1,25 +1,28 @@
-"""Goes on with the single calls after one of them has broken the application, and joins the tables of these runs."""
+"""Goes on with the single calls after a broken application or a run's time limit, and joins the tables of these runs."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from engine.assessment._call_question.steps import FAULT, arrow_of, with_faults
 from engine.assessment.paths import Call
 from engine.assessment.plan_parts import Step
+from engine.assessment.result import CoverageRow
 from engine.judge._call_table import traced_calls
 from engine.judge.result import Result
+from engine.target.disturbances import CALL_FAULTS
 
-MAX_RUNS = 3
+MAX_RUNS = 3  # that break the application
+MAX_FURTHER_RUNS = 50  # that each decide some more faults
 
 
 def rest(step: Step, results: Sequence[Result], *, may_restart: bool) -> Step | None:
     """Returns the step without the faults that `results`, its runs, have tried; None where nothing should follow."""
-    if not results or len(results) >= MAX_RUNS or not _breaks(results[-1]):
+    if not results or sum(bool(breaks(each)) for each in results) >= MAX_RUNS or not breaks(results[-1]):
         return None
     if any(fault[FAULT].get("only") for fault in step.document["faults"]):  # a verification has its answer
         return None
     rows = table(results)
-    breaks = [found for result in results for found in _breaks(result)]
+    broken = [found for result in results for found in breaks(result)]
     traced = {
         (each.service, each.dependency) for result in results for each in result.traced_arrows if each.traced
     }
@@ -27,7 +30,7 @@ def rest(step: Step, results: Sequence[Result], *, may_restart: bool) -> Step | 
     for fault in step.document["faults"]:
         arrow = arrow_of(step, fault)
         own = [row for row in rows if (row.service, row.dependency) == arrow]
-        harmful = [failure for row, failure in breaks if (row.service, row.dependency) == arrow]
+        harmful = [failure for row, failure in broken if (row.service, row.dependency) == arrow]
         if harmful and not (may_restart and len(harmful) == 1 and _has_passed(harmful[0], own)):
             continue
         if arrow not in traced or any(
@@ -44,7 +47,7 @@ def rest(step: Step, results: Sequence[Result], *, may_restart: bool) -> Step | 
     return with_faults(step, faults)
 
 
-def _breaks(result: Result) -> list[tuple[traced_calls.TracedCall, str]]:
+def breaks(result: Result) -> list[tuple[traced_calls.TracedCall, str]]:
     """Returns the calls after whose fault the application stayed broken, each with that fault."""
     cells = ((row, each) for row in result.traced_calls for each in row.results)
     return [(row, each.fault) for row, each in cells if any(problem.is_lasting for problem in each.problems)]
@@ -57,17 +60,51 @@ def _has_passed(failure: str, rows: Sequence[traced_calls.TracedCall]) -> bool:
     )
 
 
-def table(results: Sequence[Result]) -> list[traced_calls.TracedCall]:
-    """Returns the table of the latest run. If that continued earlier ones, it includes their results."""
+def undecided(step: Step, results: Sequence[Result], coverage: Iterable[CoverageRow]) -> Step | None:
+    """Returns the step with only the faults that still keep the assessment from passing; None if runs no longer help."""
+    runs, wanted = chain(results), [row for row in coverage if row.blocks_pass]
+    if len(runs) > 1 and not any(map(_is_decided, runs[-1].traced_calls)):
+        return None
+    faults, rows = [], table(results)
+    for fault in (fault for fault in step.document["faults"] if not fault[FAULT].get("only")):
+        arrow = arrow_of(step, fault)
+        if entries := {row.call for row in wanted if (row.service, row.dependency) == arrow}:
+            own = (row for row in rows if (row.service, row.dependency) == arrow)
+            others = (row.entry(failure) for row in own for failure in CALL_FAULTS)
+            skip = [entry for entry in [*fault[FAULT].get("skip", ()), *others] if entry not in entries]
+            faults.append({**fault, FAULT: {**fault[FAULT], "skip": skip, "continues": True}})
+    return with_faults(step, faults)
+
+
+def _is_decided(row: traced_calls.TracedCall) -> bool:
+    return any(each.level not in (traced_calls.UNTESTED, traced_calls.DOUBT) for each in row.results)
+
+
+def chain(results: Sequence[Result]) -> Sequence[Result]:
+    """Returns the latest run, after the earlier ones that it continues."""
     starts = (
         i for i, result in enumerate(results) if not any(each.continues for each in result.traced_arrows)
     )
-    chain = results[max(starts, default=0) :]
-    if len(chain) < 2:
-        return [row for result in chain for row in result.traced_calls]
+    return results[max(starts, default=0) :]
+
+
+def table(results: Sequence[Result]) -> list[traced_calls.TracedCall]:
+    """Returns the table of the latest run. If that continued earlier ones, it includes their results."""
+    if len(runs := chain(results)) < 2:
+        return [row for result in runs for row in result.traced_calls]
     rows: dict[tuple[Call, str], traced_calls.TracedCall] = {}
-    for row in (row for result in chain for row in result.traced_calls):
-        key = (row.service, row.dependency), row.entry("")
-        results_by_fault = {each.fault: each for each in (*rows.get(key, row).results, *row.results)}
-        rows[key] = replace(row, results=tuple(results_by_fault.values()))
+    for result in runs:
+        # This run knows better which faults are left: a call may be gone, or have no response to cut.
+        retraced = {(each.service, each.dependency) for each in result.traced_arrows if each.traced}
+        rows = {key: _only_tried(row) if key[0] in retraced else row for key, row in rows.items()}
+        for row in result.traced_calls:
+            key = (row.service, row.dependency), row.entry("")
+            by_fault = {each.fault: each for each in (*rows.get(key, row).results, *row.results)}
+            rows[key] = replace(
+                row, results=tuple(by_fault[name] for name in CALL_FAULTS if name in by_fault)
+            )
     return [replace(row, id=i) for i, row in enumerate(rows.values())]
+
+
+def _only_tried(row: traced_calls.TracedCall) -> traced_calls.TracedCall:
+    return replace(row, results=tuple(each for each in row.results if each.result != traced_calls.LEFT_OUT))

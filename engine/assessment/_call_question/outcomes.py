@@ -41,7 +41,7 @@ LEFT_WRITE = (
 GAPS = {
     traced_calls.LEFT_OUT: (
         "The time limit left out {count}",
-        "Select the question calls alone, which allows four times as long.",
+        "A full assessment tries them all once its defects are fixed, or if it has a --baseline.",
     ),
     traced_calls.NOT_HIT: ("{count} found no such call", ""),
     traced_calls.UNSETTLED: (

@@ -33,6 +33,7 @@ class Checkout:
     files: tuple[str, ...] = ()
     file: str = ""
     lines: tuple[str, ...] = ()
+    root: Path = Path()
 
     @classmethod
     def around(cls, file: Path) -> Self:
@@ -44,27 +45,56 @@ class Checkout:
         try:
             lines, path = file.read_text("utf-8", "replace").splitlines(), file.resolve()
         except OSError:  # the name of a service on a board
-            return cls(tuple(files.split("\0")))
+            return cls(tuple(files.split("\0")), root=root)
         name = path.relative_to(root).as_posix() if path.is_relative_to(root) else path.name
-        return cls(tuple(files.split("\0")), name, tuple(lines))
+        return cls(tuple(files.split("\0")), name, tuple(lines), root)
 
     def place(self, finding: Finding) -> tuple[str, int]:
         """GitHub rejects a result without a file. So a finding without a location stands at its service's definition."""
-        if finding.location:
-            file, _, line = finding.location.rpartition(":")
-            return self._resolved(file, finding.service), int(line)
+        if finding.location and (file := self._resolved(finding.location.rpartition(":")[0], finding)):
+            return file, finding.line
         name = re.compile(rf"""\bname["']?:\s*["']?{re.escape(finding.service)}["']?\s*([,}}#]|$)""")
         numbers = (number for number, line in enumerate(self.lines, 1) if name.search(line))
         return self.file or finding.service, next(numbers, 1)
 
-    def _resolved(self, file: str, service: str) -> str:
-        """A location is relative to the process's directory, or absolute in its container. It stays if it is ambiguous."""
-        matches = [known for known in self.files if f"/{known}".endswith(f"/{file}")]
+    def _resolved(self, file: str, finding: Finding) -> str:
+        """A location is relative to the process's directory, or absolute in its container.
+
+        Returns "" if the repository has files of that name, and none of them is certainly the one that ran.
+        """
+        namesakes = [known for known in self.files if f"/{known}".endswith(f"/{file}")]
         if file.startswith("/"):
-            matches = sorted((known for known in self.files if file.endswith(f"/{known}")), key=len)[-1:]
+            namesakes = sorted((known for known in self.files if file.endswith(f"/{known}")), key=len)[-1:]
+        if finding.code:  # an image may have the file in any folder
+            same_name = (
+                known for known in self.files if PurePosixPath(known).name == PurePosixPath(file).name
+            )
+            matches = [known for known in same_name if self._has_code(known, finding)]
+            matches = [known for known in matches if known in namesakes] or matches
+        else:
+            matches = namesakes
         if len(matches) > 1:
-            matches = [known for known in matches if service in PurePosixPath(known).parts]
-        return matches[0] if len(matches) == 1 else file
+            matches = [
+                known
+                for known in matches
+                if PurePosixPath(f"/{known}".removesuffix(f"/{file}")).name == finding.service
+            ]
+        if len(matches) == 1:
+            return matches[0]
+        return "" if namesakes else file
+
+    def _has_code(self, file: str, finding: Finding) -> bool:
+        """Whether the file has most of the lines that the run recorded. Others may have had a secret masked."""
+        try:
+            lines = dict(enumerate((self.root / file).read_text("utf-8-sig", "replace").split("\n"), 1))
+        except OSError:
+            return False
+        same = [
+            lines.get(each.line, "").split() == each.text.split()
+            for each in finding.code
+            if each.text.strip()
+        ]
+        return finding.line in lines and 2 * sum(same) > len(same)
 
 
 def _git(directory: Path, *arguments: str) -> str:

@@ -22,6 +22,9 @@ def extended(plan: Plan) -> Plan:
         repairs=full.repairs,
         time_limit=0.0,
         full=None,
+        # The full plan of a quick assessment is still limited to the changes.
+        fallbacks=plan.fallbacks if plan.time_limit else (),
+        budget=plan.budget if plan.time_limit else None,
     )
 
 

@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Sequence
 
+from engine._causes import Cause, Reason
 from engine.assessment import _checking, kinds, paths
 from engine.assessment._timeouts import observed, steps
 from engine.assessment.observations import observations
@@ -10,7 +11,10 @@ from engine.assessment.plan_parts import HANGING, Plan, Step, Try
 from engine.assessment.questions import Trait, named
 from engine.judge.call_result import CallsUnderFault
 
-WAITS = "Further silent faults would only show the missing timeout again.", "Set it, and assess again."
+WAITS = (
+    Reason("Further silent faults would only show the missing timeout again.", Cause.NO_TIMEOUT),
+    "Set it, and assess again.",
+)
 CONFIRMING = 2  # runs
 
 
@@ -37,10 +41,10 @@ class Timeouts:
 
     def needless_hangs(self, plan: Plan) -> list[tuple[Step, str]]:
         """Returns the steps of `plan.fallbacks` that a held call has made needless."""
-        alone = (step for step in plan.steps if step.key in plan.fallbacks)
+        hangs = (s for s in plan.steps if HANGING in s.asked and s.only([HANGING]).key in plan.fallbacks)
         return [
             (step, HANGING)
-            for step in alone
+            for step in hangs
             if (step.service, step.dependency) in self.given_up | self.missing
         ]
 

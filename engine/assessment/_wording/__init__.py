@@ -4,14 +4,35 @@ from engine.assessment._wording.activity import STARTING, activity
 from engine.assessment._wording.calls import call_lines, call_title, columns_of
 from engine.assessment._wording.cells import Label, defects_of, label
 from engine.assessment._wording.excerpts import distinct
-from engine.assessment._wording.gaps import Gaps, by_remedy, gap_lines, place
+from engine.assessment._wording.gaps import Gaps, budget_lines, by_remedy, gap_lines, place
 from engine.assessment._wording.habits import by_habit, habit_kinds, habit_of, habits
 from engine.assessment._wording.headline import summary
 from engine.assessment._wording.measurements import of_calls, of_data, of_recovery, ranged
 from engine.assessment._wording.plan_warnings import warnings_of
 
 __all__ = [
-    "STARTING", "Gaps", "Label", "activity", "by_habit", "by_remedy", "call_lines", "call_title", "columns_of",
-    "defects_of", "distinct", "gap_lines", "habit_kinds", "habit_of", "habits", "label", "of_calls", "of_data",
-    "of_recovery", "place", "ranged", "summary", "warnings_of",
+    "STARTING",
+    "Gaps",
+    "Label",
+    "activity",
+    "budget_lines",
+    "by_habit",
+    "by_remedy",
+    "call_lines",
+    "call_title",
+    "columns_of",
+    "defects_of",
+    "distinct",
+    "gap_lines",
+    "habit_kinds",
+    "habit_of",
+    "habits",
+    "label",
+    "of_calls",
+    "of_data",
+    "of_recovery",
+    "place",
+    "ranged",
+    "summary",
+    "warnings_of",
 ]  # fmt: skip

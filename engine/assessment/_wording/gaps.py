@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
+from engine import text
 from engine.assessment.plan_parts import CONTINUE, NotTested
 
 
@@ -39,6 +40,17 @@ def by_remedy(rows: Iterable[NotTested]) -> list[Gaps]:
     for gap in sorted(rows, key=lambda gap: (gap.action != CONTINUE, not gap.action, not gap.remedy)):
         groups.setdefault(gap.action or gap.remedy, Gaps([])).rows.append(gap)
     return list(groups.values())
+
+
+def budget_lines(budget: float | None) -> list[str]:
+    """Says what an assessment with --changed covers. Other assessments have no budget."""
+    if budget is None:
+        return []
+    if not budget:
+        return ["Covers only the changes since the baseline. Add --budget to test unchanged calls too."]
+    return [
+        f"Covers the changes since the baseline, and unchanged calls within a budget of {text.limit(budget, 'duration')}."
+    ]
 
 
 def gap_lines(rows: Iterable[NotTested]) -> Iterator[str]:

@@ -86,6 +86,7 @@ class Rule(ABC):
     about: ClassVar[About] = About.NONE
     key_suffix: ClassVar[str] = ""  # a pattern for each `suffix` that its findings may have
     catching: ClassVar[str] = ""  # the fix for a known library; {} is the error that the library raises
+    after_borrowed_fix: ClassVar[str] = ""  # what a fix from `borrows_fixes_of` leaves to do
 
     def is_tested_by(self, observation: Observation) -> bool:
         """Whether a Clear under this fault lets the report call the kind clear. A milder fault closes only its own findings."""

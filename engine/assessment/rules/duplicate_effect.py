@@ -42,7 +42,11 @@ class DuplicateEffect(Rule):
             yield _found(observation, wrong)
             return
         if why := too_few_passes(observation, observation.journeys):
-            yield NotMeasured(why, f"{observation.more_passes}, or allow longer faults.")
+            yield NotMeasured(
+                why,
+                f"{observation.more_passes}, or allow longer faults.",
+                is_inconclusive=bool(observation.cut_after),
+            )
         yield from effect_rules.counted(observation, DUPLICATED)
 
 

@@ -1,12 +1,14 @@
 from collections.abc import Iterator
 
 from engine.assessment import kinds, paths
+from engine.assessment.call_signs import read_timeout
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
 from engine.assessment.rules import OUTAGE, Clear, Found, History, Outcome, Rule
 from engine.assessment.rules._outages import optional_call
 from engine.assessment.sign import failures, key, worst_first
 
+SHORT_TIMEOUT = 3.5  # seconds; the fixes for libraries propose 3 s
 SHORTER_TIMEOUT = (
     "Set a short timeout on the calls from {} to {}. When it expires, answer without the result."
 )
@@ -29,6 +31,7 @@ class HardDependency(Rule):
     category = OUTAGE
     needs = "a dependency that is marked optional"
     catching = "When the call raises `{}`, answer without the result instead of failing."
+    after_borrowed_fix = "When the timeout expires, answer without the result."
 
     def is_tested_by(self, observation: Observation) -> bool:
         is_optional = any(optional_call(observation, journey) for journey in observation.journeys)
@@ -46,7 +49,15 @@ class HardDependency(Rule):
 
     @classmethod
     def borrows_fixes_of(cls, observation: Observation) -> str:
-        return kinds.NO_TIMEOUT if observation.has(Trait.WAITS) else ""
+        return kinds.NO_TIMEOUT if observation.has(Trait.WAITS) and not _gave_up_in_time(observation) else ""
+
+
+def _gave_up_in_time(observation: Observation) -> bool:
+    """Whether the caller has a short timeout, or answered before its users gave up. Then it lacks only the fallback."""
+    if 0 < (read_timeout(observation) or 0.0) <= SHORT_TIMEOUT:
+        return True
+    failing = [journey for journey in observation.journeys if journey.failed]
+    return bool(failing) and not any(2 * journey.under.timed_out > journey.failed for journey in failing)
 
 
 def _found(observation: Observation, call: paths.Call, journeys: list[Seen]) -> Found:
@@ -65,7 +76,7 @@ def _found(observation: Observation, call: paths.Call, journeys: list[Seen]) -> 
         f"{failures(journeys)} failed {observation.circumstance}, although {optional} is marked optional",
         journeys,
         dependency=optional,
-        fix=SHORTER_TIMEOUT.format(caller, optional) if waited else "",
+        fix=SHORTER_TIMEOUT.format(caller, optional) if waited and not _gave_up_in_time(observation) else "",
         symptom_of=tuple(key(kind, *each) for kind in causes for each in calls),
         directness=directness,
     )

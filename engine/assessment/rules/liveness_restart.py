@@ -54,7 +54,7 @@ class LivenessRestart(Rule):
         elif observation.has(Trait.REFUSES) and not observation.has(Trait.BRIEF):
             lasted = text.seconds(observation.duration)
             reason = f"Liveness: the fault ended after {lasted}, and the probe waits {text.seconds(needed)}"
-            yield NotMeasured(reason, "Allow longer faults.")
+            yield NotMeasured(reason, "Allow longer faults.", is_inconclusive=bool(observation.cut_after))
 
 
 def _is_stopped_again(observation: Observation, service: str, history: History) -> bool:

@@ -59,7 +59,9 @@ class NoTimeout(Rule):
             if journeys or (is_worker and not _gave_up(observation)):
                 if _was_busy(observation):
                     reason = f"Timeout: the threads of {observation.step.service} were busy, and none waited on a call"
-                    return NotMeasured(reason, "Lower the rate, or run again on a less busy machine.")
+                    return NotMeasured(
+                        reason, "Lower the rate, or run again on a less busy machine.", is_inconclusive=True
+                    )
                 return _found(observation, journeys, waited)
         for caller in observation.step.callers:
             if stuck := crash.stuck_workers(observation, caller):
@@ -74,15 +76,31 @@ class NoTimeout(Rule):
         if observation.has(Trait.BLOCKS_CONNECTS):
             if observation.calls and observation.calls.connect_timeout:
                 return Clear()
-            return NotMeasured("Connect timeout: the caller was not seen to give up a new connection")
+            return NotMeasured(
+                "Connect timeout: the caller was not seen to give up a new connection",
+                is_inconclusive=_is_cut_while_waiting(observation),
+            )
         if observation.has(Trait.LOCKS):
             return _after_lock(observation)
         why = why_no_wait_is_known(observation)
+        if why and _is_cut_while_waiting(observation):
+            return NotMeasured(
+                f"Timeout: {text.uncapitalize(why)}", "Allow longer faults.", is_inconclusive=True
+            )
         return NotMeasured(f"Timeout: {text.uncapitalize(why)}") if why else Clear()
 
     @classmethod
     def fits_deadline(cls, deadline: float | None) -> bool:
         return deadline == 0
+
+
+def _is_cut_while_waiting(observation: Observation) -> bool:
+    """Whether calls or requests still waited when a time limit ended the fault, too early to call the wait endless."""
+    waits = [journey.under.longest for journey in observation.journeys]
+    waits += [observation.calls.waiting_for] if observation.calls else []
+    return observation.is_cut_before(NO_TIMEOUT) and any(
+        2 * (wait or 0.0) > observation.duration for wait in waits
+    )
 
 
 def _has_timeout_elsewhere(observation: Observation, history: History, waited: float) -> bool:
@@ -101,7 +119,10 @@ def _after_lock(observation: Observation) -> Outcome:
             "Timeout: no request waited for the lock", "Add an effect on what a request writes itself."
         )
     if observation.cut_after:
-        return NotMeasured(f"Timeout: the lock ended after {text.seconds(observation.duration)}")
+        return NotMeasured(
+            f"Timeout: the lock ended after {text.seconds(observation.duration)}",
+            is_inconclusive=observation.is_cut_before(NO_TIMEOUT),
+        )
     return Clear()
 
 

@@ -46,7 +46,11 @@ class SinglePoint(Rule):
         if paths.service(observation.plan, observation.dependency).nodes == 1:
             return _only_node(observation, hit) if hit else Clear()
         if why := why_no_failover_is_known(observation):
-            return NotMeasured(why, "Allow longer faults.") if observation.has(Trait.KILLS) else None
+            return (
+                NotMeasured(why, "Allow longer faults.", is_inconclusive=bool(hit))
+                if observation.has(Trait.KILLS)
+                else None
+            )
         journeys = [journey for journey in hit if _failed_to_the_end(observation, journey)]
         return _no_failover(observation, journeys) if journeys else Clear()
 
@@ -85,7 +89,9 @@ def _frozen_node(observation: Observation, hit: list[Seen]) -> Outcome:
         return Clear()
     if observation.is_cut_before(EVICTION):
         return NotMeasured(
-            f"The frozen node was back after {lasted}, too soon for a failover", "Allow longer faults."
+            f"The frozen node was back after {lasted}, too soon for a failover",
+            "Allow longer faults.",
+            is_inconclusive=True,
         )
     if not (journeys := list(filter(observation.is_lasting, hit))):
         reason = f"Few requests failed, but the journeys were not steady after {lasted} with a frozen node"

@@ -33,7 +33,9 @@ class StaleAddress(Rule):
             return Clear()
         if observation.duration < KEPT:
             return NotMeasured(
-                "New address: the fault ended before a cache may have expired", "Allow longer faults."
+                "New address: the fault ended before a cache may have expired",
+                "Allow longer faults.",
+                is_inconclusive=True,
             )
         caller = observation.step.service
         failing = worst_first(

@@ -192,5 +192,6 @@ def _after_silence(observation: Observation, dead: DeadConnections) -> Outcome:
         return Found(caller, sentence, fix=LISTEN.format(*call), symptom_of=(key(kinds.NO_TIMEOUT, *call),))
     if listened or waited > (dead.discarded_after or 0.0):
         reason = f"Stale connections: the fault ended after a wait of {text.seconds(max(listened, waited))}"
-        return NotMeasured(reason, "Allow longer faults." if observation.is_cut_before(NO_TIMEOUT) else "")
+        is_cut = observation.is_cut_before(NO_TIMEOUT)
+        return NotMeasured(reason, "Allow longer faults." if is_cut else "", is_inconclusive=is_cut)
     return Clear()

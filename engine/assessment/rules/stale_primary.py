@@ -62,7 +62,9 @@ def _after_refusal(observation: Observation) -> Iterator[Outcome]:
         else:
             yield Clear()
     elif observation.duration < SLOW:
-        yield NotMeasured("Read-only connections: the fault ended too early", "Allow longer faults.")
+        yield NotMeasured(
+            "Read-only connections: the fault ended too early", "Allow longer faults.", is_inconclusive=True
+        )
     elif number := kept or still_open:
         sentence = (
             f"{caller} kept {text.count(number, 'read-only connection')} for {int(observation.duration)} s, "

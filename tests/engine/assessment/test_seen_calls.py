@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from engine.assessment import Options, Plan, planning, reporting
+from engine.assessment._coverage.planned import left_out
 from engine.assessment.paths import in_background
 from engine.errors import Refused
 from engine.experiment import journeys
@@ -46,7 +47,7 @@ def test_what_is_called_but_not_listed_is_named_and_gets_no_fault() -> None:
 
 def test_an_unlisted_call_alone_does_not_make_an_assessment_incomplete() -> None:
     plan = planning.plan(service("web", "http", 8080), [], rehearse=False, calls=[PAY])
-    assert not reporting._misses_all_calls(plan)
+    assert not any(row.blocks_pass for row in left_out(plan))
     assert reporting._misses_all_calls(replace(plan, unlisted=()))
 
 

@@ -3,48 +3,33 @@
 from collections.abc import Sequence
 
 from engine import text
+from engine._causes import Cause, cause_of
 from engine.assessment import kinds
-from engine.assessment._checking import Checked
+from engine.assessment._call_question import outcomes
+from engine.assessment._coverage.observed import UNCONFIRMED
+from engine.assessment._coverage.table import Table
 from engine.assessment.observations import Observation
-from engine.assessment.plan_parts import Plan
+from engine.assessment.plan_parts import CALLS, Plan
 from engine.assessment.questions import Trait, named
 from engine.assessment.reading import Reading
-from engine.assessment.result import CLEAR, FOUND, NOT_TESTED, Cleared, KindState
+from engine.assessment.result import CLEAR, FOUND, LEFT_OUT, NOT_TESTED, Cleared, CoverageRow, KindState
 from engine.assessment.rules import DATA, REGISTRY, About, Rule
 
 QUICK, SELECTED = "Not covered by this quick assessment", "Not covered by the selected faults"
+PARTLY = "Some faults that could show it have no result"
 
 
-def states(
-    reading: Reading, latest: Sequence[Checked], plan: Plan, *, has_waiting: bool = False
-) -> tuple[KindState, ...]:
-    """`latest` are the checks of the last run of each question. `has_waiting`: some faults wait for a timeout."""
-    answered = {(checked.observation.step.whole, checked.observation.question) for checked in latest}
-    steps = (plan.full or plan).steps if plan.full or plan.time_limit else ()
-    left_out = {
-        named(name).traits for step in steps for name in step.asked if (step.whole, name) not in answered
-    }
-    why = QUICK if plan.time_limit else SELECTED
-    every = (
-        _state(kind, reading, latest, left_out, why, has_waiting=has_waiting) for kind in REGISTRY.names()
-    )
+def states(reading: Reading, coverage: Table, plan: Plan) -> tuple[KindState, ...]:
+    every = (_state(kind, reading, coverage, plan) for kind in REGISTRY.names())
     return tuple(sorted(every, key=lambda each: (FOUND, CLEAR, NOT_TESTED).index(each.state)))
 
 
-def _state(
-    kind: str,
-    reading: Reading,
-    latest: Sequence[Checked],
-    left_out: set[Trait],
-    why: str,
-    *,
-    has_waiting: bool,
-) -> KindState:
-    rule = REGISTRY.get(kind)()
+def _state(kind: str, reading: Reading, coverage: Table, plan: Plan) -> KindState:
+    rule, latest = REGISTRY.get(kind)(), coverage.checks
     if any(finding.kind == kind for finding in reading.findings):
         return KindState(kind, FOUND)
     if any(finding.kind == kind for finding in reading.unconfirmed):
-        return KindState(kind, NOT_TESTED, "Seen once, not confirmed")
+        return KindState(kind, NOT_TESTED, UNCONFIRMED)
     if reason := rule.why_not_clear([checked.observation for checked in latest]):
         return KindState(kind, NOT_TESTED, reason)
     own = [
@@ -53,18 +38,40 @@ def _state(
         for each in c.cleared
         if kind in each.kinds and not each.other_than
     ]
-    # What a hang hides, a fault without a wait may have answered.
+    # A fast-failing fault may have tested what the hang could not.
     answered = {o.dependency for o, _ in own if rule.is_tested_by(o) and not o.has(Trait.WAITS)}
     for finding in (*reading.findings, *reading.unconfirmed):
         is_answered = finding.is_about(About.TIMEOUT) and finding.dependency in answered
         if not is_answered and any(key.partition(":")[0] == kind for key in finding.covers):
             return KindState(kind, NOT_TESTED, f"Hidden by {finding.kind}")
-    if has_waiting and own and not answered:
+    if own and not answered and any(cause_of(row.reason) is Cause.NO_TIMEOUT for row in coverage.rows):
         return KindState(kind, NOT_TESTED, f"Hidden by {kinds.NO_TIMEOUT}")
+    missing = [row for row in coverage.rows if _is_missing(row, plan) and _may_show(row, kind)]
     if covered := [(o, each) for o, each in own if (each.calls if o.part else rule.is_tested_by(o))]:
-        return KindState(kind, CLEAR, scope=_scope(rule, covered))
-    may_be_left_out = any(not rule.provoked_by or traits & rule.provoked_by for traits in left_out)
-    return KindState(kind, NOT_TESTED, why if may_be_left_out else f"Needs {rule.needs}")
+        questions = (
+            tuple(dict.fromkeys(observation.question for observation, _ in covered)) if missing else ()
+        )
+        if missing and (plan.budget is not None or any(row.run for row in missing)):
+            return KindState(kind, NOT_TESTED, PARTLY, only_with=questions)
+        return KindState(kind, CLEAR, scope=_scope(rule, covered), only_with=questions)
+    if missing and (plan.full or plan.time_limit):
+        return KindState(kind, NOT_TESTED, QUICK if plan.time_limit else SELECTED)
+    return KindState(kind, NOT_TESTED, f"Needs {rule.needs}")
+
+
+def _is_missing(row: CoverageRow, plan: Plan) -> bool:
+    """Whether the fault is possible, but was skipped or has no answer. A suspected finding concerns only its kind."""
+    if row.state == LEFT_OUT:
+        return bool(row.step) or (plan.budget is not None and row.listed and row.question == CALLS)
+    return row.blocks_pass and bool(row.question) and not row.findings
+
+
+def _may_show(row: CoverageRow, kind: str) -> bool:
+    rule = REGISTRY.get(kind)
+    traits = named(row.question).traits
+    if Trait.ONE_CALL in traits:
+        return kind in (*outcomes.ALWAYS, *outcomes.OF_EFFECTS) or not rule.provoked_by
+    return not rule.provoked_by or bool(traits & rule.provoked_by)
 
 
 def _scope(rule: Rule, clear: Sequence[tuple[Observation, Cleared]]) -> str:

@@ -1,0 +1,60 @@
+"""Builds the whole coverage table of an assessment from its plan, its runs and their observations."""
+
+from collections.abc import Iterator, Sequence
+
+from engine.assessment import course, questions, rules
+from engine.assessment._commands import changes
+from engine.assessment._coverage import observed, planned, single_calls
+from engine.assessment._coverage.table import Table, row_of
+from engine.assessment._timeouts import steps as held_calls
+from engine.assessment.course_record import Record
+from engine.assessment.observations import Observation
+from engine.assessment.plan_parts import HANGING, NotTested, Plan
+from engine.assessment.reading import Reading
+from engine.assessment.result import CLEAR, LEFT_OUT, UNKNOWN, CoverageRow
+
+
+def table(plan: Plan, record: Record, history: Sequence[Observation], reading: Reading) -> Table:
+    lasting = [found for found in reading.findings if rules.named(found.kind).category == rules.RECOVERY]
+    breaking = {each.dependency for each in history if any(each.run in found.runs for found in lasting)}
+    held = [s for s in plan.steps if held_calls.is_step(s) and record.of(s, s.asked[0]).is_answered]
+    # These questions are answered without an observation of their own.
+    indirect = [*record.replaced, *((step, step.asked[0]) for step in held)]
+    proven = {each.step.whole for each in history if not each.is_hardly_hit}
+    proven |= {step.whole for step in plan.steps if all((step, name) in indirect for name in step.asked)}
+
+    unanswered = course._open_rows(plan, record, proven, breaking)
+    explained = {(row.service, row.dependency, row.question) for row in unanswered}
+    explained |= {(step.service, step.dependency, question) for step, question in indirect}
+    measured = observed.table(history, reading.unconfirmed, breaking)
+    rows = [
+        *planned.left_out(plan),
+        *unanswered,
+        *planned.unproven(plan, history, explained, breaking),
+        *single_calls.rows(plan, record._call_results),
+        *(CoverageRow(*arrow, s.asked[0], CLEAR) for s in held for arrow in sorted(record.timeouts.given_up)),
+        *_of_replaced(record),
+        *measured.rows,
+        *_of_searches(plan, record),
+    ]
+    if not (proven or history):
+        rows.append(planned.obstacle(plan, "No fault has a result."))
+    return Table(rows, measured.checks)
+
+
+def _of_replaced(record: Record) -> Iterator[CoverageRow]:
+    """A held call shows only the timeout, so the hang that it replaces is listed as not tested."""
+    for step, question in record.replaced:
+        place = step.service, step.dependency, question
+        if question == HANGING:
+            yield row_of(NotTested(*place, changes.LEFT_OUT, changes.REMEDY), LEFT_OUT)
+        else:
+            yield CoverageRow(*place, LEFT_OUT, reason="The faults on single calls have tested this.")
+
+
+def _of_searches(plan: Plan, record: Record) -> Iterator[CoverageRow]:
+    pacing = record.pacing
+    for search in questions.searches():
+        yield from (row_of(gap, UNKNOWN) for gap in search.not_tested(pacing.plan, pacing.tries))
+    if questions.next_search_step(plan, pacing.all_tries):
+        yield planned.obstacle(plan, course._UNFINISHED_SEARCH)
