@@ -24,7 +24,7 @@ from engine.judge import (
     result,
     untested,
 )
-from engine.judge._doubts import Doubts
+from engine.judge._doubts import Doubts, hidden_failure
 from engine.judge._measurements import measurements
 from engine.judge._traffic import own_load
 from engine.judge.causes import causes
@@ -64,7 +64,11 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     """The result of the run recorded in `directory`. `reason` says why it ended early, if it did."""
     run = load(directory)
     judged = partial(_judged, ending, reason, measurements(run), *_checks(run))
-    return judged(run, Doubts.of(run, lambda best: judged(best, Doubts())))
+    doubts = Doubts.of(run, lambda best: judged(best, Doubts()))
+    seen = judged(run, doubts)
+    if seen.verdict is Verdict.HELD and (gap := hidden_failure(run, lambda worst: judged(worst, Doubts()))):
+        return replace(judged(run, doubts, gap), doubt=doubts.reason)
+    return seen
 
 
 def _judged(
@@ -75,6 +79,7 @@ def _judged(
     operations: result.Operations | None,
     run: Recording,
     doubts: Doubts,
+    gap: Judgement | None = None,
 ) -> Result:
     states = run.instruments
     recoveries = {state.name: probe_recovery.recoveries(run, state) for state in states}
@@ -130,7 +135,7 @@ def _judged(
     alerting, by_alerts = _team_alerts.judged(run, doubts.marked(met))
     stated, met = [*by_alerts, *stated], replace(met, alerting=alerting)
     main = next(state for state in states if state.name == figures.probe)
-    coverage = [*([measured(run.gaps, run.at(run.end))] if run.gaps else []), *lacking.values()]
+    coverage = [*([gap or measured(run.gaps, run.at(run.end))] if run.gaps else []), *lacking.values()]
     coverage += untested.not_scraped(run)
     expected = [
         *stated,

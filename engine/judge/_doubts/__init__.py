@@ -1,14 +1,17 @@
-"""Bad news that a gap in the checks or an overloaded host may explain. It is inconclusive.
+"""A result that a gap in the checks or an overloaded host may explain is inconclusive.
 
-The run is judged a second time, at best. Only what is bad then too was certainly bad.
+The run is judged again, assuming that doubtful checks succeeded. Only what fails then too has certainly failed.
+A passed run with a gap must also pass if the missing checks had failed.
 """
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from engine import text
+from engine.clock import NS
 from engine.judge import _users, node_recovery
 from engine.judge._doubts.best_case import BestCase
+from engine.judge._doubts.worst_case import WorstCase
 from engine.judge.expectations import END_IN_DOUBT, NOT_RECOVERED
 from engine.judge.journey_result import UNAFFECTED, UNTESTED, JourneyResult, JourneyUnderFault
 from engine.judge.recording import Recording
@@ -85,6 +88,16 @@ class Doubts:
         )
         marked = _with_users(marked, best)
         return replace(marked, doubt=self.reason) if self._has_excused or marked != seen else seen
+
+
+def hidden_failure(run: Recording, judge: Callable[[Recording], Result]) -> Judgement | None:
+    """For a run that has met its limits. Returns why it can't pass, if its gaps may hide a failure."""
+    worst = WorstCase(run.directory, run.experiment, run.target, run.events, run.watched)
+    if not (run.faults and worst.long_gaps) or judge(worst).verdict is Verdict.HELD:
+        return None
+    lost = text.seconds(sum(end - start for start, end in worst.long_gaps) / NS)
+    why = f"Can't tell: no checks for {lost}, which may hide a failure"
+    return Judgement("measured", Verdict.UNKNOWN, why, "no gap that could hide a failure", "not tested")
 
 
 def _is_in_doubt(judgement: Judgement, met: Result) -> bool:

@@ -5,6 +5,7 @@ An error is never in doubt. Neither is an unbroken series of late checks that be
 Afterward the checks themselves may prolong it: each timeout costs a starved server a new connection.
 """
 
+from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -28,7 +29,25 @@ MIN_DELAY = NS // 5  # by which each answer of a series must be later than nine 
 
 
 @dataclass(frozen=True)
-class BestCase(Recording):
+class Assumed(Recording, ABC):
+    """A recording in which an assumption replaces the checks that are in doubt."""
+
+    @cached_property
+    def samples(self) -> Samples:
+        real, states = super().samples, self.experiment.steady_state
+        lanes = [
+            self._assumed(real[(real["probe"] == probe) & (real["node"] == node)], states[probe].every)
+            for probe, node in np.unique(real[["probe", "node"]]).tolist()
+        ]
+        return np.concatenate([real[:0], *lanes])
+
+    @abstractmethod
+    def _assumed(self, checks: Samples, every: float) -> Samples:
+        """`checks` are those of one probe at one node, or the passes of one journey."""
+
+
+@dataclass(frozen=True)
+class BestCase(Assumed):
     """Each check in doubt has succeeded in the usual time, unless the next certain one failed."""
 
     @cached_property
@@ -63,26 +82,16 @@ class BestCase(Recording):
         return merged([*super().own_waits, *starts])
 
     @cached_property
-    def samples(self) -> Samples:
-        real, states = super().samples, self.experiment.steady_state
-        lanes = [
-            self._at_best(real[(real["probe"] == probe) & (real["node"] == node)], states[probe].every)
-            for probe, node in np.unique(real[["probe", "node"]]).tolist()
-        ]
-        return np.concatenate([real[:0], *lanes])
-
-    @cached_property
     def readings(self) -> dict[str, Readings]:
         """`passes` stay as they were, since the effects are counted by them."""
         found = super().readings
         for i, state in enumerate(self.journeys):
             found[state.name] = readings(
-                self._at_best(self.passes[self.passes["probe"] == i], state.every), i
+                self._assumed(self.passes[self.passes["probe"] == i], state.every), i
             )
         return found
 
-    def _at_best(self, checks: Samples, every: float) -> Samples:
-        """`checks` are those of one probe at one node, or the passes of one journey."""
+    def _assumed(self, checks: Samples, every: float) -> Samples:
         checks = np.sort(checks, order="scheduled")
         due, ended = checks["scheduled"], checks["scheduled"] + checks["latency"]
         answered, unanswered = np.isin(checks["status"], ANSWERED), np.isin(checks["status"], UNANSWERED)
@@ -98,7 +107,7 @@ class BestCase(Recording):
         in_doubt = unanswered & (by_host | in_gap)
         checks["latency"][answered & by_host & (checks["latency"] > usual["latency"])] = usual["latency"]
 
-        times = np.concatenate((due[in_doubt], _missing(due, gaps, round(every * NS))))
+        times = np.concatenate((due[in_doubt], missing_checks(due, gaps, round(every * NS))))
         next_succeeded = np.append(answered[~in_doubt], True)[np.searchsorted(due[~in_doubt], times)]
         succeeded = np.full(next_succeeded.sum(), usual)
         succeeded["scheduled"] = times[next_succeeded]
@@ -136,7 +145,7 @@ def _overlap(starts: Integers, ends: Integers, periods: Sequence[Period]) -> Int
     return np.rint(np.interp(ends, edges, total) - np.interp(starts, edges, total)).astype(np.int64)
 
 
-def _missing(due: Integers, gaps: Sequence[Period], every: int) -> Integers:
+def missing_checks(due: Integers, gaps: Sequence[Period], every: int) -> Integers:
     """Returns when checks would have been due in the gaps. Another process may have gone on checking."""
     times = np.concatenate([due[:0], *(np.arange(start, end, every) for start, end in gaps)])
     is_free = np.searchsorted(due, times - every) == np.searchsorted(due, times + every)

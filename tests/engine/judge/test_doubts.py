@@ -125,3 +125,17 @@ def test_a_journey_is_not_called_slower_by_the_load_of_the_host(tmp_path):
     assert journeys.judged(tmp_path, passes).journeys[0].faults[0].impact == "slower"
     (busy := tmp_path / "busy").mkdir()
     assert journeys.judged(overloaded(busy), passes).journeys[0].faults[0].impact == UNTESTED
+
+
+@pytest.mark.parametrize(
+    ("expect", "verdict"),
+    [
+        ({"impact": "unaffected"}, "unknown"),
+        ({"recover_within": "2s"}, "unknown"),
+        ({"recover_within": "18s"}, "held"),
+    ],
+)
+def test_a_gap_in_a_fault_passes_only_limits_that_an_outage_in_it_would_meet(tmp_path, expect, verdict):
+    result = judged(stalled(tmp_path, (5, 9)), timeline((5, None), (9, WELL)), expect=expect)
+    assert result.verdict == verdict
+    assert ("may hide a failure" in result.headline) == (verdict == "unknown")
