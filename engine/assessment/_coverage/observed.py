@@ -7,7 +7,7 @@ from engine.assessment._checking import Checked, check_all, last_runs
 from engine.assessment._coverage.table import Table, row_of
 from engine.assessment.observations import Observation, latest_of
 from engine.assessment.plan_parts import SETTINGS, NotTested
-from engine.assessment.questions import is_search, named
+from engine.assessment.questions import named
 from engine.assessment.result import CLEAR, FOUND, UNKNOWN, CoverageRow, Finding
 from engine.assessment.rules import NotMeasured
 
@@ -32,8 +32,7 @@ def table(
 def _of_journeys(checked: Checked, suspected: Collection[str]) -> Iterator[CoverageRow]:
     observation = checked.observation
     place = observation.step.service, observation.dependency, observation.question
-    step = "" if is_search(observation.step) else observation.again
-    row = CoverageRow(*place, CLEAR, step=step, run=observation.run)
+    row = CoverageRow(*place, CLEAR, step=observation.again, run=observation.run)
     shown = [sign.finding for sign in checked.signs]
     for journey in observation.journeys:
         keys = tuple(each.key for each in shown if journey.name in each.journeys or not each.journeys)

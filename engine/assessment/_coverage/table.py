@@ -4,6 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from engine.assessment._checking import Checked
 from engine.assessment._key_suffixes import may_be_same
+from engine.assessment.observations import latest_of
 from engine.assessment.plan_parts import NotTested
 from engine.assessment.result import Cleared, CoverageRow, Finding
 
@@ -32,8 +33,8 @@ class Table:
     def tested(self) -> tuple[str, ...]:
         """The keys of the steps, each with one question, whose last run left no gap."""
         with_gap = {(row.step, row.service, row.dependency) for row in self.rows if row.listed and row.run}
-        measured = ((row.step, row.service, row.dependency) for row in self.rows if row.has_result)
-        return tuple(fault[0] for fault in dict.fromkeys(measured) if fault[0] and fault not in with_gap)
+        measured = latest_of([checked.observation for checked in self.checks])
+        return tuple(o.again for o in measured if (o.again, o.step.service, o.dependency) not in with_gap)
 
     @property
     def cleared(self) -> tuple[Cleared, ...]:

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from engine.assessment.plan_parts import EACH_CALL, MEMORY_LOST, TIPPING_POINT, Step
 from engine.text import capitalize, join
 
-OTHER_USERS = "Faults also hit other users. One on a single call spares them if that call passes on the request's traceparent."
+OTHER_USERS = "Faults also hit other users. Single-call faults affect only test requests if your service forwards traceparent."
 
 
 class PlanWarning(NamedTuple):

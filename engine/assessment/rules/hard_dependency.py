@@ -49,13 +49,15 @@ class HardDependency(Rule):
 
     @classmethod
     def borrows_fixes_of(cls, observation: Observation) -> str:
-        return kinds.NO_TIMEOUT if observation.has(Trait.WAITS) and not _gave_up_in_time(observation) else ""
+        if not observation.has(Trait.WAITS) or _gave_up_in_time(observation):
+            return ""
+        # The libraries' fixes would lengthen a short timeout. They have none for a missed limit, so the rule's own stays.
+        is_short = 0 < (read_timeout(observation) or 0.0) <= SHORT_TIMEOUT
+        return kinds.MISSED_LIMIT if is_short else kinds.NO_TIMEOUT
 
 
 def _gave_up_in_time(observation: Observation) -> bool:
-    """Whether the caller has a short timeout, or answered before its users gave up. Then it lacks only the fallback."""
-    if 0 < (read_timeout(observation) or 0.0) <= SHORT_TIMEOUT:
-        return True
+    """Whether the caller answered before its users gave up. Then it has a timeout, and lacks only the fallback."""
     failing = [journey for journey in observation.journeys if journey.failed]
     return bool(failing) and not any(2 * journey.under.timed_out > journey.failed for journey in failing)
 

@@ -12,7 +12,7 @@ from markdown_it import MarkdownIt
 from engine.assessment import _libraries, formats
 from engine.assessment._commands.sarif import Checkout
 from engine.assessment.reporting import report
-from engine.assessment.result import Excerpt, Report
+from engine.assessment.result import CodeLine, Excerpt, Report
 from tests.support.records.assessed import BOTH, WEAK, Taken, example_report, shop_plan, tried
 
 HANG, DOWN = "api -> recommendations#hanging", "api -> db#down"
@@ -207,3 +207,51 @@ def test_sarif_names_files_from_the_root_of_the_repository(tmp_path, monkeypatch
     place = {"artifactLocation": {"uri": uri}, "region": {"startLine": line}}
     assert (result["level"], result["locations"]) == ("error", [{"physicalLocation": place}])
     assert [rule["id"] for rule in run["tool"]["driver"]["rules"]] == [result["ruleId"]] == ["no-timeout"]
+
+
+@pytest.mark.systems  # it needs git
+@pytest.mark.parametrize(
+    ("location", "ran", "other", "has_code", "uri"),
+    [
+        ("main.py:2", "backend/main.py", "api/main.py", True, "backend/main.py"),
+        ("/app/main.py:2", "backend/main.py", "main.py", True, "backend/main.py"),
+        ("main.py:2", "renamed.py", "tools/main.py", True, "shop.yaml"),
+        ("main.py:2", "backend/main.py", "api/tools/main.py", False, "shop.yaml"),
+        ("main.py:2", "backend/main.py", "main.py", False, "shop.yaml"),
+    ],
+)
+def test_sarif_never_names_a_file_that_only_has_the_same_name(
+    tmp_path, monkeypatch, location, ran, other, has_code, uri
+):
+    files = {
+        ran: "def price():\r\n\treturn get(URL)\r\n",
+        other: "import os\nprint(1)\n",
+        "shop.yaml": "name: api",
+    }
+    for name, content in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(content)
+    subprocess.run(["git", "init", "-q", tmp_path], check=True)
+    monkeypatch.chdir(tmp_path)
+    code = (CodeLine(1, "def price():"), CodeLine(2, "    return get(URL)")) if has_code else ()
+    finding = replace(finding_of(HANG), location=location, code=code)
+    assert Checkout.around(Path("shop.yaml")).place(finding)[0] == uri
+
+
+@pytest.mark.parametrize(
+    ("taken", "start"),
+    [
+        (Taken(failing=["browse"], timeout=1.0), "When the call raises"),
+        (Taken(failing=["browse"], timeout=1.0, waiting=1.0), "Set a short timeout"),
+        (Taken(failing=["browse"], timeout=20.0, waiting=5.0), "Pass `timeout=3`"),
+    ],
+    ids=["errors", "users wait despite a short timeout", "a long timeout"],
+)
+def test_the_fix_of_a_hard_dependency_has_the_fallback_and_never_a_longer_timeout(taken, start):
+    plan = shop_plan()
+    run = tried(plan, HANG, {HANG: taken}, "1")
+    calls = tuple(replace(each, client="Python-urllib/3.11") for each in run.result.calls)
+    runs = [replace(run, run=id, result=replace(run.result, calls=calls)) for id in "12"]
+    (fix,) = (each.fix for each in report(plan, runs).findings if each.kind == "hard-dependency")
+    assert fix.startswith(start)
+    assert "answer without the result" in fix

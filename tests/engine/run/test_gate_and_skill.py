@@ -67,13 +67,13 @@ def repository(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path
                 end_proxies(state)
 
 
-def job(repository: Path, name: str) -> tuple[int, str, Path]:
+def job(repository: Path, name: str, **given: str) -> tuple[int, str, Path]:
     """Runs the action's steps in a clean clone. Returns the exit status, the job's summary and the clone."""
     (temporary := Path(os.environ["CHAOSBOARD_STATE"]).with_name(name)).mkdir()
     git(temporary, "clone", "-q", str(repository), "clone")
     action = yaml.safe_load((ACTION / "action.yml").read_text())
     inputs = {key: spec.get("default") for key, spec in action["inputs"].items()}
-    inputs |= {"file": "shop.yaml", "baseline": "baseline.json"}
+    inputs |= {"file": "shop.yaml", "baseline": "baseline.json", **given}
     summary, began, status = temporary / "summary.md", time.monotonic(), 0
     runner = {
         "GITHUB_ACTION_PATH": str(ACTION),
@@ -91,14 +91,17 @@ def job(repository: Path, name: str) -> tuple[int, str, Path]:
     return status, summary.read_text(), temporary / "clone"
 
 
-def test_the_action_fails_a_commit_that_removes_a_timeout_and_passes_its_fix(repository: Path) -> None:
+def test_the_action_fails_a_removed_timeout_and_a_narrowed_except_and_passes_sound_code(
+    repository: Path,
+) -> None:
     change(repository, WAITS, GIVES_UP)
-    baseline = "chaosboard assess shop.yaml --only hanging --only calls --json baseline.json"
+    only = "--only hanging\n--only calls\n--only down"
+    baseline = f"chaosboard assess shop.yaml {only} --json baseline.json"
     subprocess.run(baseline.split(), cwd=repository, check=True)
     git(repository, "add", "baseline.json")
     change(repository, GIVES_UP, WAITS)
 
-    status, summary, clone = job(repository, "broken")
+    status, summary, clone = job(repository, "broken", arguments=only, budget="0s")
     assert status == 1, summary
     assert "shop.py:14" in summary
     [result] = json.loads((clone / "chaosboard-results/assess.sarif").read_text())["runs"][0]["results"]
@@ -107,8 +110,59 @@ def test_the_action_fails_a_commit_that_removes_a_timeout_and_passes_its_fix(rep
     assert "<failure" in (clone / "chaosboard-results/assess.xml").read_text()
 
     change(repository, WAITS, GIVES_UP)
-    status, summary, _ = job(repository, "fixed")
+    status, summary, _ = job(repository, "fixed", arguments=only)
     assert status == 0, summary
+
+    change(repository, FALLS_BACK, FALLS_BACK.replace("OSError", "TimeoutError"))
+    status, summary, _ = job(repository, "narrowed", arguments=only)
+    assert status == 1, summary
+    assert "`hard-dependency`" in summary
+    assert "unchanged calls within a budget of 2 min" in summary
+
+
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        ("--only calls\r\n\r\n--only down\r\n", ["--only", "calls", "--only", "down"]),
+        (
+            "# slow ones\n--only 'web -> db#down' \\\n  --only web#deploy # it's new",
+            ["--only", "web -> db#down", "--only", "web#deploy"],
+        ),
+        ("--only * $HOME", ["--only", "*", "$HOME"]),
+        ("", []),
+        ("--only 'web", None),
+    ],
+)
+def test_the_action_passes_on_all_its_arguments(
+    tmp_path: Path, arguments: str, words: list[str] | None
+) -> None:
+    action = shutil.copytree(ACTION, tmp_path / ".github/actions/assess")
+    (tmp_path / ".venv").symlink_to(sys.prefix)
+    (package := tmp_path / "chaosboard").mkdir()
+    (package / "__init__.py").touch()
+    (package / "command.py").write_text("import json, sys\ndef main(): print(json.dumps(sys.argv))")
+    given = dict.fromkeys(("FILE", "BASELINE", "RESULTS", "RUNNER_TEMP"), "x") | {
+        "GITHUB_STEP_SUMMARY": "summary"
+    }
+    given |= {
+        "GITHUB_ACTION_PATH": str(action),
+        "CHANGED": "false",
+        "AS_ROOT": "false",
+        "ARGUMENTS": arguments,
+    }
+    done = subprocess.run(
+        action / "assess.sh", cwd=tmp_path, env=os.environ | given, capture_output=True, text=True
+    )
+    if words is None:
+        assert (done.returncode, "Correct its quotes" in done.stderr) == (3, True)
+    else:
+        passed = json.loads(done.stdout)
+        assert passed[passed.index("--restart") + 1 : passed.index("--json")] == words
+
+
+def test_the_example_workflow_may_upload_sarif_in_a_private_repository() -> None:
+    workflow = yaml.safe_load((ROOT / "examples/ci/github-assess.yml").read_text())
+    assert workflow["permissions"] == {"actions": "read", "contents": "read", "security-events": "write"}
 
 
 def test_the_commands_of_the_skill_find_a_defect_and_verify_its_fix(repository: Path) -> None:

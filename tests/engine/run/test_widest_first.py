@@ -87,7 +87,7 @@ def test_changed_tries_only_the_calls_that_the_baseline_lacks(file):
     (old := file.with_name("old.json")).write_text(json.dumps(report))
     report, said = result(file, "--baseline", old, "--changed", "--only", "calls")
     assert [row["dependency"] for row in report["calls"] if row["results"]] == ["stock"], said
-    assert "Only changes since the baseline were tested" in said
+    assert "Skipped by --changed" in said
 
 
 @pytest.mark.parametrize("question", ["calls", "down"])
