@@ -27,8 +27,8 @@ def of_report(stored: Json, seen: Collection[str], *, sees_all: bool) -> Json:
             else gap
             for gap in stored["not_tested"]
         ]
-    if "coverage" in stored:
-        shown["coverage"] = [_of_coverage(row, seen) for row in stored["coverage"]]
+    if "coverage_table" in stored:
+        shown["coverage_table"] = [_of_coverage(row, seen) for row in stored["coverage_table"]]
     return shown
 
 

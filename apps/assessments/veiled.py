@@ -25,7 +25,7 @@ from engine.json_object import Json
 FIXED = frozenset({
     "chart", "declared", "fault", "impact", "kind", "measured", "question", "questions", "run", "runs", "severity",
     "verdict", "kinds", "class", "fail_on", "type", "trace_id", "location", "library",
-    "label", "experiment", "fault_kinds", "action", "code", "state",
+    "label", "experiment", "fault_kinds", "action", "code", "state", "only_with",
 })  # fmt: skip
 HIDDEN_CALL = "(hidden)"
 
@@ -63,7 +63,11 @@ def report(row: Any, stored: Json) -> Any:
 
 def options(row: Any, stored: Json) -> Any:
     """For `per_reader`."""
-    return listed(Options, column(row, stored | {"calls": []}), veil_of(row)) if veil_of(row) else stored
+    return (
+        listed(Options, column(row, stored | {"calls": [], "known": None}), veil_of(row))
+        if veil_of(row)
+        else stored
+    )
 
 
 def finding(row: Any, stored: Json) -> Any:

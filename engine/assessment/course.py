@@ -95,12 +95,12 @@ def _at_any_load(plan: Plan, record: Record) -> Action:
 
 def _is_out_of_time(plan: Plan, record: Record, upcoming: Action) -> bool:
     """Defects make faults last longer. Without one, the assessment goes on, since stopping would leave no verdict."""
-    if not plan.time_limit or not upcoming.step:
-        return False
+    return bool(upcoming.step and not _fits(plan, record, upcoming.step) and _has_defect(plan, record))
+
+
+def _fits(plan: Plan, record: Record, step: Step) -> bool:
     spent = sum((result.duration or 0.0) + PREFLIGHT for _, result in record.runs)
-    if spent + upcoming.step.duration <= plan.time_limit:
-        return False
-    return _has_defect(plan, record)
+    return not plan.time_limit or spent + step.duration <= plan.time_limit
 
 
 def _has_defect(plan: Plan, record: Record) -> bool:
@@ -134,7 +134,8 @@ def _undecided_calls(plan: Plan, record: Record) -> Step | None:
         return None
     if sum(own.key == step.key for own, _ in record.runs) >= continuing.MAX_FURTHER_RUNS:
         return None
-    return continuing.undecided(step, results, single_calls.rows(plan, results))
+    rest = continuing.undecided(step, results, single_calls.rows(results))
+    return rest if rest and _fits(plan, record, rest) else None
 
 
 def _next_load(plan: Plan, record: Record) -> Step | None:

@@ -10,8 +10,8 @@ TABLE: Table = {
     **result_fields.TABLE,
     result.Report: Fields(
         "entry findings matrix not_tested verdict headline arrows complete unconfirmed fixed "
-        "tested cleared fail_on pace kinds still_open max_rate check_interval",
-        signed_in="calls",
+        "tested cleared fail_on pace kinds still_open max_rate check_interval budget",
+        signed_in="calls coverage_table",
     ),
     result.Finding: Fields(
         "kind service dependency journey text run key step fault question affected fix harm "
@@ -34,10 +34,14 @@ TABLE: Table = {
     result.Cleared: Fields(
         "step kinds journeys effects cut_after only_effects dependency calls entries other_than"
     ),
-    result.KindState: Fields("kind state reason scope"),
+    result.KindState: Fields("kind state reason scope only_with"),
+    result.CoverageRow: Fields(
+        signed_in="service dependency question state journey call step run findings reason remedy action "
+        "blocks_pass listed"
+    ),
     plan_parts.Plan: Fields(
         "entry steps not_tested duration services journeys repairs fail_on shortest longest "
-        "time_limit unlisted full restarts refused_restarts widest_first fallbacks"
+        "time_limit unlisted full restarts refused_restarts widest_first fallbacks budget has_baseline"
     ),
     plan_parts.Step: Fields(
         "key service dependency questions document duration title callers warning journeys "
@@ -49,6 +53,8 @@ TABLE: Table = {
     ),
     plan_parts.Journey: Fields("name service rate timeout effects logs_in polls reads_back"),
     plan_parts.FullPlan: Fields("steps not_tested repairs"),
-    plan_parts.Options: Fields("only tipping_point restart max_durations fail_on quick calls known"),
-    plan_parts.Known: Fields("arrows calls open_steps"),
+    plan_parts.Options: Fields(
+        "only tipping_point restart max_durations fail_on quick calls known budget has_baseline"
+    ),
+    plan_parts.Known: Fields("arrows calls open_steps answered try_duration"),
 }

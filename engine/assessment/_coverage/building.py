@@ -31,7 +31,7 @@ def table(plan: Plan, record: Record, history: Sequence[Observation], reading: R
         *planned.left_out(plan),
         *unanswered,
         *planned.unproven(plan, history, explained, breaking),
-        *single_calls.rows(plan, record._call_results),
+        *single_calls.rows(record._call_results),
         *(CoverageRow(*arrow, s.asked[0], CLEAR) for s in held for arrow in sorted(record.timeouts.given_up)),
         *_of_replaced(record),
         *measured.rows,

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from engine.assessment._call_question import continuing
-from engine.assessment.plan_parts import CALLS, EACH_CALL, Plan
+from engine.assessment.plan_parts import CALLS, EACH_CALL
 from engine.assessment.question_answers import MIN_STALL
 from engine.assessment.result import CLEAR, FOUND, LEFT_OUT, UNKNOWN, CoverageRow
 from engine.judge._call_table import traced_calls
@@ -30,7 +30,7 @@ def row_of(call: TracedCall, result: CallResult) -> CoverageRow:
     )
 
 
-def rows(plan: Plan, results: Sequence[Result]) -> Iterator[CoverageRow]:
+def rows(results: Sequence[Result]) -> Iterator[CoverageRow]:
     """`results` are those of the step's runs. If a call broke the application, its finding stands for the rest."""
     chain, calls = continuing.chain(results), continuing.table(results)
     is_broken = any(map(continuing.breaks, chain))
@@ -38,7 +38,7 @@ def rows(plan: Plan, results: Sequence[Result]) -> Iterator[CoverageRow]:
     for call in calls:
         for result in call.results:
             row = row_of(call, result)
-            if result.result in UNTRIED and (is_broken or plan.time_limit):
+            if result.result in UNTRIED and is_broken:
                 yield replace(row, state=LEFT_OUT)
             else:
                 may_hide = _may_hide_defect(call, result, calls, was_busy=was_busy)

@@ -13,8 +13,8 @@ class Calls(Question):
 
     It replaces `lost-response` for the calls that are the same in each pass.
 
-    First tries get 40 s, or 160 s with `--only calls`. Further runs try the rest, unless the assessment is a quick one
-    or has already failed. It needs a journey.
+    First tries get 40 s, or 160 s with `--only calls`. Further runs try the rest, unless the assessment has already failed
+    or a quick one is out of time. It needs a journey.
     Health checks pause meanwhile, so abort conditions get no checks.
 
     Calls with the same request, dependency and write before them are a class. Each class gets one fault first,

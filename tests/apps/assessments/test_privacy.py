@@ -149,4 +149,7 @@ def test_coverage_names_a_call_only_to_the_teams_of_both_services() -> None:
         "reason": "GET cart hung",
     }
     for seen, times in (({"api", "db"}, 2), ({"api"}, 0), ({"db"}, 0)):
-        assert str(_private.of_report({"coverage": [row]}, seen, sees_all=False)).count("GET cart") == times
+        assert (
+            str(_private.of_report({"coverage_table": [row]}, seen, sees_all=False)).count("GET cart")
+            == times
+        )
