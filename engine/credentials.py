@@ -59,6 +59,8 @@ def reveal(stored: str) -> str:
         return os.environ[name]
     if stored.startswith(FROM_FILE):
         path = Path(stored.removeprefix(FROM_FILE))
+        if "\0" in stored:
+            raise Refused("The path of a password has an invalid character.", "Enter it again.")
         if _is_own(path):
             raise Refused(f"{path} is chaosboard's own, and is sent to no service.", "Use another file.")
         try:
@@ -73,7 +75,7 @@ def reveal(stored: str) -> str:
 
 def _is_own(path: Path) -> bool:
     """Whether the file may hold a secret of chaosboard: in its state directory, its settings, or of its processes."""
-    real, root = path.resolve(), state.root().resolve()
+    real, root = Path(os.path.realpath(path)), state.root().resolve()
     if real.is_relative_to(root):
         return not any(real.is_relative_to(root / folder) for folder in OF_LABS)
     return real.parts[1:2] == ("proc",) or real == installation.settings_file().resolve()

@@ -212,8 +212,8 @@ def _parameter(f: "dataclasses.Field[Any]", hint: Any) -> Parameter:
 class Privilege:
     """What a parameter has chaosboard do with the rights that it has on its host.
 
-    `kind` is program (runs it), function (calls it), login (to another host, with chaosboard's own keys) or secret
-    (reads it); `name` says which one.
+    `kind` is program (runs it), function (calls it), login (to another host, with chaosboard's own keys), secret or
+    file (reads it) or ca (reads certificates to trust); `name` says which one.
     """
 
     where: str
@@ -226,6 +226,8 @@ def privileges(instance: Any, where: str = "") -> list[Privilege]:
     taken = []
     for p in parameters(type(instance)):
         value, place = getattr(instance, p.name), _join(where, p.name)
+        if p.privilege == "ca" and value == "system":  # names no file
+            continue
         if p.privilege and value and value != p.default:
             name = value[0] if isinstance(value, list) else value
             taken.append(Privilege(place, p.privilege, str(name)))

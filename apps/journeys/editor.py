@@ -56,7 +56,7 @@ class Editor:
     def _sealed(self, numbered: re.Match[str]) -> str:
         if not 1 <= int(numbered[1]) <= len(self.secrets):
             raise BadInput(
-                [Problem("", f"{numbered[0]} is no secret of this journey. Enter the value itself.")]
+                [Problem("", f"This journey has no secret named {numbered[0]}. Enter the value itself.")]
             )
         return self.secrets[int(numbered[1]) - 1]
 

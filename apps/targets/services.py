@@ -38,6 +38,8 @@ from engine.parameters import Privilege, dump, privileges
 from engine.target import Node as EngineNode
 from engine.target import Target as EngineTarget
 from engine.target import why_too_many_nodes
+from engine.target.connection import Connection
+from engine.target.entry import connection_at
 
 BEFORE_DELETION: list[Callable[[Target], None]] = []  # other apps add what must end with a service
 # stores the `journeys` of a document; the last argument says whether the service keeps no others
@@ -134,6 +136,11 @@ def _privileges(described: EngineTarget, instance: Target | None) -> list[Privil
                 taken += privileges_of(node, f"nodes.{i}.driver")
     if instance is None or dump(described.connection) != instance.connection:
         taken += privileges(described.connection, "connection")
+    if described.entry and (instance is None or described.entry != instance.entry):
+        own = privileges(connection_at(described.entry, Connection()))
+        taken += [replace(privilege, where="entry") for privilege in own]
+    if instance:  # unlike a secret, the stored CA file is sent nowhere, so it may stay when the rest changes
+        taken = [p for p in taken if (p.kind, p.name) != ("ca", instance.connection.get("ca"))]
     allowed = instance.log_files if instance else []
     return taken + [Privilege("logs", "secret", path) for path in described.log_files if path not in allowed]
 

@@ -22,6 +22,8 @@ from engine.target import Node
 from engine.target.capabilities import Captured
 from engine.text import uncapitalize
 
+PID_FILE_START = 256  # bytes that are read
+MAX_PID = 2**22  # the limit of Linux
 TRACE_ROOM = 4096  # bytes by which the trace of a process may grow on a full disk
 FOUND_MAX_AGE = 2.0  # seconds for which a process that lives is not searched for again
 _last_found: dict[str, tuple[float, Identity]] = {}  # by driver: when (monotonic seconds), and the process
@@ -121,14 +123,17 @@ class FoundProcess(Driver):
         return state.root() / "started" / f"{name}.pid"
 
     def _from_file(self, file: Path) -> int:
-        try:
-            text = file.read_text().split()
-        except OSError as error:
+        """Any user can enter the path, so the error does not say whether another kind of file is there."""
+        text = []
+        with contextlib.suppress(OSError, ValueError):
+            if file.is_file():
+                with file.open("rb") as opened:
+                    text = opened.read(PID_FILE_START).split()
+        if not text or not text[0].isdigit() or int(text[0]) > MAX_PID:
             raise Unreachable(
-                f"The pid file {file} cannot be read: {error.strerror}.", "Start it and try again."
-            ) from None
-        if not text or not text[0].isdecimal():
-            raise Unreachable(f"The pid file {file} holds no process id.", "Check its path.")
+                f"The pid file {file} is missing, unreadable or without a process id.",
+                "Start the process, or check the file's path and permissions.",
+            )
         pid = int(text[0])
         if status(_identity_or_none(pid)) == "gone":
             raise Unreachable(f"The process, pid {pid} of {file}, is gone.", "Start it first.")
@@ -209,7 +214,7 @@ def _is_unreadable(file: Path) -> bool:
     """Whether the file may be there, but closed to this user."""
     try:
         file.stat()
-    except OSError as error:
+    except (OSError, ValueError) as error:
         return isinstance(error, PermissionError)
     return not os.access(file, os.R_OK)
 

@@ -242,10 +242,13 @@ class Journey:
         return tuple(dict.fromkeys(part.service for part in parts if part.service))
 
     def privileges(self, where: str = "") -> list[Privilege]:
-        """The programs that it runs, and the secrets of this host that it reads."""
+        """The programs that it runs, and the secrets and files of this host that it reads."""
         taken = []
         for place, request in self._placed_requests():
             taken += [Privilege(place, "secret", name) for name in templates.references(request.sent)]
+            taken += [Privilege(f"{place}.descriptors", "file", file) for file in request.descriptor_files]
+            if request.ca not in ("", "system"):
+                taken.append(Privilege(f"{place}.ca", "ca", request.ca))
         for i, effect in enumerate(self.effects):
             taken += privileges(effect.command, f"effects.{i}") if effect.command else []
         return [Privilege(f"{where}.{p.where}".lstrip("."), p.kind, p.name) for p in taken]

@@ -11,7 +11,8 @@ from engine.parameters import param
 from engine.probes import GOOD, Leads, Probe, Reading, Session, View, nodes_param, unanswered
 from engine.target import Node, split_address
 from engine.target.connection import Connection
-from engine.wire import Lost, NotConnected, WireError, reason
+from engine.wire import Lost, NotConnected, WireError
+from engine.wire._errors import admin_sockets
 from engine.wire.once import ask
 
 BANNER = b"ceph v2\n"
@@ -134,10 +135,7 @@ def _unix_sockets(pid: int) -> list[str]:
 
 async def _command(path: str, command: str) -> Json:
     """The answer of a daemon at its admin socket: a length of four bytes, then JSON."""
-    try:
-        reader, writer = await asyncio.open_unix_connection(path)
-    except OSError as error:
-        raise NotConnected(reason(error)) from None
+    reader, writer = await admin_sockets.connect(path)
     try:
         writer.write(json.dumps({"prefix": command}).encode() + b"\0")
         (length,) = struct.unpack("!I", await reader.readexactly(4))

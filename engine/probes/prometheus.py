@@ -39,7 +39,7 @@ class Prometheus(Probe):
     password: str = param("", secret=True, help="Its password, env:NAME or file:PATH.")
     token: str = param("", secret=True, help="Bearer token, env:NAME or file:PATH.")
     headers: dict[str, str] = param({}, help="More HTTP headers, for example {X-Scope-OrgID: shop}.")
-    ca: str = param("", help="File with the certificates to trust. Default: the system's.")
+    ca: str = param("", privilege="ca", help="File with the certificates to trust. Default: the system's.")
 
     connects: ClassVar[bool] = False
     is_kind: ClassVar[bool] = False

@@ -1,5 +1,6 @@
 """How clients reach the nodes of a service: TLS, login, and what they ask for where nothing else is said."""
 
+import os
 import re
 import ssl
 from collections.abc import Mapping
@@ -28,7 +29,9 @@ class Connection:
 
     tls: bool = param(False, help="Connect with TLS.")
     verify: bool = param(True, help="Verify the server's certificate.")
-    ca: str = param("", help="File with the certificates to trust. Default: those of the system.")
+    ca: str = param(
+        "", privilege="ca", help="File with the certificates to trust. Default: those of the system."
+    )
     certificate: str = param("", privilege="secret", help="File with the client certificate.")
     certificate_key: str = param(
         "", privilege="secret", help="File with the client's key. Default: the certificate file."
@@ -189,6 +192,11 @@ def _context(
     """`http2` only keeps contexts apart: httpx makes the one that it gets offer HTTP/2."""
     context = _Context(ssl.PROTOCOL_TLS_CLIENT)
     context.server_name = ascii_host(server_name)
+    for path in filter(None, ("" if ca == "system" else ca, certificate, certificate and key)):
+        if not os.path.isfile(path):  # reading a pipe or a device might never end
+            raise Refused(
+                f"The certificates in {path} can't be used: no such file.", "Check its path and permissions."
+            )
     try:
         if ca not in ("", "system"):  # libpq's word for the system's authorities
             context.load_verify_locations(ca)
@@ -198,7 +206,7 @@ def _context(
             context.load_cert_chain(certificate, key or None)
     except (OSError, ssl.SSLError) as error:
         files = " and ".join(path for path in (ca, certificate, key) if path)
-        why = "no such file" if isinstance(error, FileNotFoundError) else error.strerror or str(error)
+        why = error.strerror or str(error)
         raise Refused(f"The certificates in {files} can't be used: {why}.", "Give PEM files.") from None
     if not verify:
         context.check_hostname = False

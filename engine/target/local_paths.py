@@ -51,6 +51,8 @@ def _walk(value: Any, base: Path, key: str = "") -> Any:
         return [_walk(part, base, key) for part in value]
     if isinstance(value, str) and key in SECRETS and value.startswith(FROM_FILE):
         return FROM_FILE + _absolute(value.removeprefix(FROM_FILE), base)
+    if key == "ca" and value == "system":
+        return value
     return _absolute(value, base) if isinstance(value, str) and key in PATHS else value
 
 

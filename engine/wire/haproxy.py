@@ -1,13 +1,13 @@
 """HAProxy's own statistics, by its CSV page or its admin socket."""
 
-import asyncio
 import base64
 import csv
 import ssl
 from collections import Counter
 from urllib.parse import urlsplit
 
-from engine.wire import Lost, NotConnected, reason
+from engine.wire import Lost, reason
+from engine.wire._errors import admin_sockets
 from engine.wire.http import Http, encode
 
 SERVER = "2"  # the type of a row that is about a server, not about a frontend or a backend
@@ -46,10 +46,7 @@ async def _of_page(url: str, login: str, tls: ssl.SSLContext | None) -> str:
 
 
 async def _of_socket(path: str) -> str:
-    try:
-        reader, writer = await asyncio.open_unix_connection(path)
-    except OSError as error:
-        raise NotConnected(reason(error)) from None
+    reader, writer = await admin_sockets.connect(path)
     try:
         writer.write(b"show stat\n")
         return (await reader.read(-1)).decode(errors="replace")

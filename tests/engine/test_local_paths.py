@@ -40,3 +40,11 @@ def test_relative_paths_of_this_host_become_absolute(tmp_path: Path, monkeypatch
 def test_in_the_checkout_paths_stay_as_written(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(ROOT)
     assert anchored(SERVICE) is SERVICE
+
+
+def test_the_authorities_of_the_system_are_not_a_path(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    service = Target.from_dict({"name": "db", "nodes": [{"address": "db:1"}], "connection": {"ca": "system"}})
+    assert anchored(service).connection.ca == "system"

@@ -156,7 +156,7 @@ def _known(place: Place, configured: Sequence[str]) -> tuple[Any, str]:
     if place.known_hosts:
         files = [_file(place.known_hosts, "known_hosts", place)]
     else:
-        files = [path for name in usual if (path := Path(name).expanduser()).exists()]
+        files = [path for name in usual if os.path.exists(path := Path(os.path.expanduser(name)))]
     try:
         keys = (
             asyncssh.read_known_hosts([str(f) for f in files]) if files else asyncssh.import_known_hosts("")
@@ -167,10 +167,9 @@ def _known(place: Place, configured: Sequence[str]) -> tuple[Any, str]:
 
 
 def _file(name: str, what: str, place: Place) -> Path:
-    path = Path(name).expanduser()
-    if not path.is_file():
+    if "\0" in name or not os.path.isfile(path := os.path.expanduser(name)):
         raise Unreachable(f"{name}, the {what} of the ssh driver for {place}, is not there.")
-    return path
+    return Path(path)
 
 
 def _unknown_key(place: Place, known: Any, where: str) -> tuple[str, str]:

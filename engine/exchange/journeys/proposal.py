@@ -107,7 +107,7 @@ def _drafts(paste: Paste, service: Target, others: Sequence[Target]) -> list[Dra
                 drafts.append(page)
             drafts.append(draft)
         for name in multipart.stand_ins(draft.body) if draft.kind == "multipart" else ():
-            paste.note(call.place, f"A small file stands in for that of the field {name}.")
+            paste.note(call.place, f"Field {name} uses a placeholder file.")
         if call.tls and not draft.to:
             paste.note(call.place, "Its TLS options are left out: the service's connection applies.")
         if "@" in call.origin:

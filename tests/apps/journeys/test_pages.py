@@ -147,7 +147,7 @@ def test_requests_are_added_moved_and_removed(admin_client: Client, shop: Target
         ("request-1-headers", "Authorization", "Write each name once"),
         ("request-1-part", "", "Add at least one request"),
         ("request-2-name", "", "Enter a name."),
-        ("request-0-body", '{"password": "sealed:7"}', "sealed:7 is no secret of this journey"),
+        ("request-0-body", '{"password": "sealed:7"}', "This journey has no secret named sealed:7"),
         ("rate", "fast", "fast"),
     ],
 )
