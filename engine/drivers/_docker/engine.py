@@ -129,9 +129,8 @@ def _silent(url: str, error: BaseException) -> Unreachable:
     remedy = "Start it, or change base_url in the service."
     if "PermissionError" in str(error):
         remedy = "Add this user to the group docker, or run chaosboard as root."
-    if url != USUAL and _lacks_socket(
-        url
-    ):  # any user can enter a path, and must not learn what else is there
+    # Any user can enter a path, and must not learn what else is there.
+    if url != USUAL and _lacks_socket(url):
         text, remedy = "there is no such socket", "Start it, or check base_url and its permissions."
     if url == USUAL and shutil.which("podman"):
         remedy += f" For Podman, run `systemctl{' --user' if os.geteuid() else ''} start podman.socket`."
