@@ -4,6 +4,7 @@ import threading
 from collections.abc import Iterator
 from contextlib import ExitStack
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from unittest.mock import ANY
 
 import pytest
 import yaml
@@ -78,7 +79,8 @@ def test_the_workload_is_added_once_with_what_it_calls(
         {"path": "/ready"},
         [api],
     )
-    assert web.selector == {"kubernetes": {"workload": "deployment/web", "namespace": "shop", "port": PORT}}
+    pods = {"workload": "deployment/web", "namespace": "shop", "port": PORT}
+    assert web.selector == {"kubernetes": pods | {"context": "tests", "server": ANY}}
     assert web.journeys.get().document["steps"] == [{"get": "/products"}]
 
     reading = Reading()

@@ -74,7 +74,9 @@ def test_a_compose_service_is_offered_with_its_selector(admin_user, docker_engin
         assert discovery.add([offer.discovered.document()], admin_user) == {}
         again = discovery.offers(inspection.discover().services)
     cache = Target.objects.get()
-    assert cache.selector == {"docker": {"port": 6379, "project": "shop", "service": ["cache"]}}
+    assert cache.selector == {
+        "docker": {"port": 6379, "project": "shop", "service": ["cache"], "base_url": docker_engine.url}
+    }
     assert [node.name for node in cache.nodes.all()] == ["cache-1", "cache-2"]
     assert [offer.registered for offer in again if offer.discovered.project == "shop"] == [cache]
     docker_engine.clear()
@@ -113,7 +115,9 @@ def test_members_of_a_cluster_and_their_balancer_are_offered(docker_engine, monk
         "redis",
         (7001, 7002, 8008),
     )
-    assert members.service.selector == {"docker": {"port": 7379, "project": "ha", "service": ["kv1", "kv2"]}}
+    assert members.service.selector == {
+        "docker": {"port": 7379, "project": "ha", "service": ["kv1", "kv2"], "base_url": docker_engine.url}
+    }
     assert (front.service.kind, front.service.nodes[0].port, front.service.depends_on) == (
         "redis",
         7002,

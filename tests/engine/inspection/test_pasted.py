@@ -41,7 +41,7 @@ def test_a_compose_file_names_its_services_and_their_arrows() -> None:
     web, api, db = (services[name].service for name in ("web", "api", "db"))
     assert (web.kind, web.nodes[0].address, web.depends_on) == ("http", "127.0.0.1:18080", ("api",))
     assert (api.nodes[0].address, api.depends_on) == ("127.0.0.1:18000", ("db",))
-    assert (db.kind, db.nodes[0].control_params) == ("postgres", {"container": "shop-db-1"})
+    assert (db.kind, db.nodes[0].control_params["container"]) == ("postgres", "shop-db-1")
     assert services["db"].missing == ("port",)
 
 
@@ -50,7 +50,8 @@ def test_a_manifest_has_a_node_for_each_replica() -> None:
     nodes = discovered.service.nodes
     assert discovered.service.kind == "redis"
     assert [node.address for node in nodes] == ["cache.shop.svc:6380"] * 2
-    assert nodes[1].control_params == {"namespace": "shop", "workload": "deployment/checkout", "index": 1}
+    pod = {"namespace": "shop", "workload": "deployment/checkout", "index": 1}
+    assert nodes[1].control_params.items() >= pod.items()
 
 
 def test_a_url_is_one_service() -> None:

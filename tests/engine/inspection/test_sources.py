@@ -50,8 +50,9 @@ def test_workloads_have_a_node_for_each_pod(
     }
     drivers = {endpoint.member: endpoint.driver["kubernetes"] for endpoint in endpoints}
     assert len(drivers) == 5
-    assert drivers["db-1"] == {"namespace": "shop", "pod": "db-1"}
-    assert {"namespace": "shop", "workload": "deployment/web", "index": 2} in drivers.values()
+    place = {"namespace": "shop", "context": "tests", "server": server.url}
+    assert drivers["db-1"] == place | {"pod": "db-1"}
+    assert place | {"workload": "deployment/web", "index": 2} in drivers.values()
 
 
 @pytest.mark.parametrize(

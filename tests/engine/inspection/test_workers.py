@@ -109,4 +109,11 @@ def test_a_pod_without_ports_is_a_worker(
     server.cluster.patch("pods", "shop", "db-0", {"spec": {"containers": [container]}})
     (found,) = [endpoint for endpoint in Kubernetes().endpoints() if endpoint.member == "db-0"]
     assert (found.address, found.calls) == ("", {"shop/web"})
-    assert found.selector == {"kubernetes": {"workload": "statefulset/db", "namespace": "shop"}}
+    assert found.selector == {
+        "kubernetes": {
+            "workload": "statefulset/db",
+            "namespace": "shop",
+            "context": "tests",
+            "server": server.url,
+        }
+    }

@@ -1,6 +1,7 @@
 """What discovery learns of Kubernetes workloads, from manifests and from the API of a cluster."""
 
 import json
+from unittest.mock import ANY
 
 import pytest
 import yaml
@@ -202,6 +203,7 @@ def test_agents_are_filled_in_and_tell_the_connections(live: Live, monkeypatch: 
     monkeypatch.setenv("CHAOSBOARD_IMAGE", "chaosboard:1")
     pods = {"workload": "deployment/web", "namespace": "shop", "port": 7070}
     web = live.found()["web"].service
+    pods |= {"context": "tests", "server": ANY}
     assert (web.selector, web.depends_on) == ({"kubernetes": pods | {"image": "chaosboard:1"}}, ())
     (status,) = live.server.cluster.get("pods", "shop", "web-1")["status"]["containerStatuses"]
     calls = {status["containerID"].rpartition("/")[2]: ["127.2.0.2:6380"]}
