@@ -40,7 +40,7 @@ from engine.drivers._processes import not_running
 from engine.drivers.agent import Agent
 from engine.drivers.ephemeral import Ephemeral
 from engine.drivers.pod import pids_in
-from engine.errors import EngineError, Refused
+from engine.errors import EngineError, Refused, Unreachable
 from engine.host._footprints import Footprint
 from engine.json_object import Json
 from engine.parameters import param
@@ -117,7 +117,12 @@ class Kubernetes(Driver):
 
     def _api_of(self, captured: Captured) -> Api:
         """The cluster of a fault, whatever the context is now. Records of earlier versions don't name it."""
-        return Api(**captured.get("cluster", vars(self._cluster)))
+        try:
+            return Api(**captured.get("cluster", vars(self._cluster)))
+        except Unreachable as error:  # updating the service would not help a rollback
+            raise Unreachable(
+                error.message, "Restore the context of the cluster that got the fault."
+            ) from None
 
     def _capture(self, node: Node, read: Callable[[Api, Object], Captured]) -> Captured:
         """What `read` returns for the node's pod, with the cluster."""
