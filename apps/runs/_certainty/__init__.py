@@ -10,6 +10,7 @@ from engine.verdict import Verdict
 __all__ = ["Certainty", "certainty"]
 
 ALL_FAULTS_RAN = ("in effect", "faults")  # names of judgements
+MIN_GAPS = 1.0  # seconds; shorter stalls are common on a healthy host
 
 
 class Certainty(TypedDict):
@@ -46,7 +47,7 @@ def _is_partial(result: Result) -> bool:
         or result.verdict is Verdict.UNKNOWN
         or bool(result.doubt)
         or result.user_recovery.in_doubt
-        or any(gap.to > injected for gap in result.unmeasured)
+        or sum(gap.to - gap.from_ for gap in result.unmeasured if gap.to > injected) >= MIN_GAPS
         or any(one.name in ALL_FAULTS_RAN and one.verdict is Verdict.UNKNOWN for one in result.expectations)
     )
 

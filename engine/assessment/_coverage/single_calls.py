@@ -8,7 +8,6 @@ from engine.assessment.plan_parts import CALLS, EACH_CALL
 from engine.assessment.question_answers import MIN_STALL
 from engine.assessment.result import CLEAR, FOUND, LEFT_OUT, UNKNOWN, CoverageRow
 from engine.judge._call_table import traced_calls
-from engine.judge._call_table.traced_calls import CallResult, TracedCall
 from engine.judge.result import Result
 
 STATES = {traced_calls.SOUND: CLEAR, traced_calls.DEFECT: FOUND, traced_calls.RISK: FOUND}  # by level
@@ -16,7 +15,7 @@ UNTRIED = (traced_calls.LEFT_OUT, traced_calls.PENDING)
 MISSED = (traced_calls.NOT_HIT, traced_calls.OTHER_TRAFFIC)
 
 
-def row_of(call: TracedCall, result: CallResult) -> CoverageRow:
+def row_of(call: traced_calls.TracedCall, result: traced_calls.CallResult) -> CoverageRow:
     state = STATES.get(result.level, UNKNOWN)
     return CoverageRow(
         call.service,
@@ -51,7 +50,11 @@ def rows(results: Sequence[Result]) -> Iterator[CoverageRow]:
 
 
 def _may_hide_defect(
-    call: TracedCall, result: CallResult, calls: Sequence[TracedCall], *, was_busy: bool
+    call: traced_calls.TracedCall,
+    result: traced_calls.CallResult,
+    calls: Sequence[traced_calls.TracedCall],
+    *,
+    was_busy: bool,
 ) -> bool:
     """Whether more time or a quiet host might have turned this result into a new finding."""
     if result.level == traced_calls.DOUBT:
@@ -62,7 +65,7 @@ def _may_hide_defect(
     return result.result in (*UNTRIED, traced_calls.UNSETTLED)
 
 
-def _is_confirmed(kind: str, call: TracedCall, calls: Sequence[TracedCall]) -> bool:
+def _is_confirmed(kind: str, call: traced_calls.TracedCall, calls: Sequence[traced_calls.TracedCall]) -> bool:
     """Whether another call between the same services has already shown this kind of finding."""
     return any(
         problem.kind == kind and problem.level != traced_calls.DOUBT

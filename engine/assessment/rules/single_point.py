@@ -47,7 +47,7 @@ class SinglePoint(Rule):
             return _only_node(observation, hit) if hit else Clear()
         if why := why_no_failover_is_known(observation):
             return (
-                NotMeasured(why, "Allow longer faults.", is_inconclusive=bool(hit))
+                NotMeasured(why, "Allow longer faults.", is_inconclusive=bool(hit and observation.cut_after))
                 if observation.has(Trait.KILLS)
                 else None
             )
