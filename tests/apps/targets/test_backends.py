@@ -15,7 +15,10 @@ from apps.targets.models import Node, Target
 from engine import inspection
 from engine.errors import BadInput, Refused
 from engine.inspection.discovery import as_worker
+from tests.apps.runs.test_listed_fields import by_link
+from tests.apps.runs.test_veil import as_blue, scene  # noqa: F401
 from tests.support.hosts.contexts import CONTAINER, clusters, engines  # noqa: F401
+from tests.support.rows import factories
 
 pytestmark = pytest.mark.django_db(transaction=True)
 LISTED = {"name": "worker", "nodes": [{"name": "one", "driver": {"docker": {"container": CONTAINER}}}]}
@@ -41,11 +44,11 @@ def stored_address():
 def new_experiment():
     steps = {"steady_state": [{"probe": "worker"}], "faults": [{"for": "1s", "kill": {}}]}
     save_experiment({"name": "crash", "target": "worker", **steps}, by="anna")
-    return Target.objects.get().experiments.get()
+    return Target.objects.get(name="worker").experiments.get()
 
 
 def update_form(client):
-    pk = Target.objects.get().pk
+    pk = Target.objects.get(name="worker").pk
     shown = re.search(r'name="shown" value="([^"]*)"', client.get(reverse("targets:detail", args=[pk])).text)
     return reverse("targets:backend", args=[pk]), {"shown": html.unescape(shown[1])}
 
@@ -53,7 +56,7 @@ def update_form(client):
 def stored_by_an_earlier_version():
     services.save_target(LISTED)
     Node.objects.update(control_params={"container": CONTAINER})
-    return Target.objects.get()
+    return Target.objects.get(name="worker")
 
 
 @pytest.mark.parametrize("way", ["form", "api", "file", "compose", "discovery"])
@@ -99,7 +102,7 @@ def test_a_changed_context_is_refused_until_the_update(request, admin_client, pa
     both.remove("dev") if is_removed else both.point("dev", both.live.url)
     assert "update the service" in admin_client.get(page).text
     admin_client.post(*update_form(admin_client))
-    assert (stored_address(), Target.objects.get().description) == (both.live.url, "Sends mail")
+    assert (stored_address(), Target.objects.get(name="worker").description) == (both.live.url, "Sends mail")
     assert f"of worker: {both.live.url}" in admin_client.get(page).text
 
 
@@ -157,3 +160,22 @@ def test_an_older_service_keeps_the_engine_of_its_next_run(engines, monkeypatch)
         engines.use(context)
         execution.execute(runs.request_run(experiment, by="anna", trigger="hand").pk, refuse)
         assert stored_address() == address
+
+
+def test_other_teams_and_shared_links_get_no_address(admin_client, scene, as_blue, engines):
+    worker = services.save_target(SELECTED | {"team": "red"})
+    scene.orders.depends_on.add(worker)
+    steps = {"steady_state": [{"probe": "tcp"}], "faults": [{"for": "1s", "service": "worker", "kill": {}}]}
+    across = save_experiment({"name": "across", "target": scene.orders.name, **steps}, by="anna")
+    run = factories.run(new_experiment(), state="done", verdict="held")
+    assert engines.dev.url in str(run.target_document)
+    assert engines.dev.url not in by_link(run)
+    for page in (
+        reverse("experiments:detail", args=[across.pk]),
+        f"/api/v1/experiments/{across.pk}/plan",
+        reverse("assessments:plan", args=[scene.orders.pk]),
+    ):
+        assert engines.dev.url in admin_client.get(page).text, page
+        assert engines.dev.url not in as_blue.get(page).text, page
+    engines.point("dev", engines.live.url)
+    assert as_blue.post(*update_form(admin_client)).status_code == 404
