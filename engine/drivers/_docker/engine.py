@@ -103,7 +103,7 @@ def _way(url: str) -> dict[str, object]:
         host = re.escape(urlsplit(url).hostname or "")
         warnings.filterwarnings("ignore", f"Unverified HTTPS request is being made to host '{host}'")
 
-    class OfContext(docker.tls.TLSConfig):
+    class OfContext(docker.tls.TLSConfig):  # type: ignore[misc]  # the library has no types
         def configure_client(self, client: Any) -> None:
             """REQUESTS_CA_BUNDLE overrides the setting of a session, but not that of a request."""
             super().configure_client(client)
