@@ -53,7 +53,7 @@ def _state(kind: str, reading: Reading, coverage: Table, plan: Plan) -> KindStat
         )
         if missing and (plan.budget is not None or any(row.run for row in missing)):
             return KindState(kind, NOT_TESTED, PARTLY, only_with=questions)
-        return KindState(kind, CLEAR, scope=_scope(rule, covered), only_with=questions)
+        return KindState(kind, CLEAR, scope=_scope(rule, covered, coverage), only_with=questions)
     if missing and (plan.full or plan.time_limit):
         return KindState(kind, NOT_TESTED, QUICK if plan.time_limit else SELECTED)
     return KindState(kind, NOT_TESTED, f"Needs {rule.needs}")
@@ -74,7 +74,7 @@ def _may_show(row: CoverageRow, kind: str) -> bool:
     return not rule.provoked_by or bool(traits & rule.provoked_by)
 
 
-def _scope(rule: Rule, clear: Sequence[tuple[Observation, Cleared]]) -> str:
+def _scope(rule: Rule, clear: Sequence[tuple[Observation, Cleared]], coverage: Table) -> str:
     """Data that no effect reads may have been lost all the same."""
     parts = []
     if rule.category == DATA and (
@@ -83,7 +83,13 @@ def _scope(rule: Rule, clear: Sequence[tuple[Observation, Cleared]]) -> str:
         noun = "effects" if len(effects) > 1 else "effect"
         parts.append(f"for the {noun} {text.join(effects)}")
     if all(observation.part for observation, _ in clear):
-        calls = sum(each.calls for _, each in clear)
+        arrows = {(observation.step.service, observation.dependency) for observation, _ in clear}
+        rows = (
+            row
+            for row in coverage.rows
+            if row.call and row.has_result and (row.service, row.dependency) in arrows
+        )
+        calls = len({(row.service, row.dependency, row.call.rpartition(" ")[0]) for row in rows})
         is_each = calls > 1 and not any(each.entries for _, each in clear)
         parts.append(f"on {'each of ' if is_each else ''}{text.count(calls, 'call')}")
     return ", ".join(parts)

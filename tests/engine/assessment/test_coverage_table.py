@@ -84,6 +84,7 @@ def test_a_call_that_a_run_had_no_time_for_gets_another_run(tries):
     for again, verdict in (([{}], "held"), (tries, "unknown")):
         assert course.next_action(CALLS, [first, continued(again)]).kind == course.DONE
         assert report(CALLS, [first, continued(again)]).verdict == verdict
+    assert "Tested and not found on 2 calls: " in formats.text(report(CALLS, [first, continued([{}])]))
 
 
 def test_after_a_defect_the_other_calls_are_tried_only_if_a_baseline_may_accept_it():
