@@ -70,10 +70,11 @@ class ReadOnly(Fault):
         return f"open new sessions in {join(nodes)} read-only for {units.show(self.lasts, 'duration')}"
 
     def announced(self, target: Target) -> str:
-        line, database = super().announced(target), self.database or target.connection.database
+        line = super().announced(target)
         for node in self.candidates(target):
             if not why_not_supported(node, Sessions):
-                return f"{line}, and end {scope_of(driver_for(node, Sessions)[1], self.user, database)}"
+                scope = scope_of(driver_for(node, Sessions)[1], self.user, self.database, target.connection)
+                return f"{line}, and end {scope}"
         return line
 
     def rehearse(self, target: Target) -> None:

@@ -36,9 +36,13 @@ class _SetsWholeServer(Protocol):
     def starting_point(self, captured: Captured) -> Captured: ...
 
 
-def scope_of(driver: object, user: str, database: str) -> str:
-    """Names the sessions that a read-only fault and its rollback may end."""
+def scope_of(driver: object, user: str, database: str, connection: Connection) -> str:
+    """Names the sessions that a read-only fault and its rollback may end.
+
+    Shared links show the plan, so it names nothing from the service's connection.
+    """
     whose, where = user and f"the user {user}", database and f"the database {database}"
+    where = where or (connection.database and "the service's database")
     if isinstance(driver, _SetsWholeServer):
         selected = f"the sessions of {whose or 'all users'} in {where or 'all databases'}"
         return f"{selected}, and all that open on the server during the fault"

@@ -313,7 +313,7 @@ def test_postgres_ends_only_the_sessions_that_the_plan_names(pg, state):
         elsewhere.execute("SELECT 1")
         pg.execute("SELECT 1")
     line = read_only.ReadOnly(nodes=["all"]).announced(target)
-    assert line.endswith("end the sessions of the service's login in the database board")
+    assert line.endswith("end the sessions of the service's login in the service's database")
 
 
 def test_an_old_record_without_a_scope_ends_only_sessions_that_may_be_read_only(maria, state):
