@@ -2,6 +2,7 @@
 
 import base64
 import binascii
+import os
 import re
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
@@ -42,9 +43,9 @@ class Channel:
 
     def __init__(self, host: str, port: int, authority: str, connection: Connection) -> None:
         self._host, self._port = host, port
-        self._connection = replace(
-            connection, http2=True
-        )  # so that HTTP/1 clients don't share its TLS context
+        roots = os.environ.get("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH", "") if connection.tls else ""
+        # With `http2`, HTTP/1 clients don't share its TLS context.
+        self._connection = replace(connection, http2=True, ca=connection.ca or roots)
         header = {name.lower(): value for name, value in connection.headers.items()}.get("host")
         server_name = connection.server_name if connection.tls else ""
         self._authority = connection.host or header or server_name or authority

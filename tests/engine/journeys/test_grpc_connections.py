@@ -120,6 +120,21 @@ async def test_verify_no_accepts_any_certificate(names, more, tmp_path):
         server.grpc.stop(0).wait()
 
 
+async def test_the_roots_that_grpc_reads_from_its_variable_are_trusted(tmp_path, monkeypatch):
+    authority, server = trustme.CA(), Server(lambda *_: SERVING, [mail_file()])
+    authority.cert_pem.write_to_path(roots := str(tmp_path / "roots.pem"))
+    own = authority.issue_cert("127.0.0.1")
+    pair = own.private_key_pem.bytes(), own.cert_chain_pems[0].bytes()
+    port = server.grpc.add_secure_port("127.0.0.1:0", grpc.ssl_server_credentials([pair]))
+    server.grpc.start()
+    try:
+        assert "not trusted" in await ask(port, "grpc", tls=True)
+        monkeypatch.setenv("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH", roots)
+        assert await ask(port, "grpc", tls=True) == ""
+    finally:
+        server.grpc.stop(0).wait()
+
+
 def channel_to(port):
     return Channel("127.0.0.1", port, "well.test", Connection())
 
