@@ -33,7 +33,7 @@ from engine.assessment.sign import circumstance, key
 from engine.encoding import encoding_of
 from engine.errors import BadInput, Problem, shape, suggest
 from engine.judge._call_table import traced_calls
-from engine.judge.journey_result import SLOWER, UNAFFECTED
+from engine.judge.journey_result import SLOWER, UNAFFECTED, UNTESTED
 
 MAX_SIZE = 16 * 2**20  # bytes
 REMEDY = "Use a file that `assess --json` wrote."
@@ -286,7 +286,9 @@ def _newly_failing(cell: Cell, old: Cell) -> Answer | None:
     before = {answer.question: answer.impact for answer in old.answers}
     for answer in reversed(cell.answers):
         was = before.get(answer.question, "") if before else old.impact
-        if answer.lasting and answer.has(Trait.UNAVAILABLE) and was in (UNAFFECTED, SLOWER):
+        # An answer is untested if its requests succeeded, and a busy host may have slowed them.
+        had_worked = was in (UNAFFECTED, SLOWER) or before.get(answer.question) == UNTESTED
+        if answer.lasting and answer.has(Trait.UNAVAILABLE) and had_worked:
             return answer
     return None
 

@@ -1,6 +1,7 @@
 """Builds the whole coverage table of an assessment from its plan, its runs and their observations."""
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from engine.assessment import course, questions, rules
 from engine.assessment._commands import changes
@@ -46,8 +47,11 @@ def _of_replaced(record: Record) -> Iterator[CoverageRow]:
     """A held call shows only the timeout, so the hang that it replaces is listed as not tested."""
     for step, question in record.replaced:
         place = step.service, step.dependency, question
+        if record.of(step, question).runs:
+            continue  # it ran before it became needless
         if question == HANGING:
-            yield row_of(NotTested(*place, changes.LEFT_OUT, changes.REMEDY), LEFT_OUT)
+            row = row_of(NotTested(*place, changes.LEFT_OUT, changes.REMEDY), LEFT_OUT)
+            yield replace(row, step=step.only([question]).key)
         else:
             yield CoverageRow(*place, LEFT_OUT, reason="The faults on single calls have tested this.")
 

@@ -159,3 +159,9 @@ def test_each_finding_has_a_row():
     found = report(*assessed(WEAK))
     in_rows = {key for row in found.coverage_table if row.state == "found" for key in row.findings}
     assert {each.key for each in found.findings} <= in_rows
+
+
+def test_a_baseline_from_a_busy_host_still_shows_a_journey_that_has_begun_to_fail():
+    old = report(HANG, on_busy_host(Taken(slower=["browse"], timeout=0.3), Taken(timeout=0.3)))
+    new = report(HANG, [tried(HANG, ARROW, {ARROW: TIMES_OUT}, "1")])
+    assert [each.kind for each in baseline.new_findings(new, old)] == ["hard-dependency"]

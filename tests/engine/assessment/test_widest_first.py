@@ -180,3 +180,10 @@ def test_a_baseline_says_what_is_known_or_is_refused():
 def test_steps_are_counted_as_they_begin_unless_the_plan_was_printed(capsys, verbose, number):
     print_start(PLAN, [held_run()], PLAN.steps[-1], "", verbose=verbose)
     assert capsys.readouterr().out.startswith(number)
+
+
+def test_changed_lists_a_hang_as_skipped_only_if_it_did_not_run():
+    plan = replace(PLAN, fallbacks=("api -> db#hanging", "api -> payments#hanging"))
+    hang = tried(plan, "api -> db#hanging", {"api -> db#hanging": Taken(33.0, BOTH, waiting=32.8)}, "2")
+    found = report(plan, [held_run(db=ENDLESS | {"waiting_journey": ""}), hang])
+    assert [gap.dependency for gap in found.not_tested if gap.reason == changes.LEFT_OUT] == ["payments"]
