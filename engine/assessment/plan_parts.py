@@ -229,6 +229,7 @@ class Service(JsonObject):
     has_driver: Annotated[bool, "whether a driver controls its nodes, and so sees their exits"] = True
     has_socket: Annotated[bool, "whether it also listens on a Unix socket"] = False
     port_only: Annotated[bool, "whether its checks only connect"] = False
+    has_backend: Annotated[bool, "whether a Docker engine or a Kubernetes cluster runs its nodes"] = False
 
 
 @dataclass(frozen=True)

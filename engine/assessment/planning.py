@@ -37,7 +37,7 @@ from engine.assessment.questions import (
     Trait,
     restart_of,
 )
-from engine.drivers import control
+from engine.drivers import _backends, control
 from engine.errors import BadInput, EngineError, Fix, Problem, Refused, Unreachable
 from engine.experiment import Experiment, destinations
 from engine.experiment import Step as ExperimentStep
@@ -121,6 +121,7 @@ def plan(
                 *planner.failovers[s.name],
                 has_driver=any(node.control for node in s.nodes),
                 port_only=s.connection.port_only,
+                has_backend=bool(_backends.statuses(s)),
                 has_socket=rehearse and s is not entry and _seen_calls.has_socket(s),
             )
             for s in scope.services

@@ -1,19 +1,18 @@
 """The Docker engines and Kubernetes clusters of services, in pages."""
 
 from collections.abc import Iterable
-from typing import Protocol
+from typing import TYPE_CHECKING
 
 from django import template
 
 from apps.targets import _backends
 
+if TYPE_CHECKING:
+    from engine.assessment.plan_parts import Service
+
 register = template.Library()
 
 
-class _Named(Protocol):
-    name: str
-
-
 @register.filter
-def backend_lines(services: Iterable[_Named]) -> list[str]:
-    return _backends.lines(service.name for service in services)
+def backend_lines(services: Iterable["Service"]) -> list[str]:
+    return _backends.lines(service.name for service in services if service.has_backend)
