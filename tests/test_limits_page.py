@@ -30,6 +30,7 @@ def limits() -> dict[str, list[float]]:
     """By the start of each row: its numbers, in the units of the page."""
     workload = "engine.workloads.register.Register"
     journeys = "engine.experiment.journey_reader"
+    shortest_downtime, longest_downtime = value("apps.targets._applications.objectives.DOWNTIMES")
     formats = "engine.inspection.formats"
     return {
         "text of an experiment": [
@@ -50,6 +51,7 @@ def limits() -> dict[str, list[float]]:
         "steps of a Chaos Mesh": [value("engine.exchange.chaos_mesh.MAX_TEMPLATES")],
         "runs with several services": [value("apps.runs.filters.MAX_VEILED")],
         "any duration": [value("engine.experiment.reader.MAX_DURATION") / 3600],
+        "the objective *Max downtime*": [shortest_downtime * 1000, longest_downtime / 86400],
         "nodes of a service": [value("engine.target.MAX_NODES")],
         "hosts in one URL": [value("engine.target.connection.MAX_HOSTS")],
         "time added": [value("engine.run.interventions.MAX_EXTENSION") / 60],

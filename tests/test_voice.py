@@ -35,7 +35,7 @@ VALUES = re.compile(r"{{.*?}}", re.DOTALL)
 DEFAULTS = re.compile(r'(?:default|yesno):"([^"]*)"')
 LITERALS = re.compile(r"""'([^'\\\n]*)'|"([^"\\\n]*)"|`([^`]*)`""")
 MARKUP = re.compile(r"`[^`]*`|<[^>]*>|(chain|goto) hurt")  # the last are names of kernel rules
-UNREAD = (b"log.", b"re.", b"models.", b"AssertionError")
+UNREAD = (b"log.", b"re.", b"models.", b"Fields(", b"AssertionError")
 CODE = re.compile(r"```.*?```|`[^`\n]*`|\]\([^)]*\)", re.DOTALL)
 
 Text = tuple[int, str]  # its line, counted from 1

@@ -69,7 +69,7 @@ class Cluster:
         if self.server and not self.context:
             if found := next(filter(self._fits, contexts), None):
                 return found
-            raise Unreachable("No Kubernetes context leads to the cluster of this service.", UPDATE)
+            raise Unreachable("No Kubernetes context points to the cluster of this service.", UPDATE)
         is_inside = any(not one.file for one in contexts)
         name = self.context or ("" if is_inside else str(_read(self.file).get("current-context") or ""))
         found = next((one for one in contexts if one.name == name), None)
