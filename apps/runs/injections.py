@@ -108,7 +108,7 @@ class ActiveRow(TypedDict):
 def active_faults() -> list[ActiveRow]:
     """The faults in the database and those from this host's command line, until their rollback is verified."""
     rows = in_sight().select_related("run__target", "service")
-    rows = rows.defer("run__result", "run__target_document")
+    rows = rows.defer("run__result", "run__target_document").order_by("pk")
     stored: list[ActiveRow] = [
         {
             "run_id": row.run_id,
@@ -120,12 +120,12 @@ def active_faults() -> list[ActiveRow]:
             "expires_at": row.expires_at.isoformat() if row.expires_at else None,
             "is_foreign": bool(row.service) and is_hidden(row.run.target_id, row.run.target.team_id),
         }
-        for row in rows.order_by("pk")
+        for row in rows
     ]
-    return stored + _of_command_line()
+    return stored + _of_command_line({row.record_id for row in rows})
 
 
-def _of_command_line() -> list[ActiveRow]:
+def _of_command_line(listed: set[str]) -> list[ActiveRow]:
     """These runs have no row and no team, so every user sees their faults, as on the page of active faults."""
     return [
         {
@@ -139,5 +139,5 @@ def _of_command_line() -> list[ActiveRow]:
             "is_foreign": True,
         }
         for fault in undo.records(state_directory())
-        if not fault.run.isdecimal() and fault.fault not in STANDING
+        if not fault.run.isdecimal() and fault.fault not in STANDING and fault.id not in listed
     ]

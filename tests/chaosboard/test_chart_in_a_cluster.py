@@ -94,6 +94,10 @@ def test_the_rights_of_the_chart_let_init_describe_an_application(
     assert "may not get secrets in namespace shop" in done.stderr
     written = yaml.safe_load((tmp_path / "web.yaml").read_text())
     web, redis = written["targets"]
+    selector = web["selector"]["kubernetes"]
+    (given,) = yaml.safe_load((tmp_path / "config").read_text())["clusters"]
+    assert (selector.pop("context"), selector.pop("server")) == ("tests", given["cluster"]["server"])
+    assert selector.pop("ca_fingerprint")
     assert web == {
         "name": "web",
         "kind": "http",
