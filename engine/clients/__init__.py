@@ -45,6 +45,22 @@ class Unknown(Exception):
     """The operation may have happened, or may still happen."""
 
 
+class Gone(Failed):
+    """The leader answers that the workload's `container`, such as `stream` or `table`, does not exist."""
+
+    def __init__(self, container: str) -> None:
+        super().__init__(f"the {container} no longer exists")
+        self.container = container
+
+
+class Behind(Failed):
+    """A replica reports that it has not yet applied all that its leader had."""
+
+
+class Unsupported(Failed):
+    """The system, or this login, can't read one node's own copy. Trying again does not help."""
+
+
 def outcome(error: WireError) -> Failed | Unknown:
     """What a broken exchange means for an operation that changes something."""
     return Failed(str(error)) if isinstance(error, NotSent) else Unknown(str(error))
@@ -105,6 +121,22 @@ class Dataset(ABC):
 
         Where it can't tell the leader from a deposed one, it raises Failed.
         """
+
+    async def serving(self) -> list[str]:
+        """The nodes that would answer this workload's operations now; empty if unknown. Raises Failed or Unknown."""
+        return []
+
+    async def holders(self) -> list[str]:
+        """The nodes that should have a copy of the data, including the leader. Raises Failed or Unknown."""
+        return [node.name for node in self.target.nodes]
+
+    async def replica(self, node: str) -> Session:
+        """A session that answers the workload's final calls from this node's own copy, and changes no data.
+
+        It is opened after all writes have ended. Raises Behind until the node reports that it has caught up,
+        Unsupported, or else Failed or Unknown.
+        """
+        raise Unsupported("this client can't read a single replica")
 
     @abstractmethod
     async def prepare(self) -> None:

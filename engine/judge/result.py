@@ -12,6 +12,7 @@ from engine.json_object import JsonObject, markdown
 from engine.judge import _stored_sentences
 from engine.judge._call_table.traced_calls import CallArrow, TracedCall
 from engine.judge.call_result import CallsUnderFault
+from engine.judge.cluster_result import Cluster
 from engine.judge.journey_result import JourneyResult, OwnLoad
 from engine.verdict import Judgement, Verdict
 
@@ -419,6 +420,10 @@ class Operations(JsonObject):
     unknown: Annotated[int | None, "may have been applied"] = None
     read_back: Annotated[int | None, "null where the workload cannot tell"] = None
     lost: Annotated[int | None, "acknowledged, then missing; null where the workload cannot tell"] = None
+    checked: Annotated[
+        int | None, "acknowledged writes whose loss would show, since nothing overwrote them; null if unknown"
+    ] = None
+    gone: Annotated[str, "`stream`, `table` or the like, if that no longer existed at the end"] = ""
 
 
 @dataclass(frozen=True)
@@ -501,6 +506,7 @@ class Result(JsonObject):
     ] = None
     outage_end_text: Annotated[str, "who ended the outage and when, in words; may be empty"] = ""
     alerting: Annotated[Alerting | None, "null if no alert arrived and none was expected"] = None
+    cluster: Cluster | None = None
 
     @property
     def user_recovery(self) -> Recovery:

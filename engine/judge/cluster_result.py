@@ -1,0 +1,59 @@
+"""What a run with a workload shows about a replicated service. Times are seconds of the run."""
+
+from dataclasses import dataclass
+from typing import Annotated
+
+from engine.json_object import JsonObject
+
+
+@dataclass(frozen=True)
+class WritePause(JsonObject):
+    """The longest time after the first injection in which no write was acknowledged."""
+
+    start: float
+    duration: float
+    resumed: Annotated[bool, "false if writes had not resumed by the end of the run"] = True
+    in_doubt: Annotated[bool, "whether a gap or an overloaded host may explain it"] = False
+
+
+@dataclass(frozen=True)
+class Takeover(JsonObject):
+    """A fault that hit the leader of the workload's data, and the node that took over."""
+
+    fault: Annotated[str, "its id"]
+    from_: Annotated[str, "the leader when the fault began"]
+    fault_lasted: float
+    to: Annotated[str | None, "null if no other node became the leader during the fault"] = None
+    after: Annotated[float | None, "from the injection until that node was the leader"] = None
+    took_writes: Annotated[bool, "whether the new leader acknowledged writes during the fault"] = False
+
+
+@dataclass(frozen=True)
+class Replica(JsonObject):
+    """One node's own copy of the workload's data at the end, compared with the leader's."""
+
+    node: str
+    state: Annotated[str, "`same` or `differs`; not compared: `behind`, `unread` or `unsupported`"]
+    missing: Annotated[int, "acknowledged writes that the leader has and this node lacks"] = 0
+    why: Annotated[str, "how it differs, or why it was not compared"] = ""
+
+
+@dataclass(frozen=True)
+class Cluster(JsonObject):
+    """What happened to writes, leaders and replicas. Null without a workload, or with a single node."""
+
+    nodes: tuple[str, ...]
+    leader: Annotated[str | None, "before the first fault; null if there was no single leader"] = None
+    pause: Annotated[WritePause | None, "null if writes continued"] = None
+    takeovers: tuple[Takeover, ...] = ()
+    failover_timeout: Annotated[
+        float | None,
+        "how long a failover may take by the service's settings; 0 without failover, null if unknown",
+    ] = None
+    failover_setting: Annotated[str, "the setting behind that time"] = ""
+    lost_on: Annotated[tuple[str, ...], "the nodes that acknowledged the lost writes"] = ()
+    replicas: tuple[Replica, ...] = ()
+    read_nodes: Annotated[tuple[str, ...], "the nodes that answered reads of the workload's clients"] = ()
+    write_nodes: Annotated[tuple[str, ...], "the nodes that acknowledged writes"] = ()
+    unused_nodes: Annotated[tuple[str, ...], "nodes that serve these operations, but answered none"] = ()
+    explanation: Annotated[str, "how the writes were lost, as a sentence; empty if that was not seen"] = ""
