@@ -235,6 +235,13 @@ class NodeInterval(TypedDict):
     total: int
 
 
+class WritesInterval(TypedDict):
+    """The writes among them, without those that the workload's own rules refuse."""
+
+    ok: int
+    latencies: Annotated[dict[str, list[float]], "of the first and the slowest, by `ok`, `fail` and `info`"]
+
+
 class OperationsInterval(TypedDict):
     """The operations that ended; null without a workload. Latencies in seconds."""
 
@@ -244,6 +251,7 @@ class OperationsInterval(TypedDict):
     p50: float | None
     p99: float | None
     shares: Annotated[NotRequired[dict[str, int]], "operations by the node that was asked"]
+    writes: NotRequired[WritesInterval]
 
 
 class CallsInterval(TypedDict):
@@ -291,6 +299,7 @@ class Leader(TypedDict):
     sees: Annotated[str | None, "the leader"]
     reachable: bool
     term: Annotated[int | None, "null where the system tells none"]
+    confirmed: Annotated[NotRequired[float], "when the node was last asked and still gave its previous view"]
 
 
 class Violation(TypedDict):

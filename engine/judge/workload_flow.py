@@ -34,11 +34,16 @@ class Flow(NamedTuple):
 
 def flows(ops: Samples, errors: Sequence[str]) -> dict[str, Flow]:
     """The operations of `ops.bin` by KINDS, without those that the workload's own rules refuse."""
-    refusals = [number for number, error in enumerate(errors) if error in (MISMATCH, INSUFFICIENT)]
-    ops = ops[~np.isin(ops["error"], refusals)]
+    ops = without_refusals(ops, errors)
     ops = ops[np.argsort(ops["scheduled"] + ops["latency"], kind="stable")]
     writes = ops["node"] & WRITE > 0
     return {kind: _flow(ops[chosen]) for kind, chosen in zip(KINDS, (writes, ~writes), strict=True)}
+
+
+def without_refusals(ops: Samples, errors: Sequence[str]) -> Samples:
+    """Leaves out answers such as the mismatch of a compare-and-set, which are not failures of the service."""
+    refusals = [number for number, error in enumerate(errors) if error in (MISMATCH, INSUFFICIENT)]
+    return ops[~np.isin(ops["error"], refusals)]
 
 
 def _flow(ops: Samples) -> Flow:

@@ -12,11 +12,12 @@ from typing import TypedDict
 import numpy as np
 import numpy.typing as npt
 
-from engine.events import NodeInterval, OperationsInterval, ProbeInterval
+from engine.events import NodeInterval, OperationsInterval, ProbeInterval, WritesInterval
 from engine.experiment.tolerance import Tolerance
 from engine.judge.readings import readings, timed_out
 from engine.judge.recovery import in_time, measures
-from engine.samples import Outcome, Samples, Status
+from engine.judge.workload_flow import without_refusals
+from engine.samples import WRITE, Outcome, Samples, Status
 
 FIRST_BUCKET_END = 1e5  # ns, where the first bucket of the heat map ends
 BUCKETS = 24  # four for each tenfold: from 0.1 ms to 56 s; the last also holds everything slower
@@ -68,10 +69,10 @@ def node(samples: Samples, i: int) -> NodeInterval:
     return {"good": good, "there": good + standby, "bad": bad, "total": len(answers)}
 
 
-def operations(ended: Samples, nodes: Sequence[str]) -> OperationsInterval:
+def operations(ended: Samples, nodes: Sequence[str], texts: Sequence[str] = ()) -> OperationsInterval:
     """Counts and latencies (s) of the operations that ended in the interval.
 
-    `shares` says how many operations each node was sent, where that is known.
+    `shares` says how many operations each node was sent, where that is known. `texts` are those of the errors.
     """
     ok = ended[ended["status"] == Outcome.OK]
     p50, p99 = np.percentile(ok["latency"], [50, 99]) / 1e9 if len(ok) else (None, None)
@@ -84,7 +85,17 @@ def operations(ended: Samples, nodes: Sequence[str]) -> OperationsInterval:
         "p50": None if p50 is None else round(float(p50), 6),
         "p99": None if p99 is None else round(float(p99), 6),
     }
+    if len(writes := without_refusals(ended[ended["node"] & WRITE > 0], texts)):
+        figures["writes"] = _writes(writes)
     return {**figures, "shares": shares} if shares else figures
+
+
+def _writes(writes: Samples) -> WritesInterval:
+    latencies = {}
+    for outcome in Outcome:
+        if len(own := writes["latency"][writes["status"] == outcome]):
+            latencies[outcome.name.lower()] = [round(int(ns) / 1e9, 5) for ns in sorted({own[0], own.max()})]
+    return {"ok": int((writes["status"] == Outcome.OK).sum()), "latencies": latencies}
 
 
 def heat(latencies: npt.NDArray[np.int64]) -> list[int]:

@@ -144,7 +144,7 @@ class LiveMetrics:
         """The data of an `interval` event, see `docs/events.md`."""
         samples = _scheduled(self._samples, start, end)
         has_workload = self.experiment.workload is not None
-        ops = self._take_ops(end)
+        ops, names = self._take_ops(end), [node.name for node in self.target.nodes]
         of_target = _good(samples[np.isin(samples["probe"], self._own_probes)])
         good = ops[ops["status"] == Outcome.OK] if has_workload else of_target
         sample_errors = (_without_standby(_bad(samples), len(samples)), self._sample_errors)
@@ -155,7 +155,7 @@ class LiveMetrics:
                 for i, s in enumerate(self.experiment.steady_state)
             },
             "nodes": {node.name: interval.node(samples, i) for i, node in enumerate(self.target.nodes)},
-            "ops": interval.operations(ops, [n.name for n in self.target.nodes]) if has_workload else None,
+            "ops": interval.operations(ops, names, self._op_errors) if has_workload else None,
         }
         if heat := interval.heat(good["latency"]):
             figures["heat"] = heat

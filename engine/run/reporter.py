@@ -85,6 +85,8 @@ class Reporter:
                 self.emit("note", stall["from"], level="warn", text=note, until=self.at(stall["to"]))
         for change in metrics.leaders.read():
             view = {key: change[key] for key in ("node", "sees", "reachable", "term")}
+            if confirmed := change.get("confirmed"):
+                view["confirmed"] = round(self.at(confirmed), 6)
             self.emit("leader", change["time"], **view)
         if violation := metrics.checks.first_violation(final=final):
             checker, finding = violation

@@ -75,9 +75,10 @@ TABLE: Table = {
     ),
     events.ProbeInterval: Fields("good total p50 p99 max failed_after timed_out"),
     events.NodeInterval: Fields("good there bad total"),
-    events.OperationsInterval: Fields("ok fail info p50 p99 shares"),
+    events.OperationsInterval: Fields("ok fail info p50 p99 shares writes"),
+    events.WritesInterval: Fields("ok latencies"),
     events.CallsInterval: Fields("to calls per_pass connections wait gave_up gave_up_after"),
-    events.Leader: Fields("node sees reachable term"),
+    events.Leader: Fields("node sees reachable term confirmed"),
     events.Violation: Fields("checker kind why key operations"),
     events.Note: Fields(
         "level text by alert alerting delivery until service running wanted failed_start "
