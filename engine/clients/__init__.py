@@ -134,7 +134,7 @@ class Dataset(ABC):
         """A session that answers the workload's final calls from this node's own copy, and changes no data.
 
         It is opened after all writes have ended. Raises Behind until the node reports that it has caught up,
-        Unsupported, or else Failed or Unknown.
+        Unsupported, or else Failed or Unknown. `drain` lists the queue without emptying it, and `txn` only reads.
         """
         raise Unsupported("this client can't read a single replica")
 

@@ -4,7 +4,8 @@
 
 It writes history.arrows, ops.bin and dataset.json into the spec's directory. It says `ready` when a
 write was acknowledged and read back. After `stop` it waits for the open
-operations, makes the workload's last calls, removes its data from the target, and says `done`.
+operations, makes the workload's last calls, compares the replicas, removes its data from the target, and says `done`.
+After the message {"hurry": true} it waits for no replica.
 The end of its input ends it at once.
 """
 
@@ -14,7 +15,8 @@ import os
 import secrets
 import sys
 from collections import Counter, deque
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple, TypedDict
@@ -22,13 +24,14 @@ from typing import Any, NamedTuple, TypedDict
 from engine import state as files
 from engine import text
 from engine.calls import MISMATCH, Call
-from engine.clients import Dataset, Failed, Session, Unknown
+from engine.clients import Dataset, Failed, Gone, Session, Unknown
 from engine.clock import NS, now_ns
 from engine.errors import EngineError
 from engine.experiment import compatibility
 from engine.history.arrow_writer import FILE_NAME
 from engine.history.arrow_writer import Writer as History
 from engine.parameters import build
+from engine.run._replicas import Contents, Ledger, ReplicaCheck, ReplicaState, contents_of
 from engine.run.observer_specs import LoadSpec
 from engine.run.parent_pipe import ParentPipe, say
 from engine.run.ticker import LEAD_IN_NS, Ticker
@@ -43,6 +46,10 @@ PREPARE_TIMEOUT = 10.0  # seconds, retries included, as in the two below
 LAST_READ_TIMEOUT = 15.0
 REMOVE_TIMEOUT = 3.0  # where the last reads failed; else PREPARE_TIMEOUT
 MIN_LAST_CALL_TIMEOUT = 5.0  # seconds; the answer to the last call may be large
+LAST_CALL_RATE = 50_000  # the last call gets another second for so many operations of the run
+MAX_LAST_CALL_TIMEOUT = 25.0  # seconds
+SERVING_TIMEOUT = 3.0  # seconds
+MIN_GONE = 5.0  # seconds for which the leader must repeat that the data is gone, after LAST_READ_TIMEOUT
 RETRY_INTERVAL = 0.2  # seconds
 LAST_READERS = 8  # clients that read at the end
 FIRST_READS = 5  # of one write, before another one is tried
@@ -55,6 +62,9 @@ class DatasetState(TypedDict, total=False):
 
     read_back: bool  # the first write was read back
     unread: str  # the error of a last read that never succeeded
+    serving: list[str]  # the nodes that answered this workload's operations before the baseline
+    gone: str  # what held the data and no longer exists, such as `table`
+    replicas: list[ReplicaState]
     removed: bool  # `Dataset.remove` succeeded
     kept: str  # why it left the data all the same
     left: str  # its error
@@ -85,6 +95,11 @@ class LoadGenerator:
         self.clients = [_Client(self, number) for number in range(workload.clients)]
         self.stopping = False
         self.moves = 0  # how often nodes have moved
+        self.service = dataset.target  # with all its nodes, also if the clients use its entry address
+        self._ledger = Ledger(workload)
+        self._final: Contents = {}  # the answers to the last calls
+        self._hurry = asyncio.Event()
+        self._seems_gone = False  # an operation raised Gone
         self._state: DatasetState = {}
         self._state_file = directory / "dataset.json"
         self._ticks = 0
@@ -108,20 +123,30 @@ class LoadGenerator:
                 value, version = await session.call(call)
         except Failed as failed:
             outcome, error = Outcome.FAIL, str(failed)
+            self._seems_gone |= isinstance(failed, Gone)
         except Unknown as unknown:
             outcome, error = Outcome.INFO, str(unknown)
         except TimeoutError:
             outcome, error, timed_out = Outcome.INFO, f"no answer within {timeout:g} s", True
         ended = self.history.end(op, outcome, value, error=error, node=session.asked, version=version)
+        self._ledger.record(call, outcome)
         if (task := asyncio.current_task()) and task.cancelling():
             raise asyncio.CancelledError  # the process ends, and a session may have turned that into a failure
         return Done(outcome, error, ended, value, timed_out)
+
+    def handle(self, message: Any) -> None:
+        """Takes a message of the parent."""
+        if "hurry" in message:
+            self._hurry.set()
+        else:
+            self.follow(message)
 
     def follow(self, document: TargetDocument) -> None:
         """Sends operations to the nodes at their new addresses from now on; watched services get none."""
         target = Target.from_dict(document)
         if target.name == self.dataset.target.name:
             self.dataset.follow(compatibility.reached_by(self.workload, target))
+            self.service = target
             self.moves += 1
 
     async def run(self, ending: "asyncio.Future[Any]") -> None:
@@ -132,6 +157,8 @@ class LoadGenerator:
             self.history.close()
             await _persist(self.dataset.remove, REMOVE_TIMEOUT)
             raise EngineError(f"{error.rstrip('.')}.", REMEDY)
+        if len(self.dataset.target.nodes) > 1:
+            await _persist(self._note_serving, SERVING_TIMEOUT)
         workers = [asyncio.create_task(client.work()) for client in self.clients]
         ticker = Ticker(now_ns() + LEAD_IN_NS, round(NS / self.workload.rate), self._due)
         say("ready")
@@ -159,14 +186,67 @@ class LoadGenerator:
             client.wake.set()
         await asyncio.gather(*workers)
         self.flush()
-        await self._read_last()
-        self.history.close()
-        self.ops.flush()
+        await self._check_data()
         patience = REMOVE_TIMEOUT if "unread" in self._state else PREPARE_TIMEOUT
-        if error := await _persist(self.dataset.remove, patience):
+        if error := await _persist(self._remove, patience):
             self._note({"left": error})
         else:
             self._note({"removed": True, "kept": self.dataset.kept})
+
+    async def _check_data(self) -> None:
+        """Makes the last calls, closes the history, and compares the replicas."""
+        has_peers = len(self.service.nodes) > 1
+        replicas = ReplicaCheck(self.dataset, self._ledger, self._hurry, list(self.nodes))
+        if has_peers and self.workload.keeps == "queue":
+            with self._at_each_node():
+                await replicas.read_before_drain()
+        began = now_ns()
+        await self._read_last()
+        self.history.close()
+        self.ops.flush()
+        if self._seems_gone and not self._final and (container := await self._gone(began)):
+            self._note({"gone": container})
+        elif has_peers and "unread" not in self._state:
+            with self._at_each_node():
+                self._note({"replicas": await replicas.compare(self._final)})
+
+    @contextlib.contextmanager
+    def _at_each_node(self) -> Iterator[None]:
+        """Bypasses the service's entry address, which can't reach a chosen node."""
+        usual = self.dataset.target
+        if usual.entry:
+            self.dataset.follow(replace(self.service, entry=""))
+        yield
+        if usual.entry:
+            self.dataset.follow(usual)
+
+    async def _gone(self, began: int) -> str:
+        """What the leader keeps reporting as gone, or "". A node that is starting may say so for a while."""
+        end = max(now_ns(), began + int(LAST_READ_TIMEOUT * NS)) + int(MIN_GONE * NS)
+        reads = self._ledger.reads()
+        async with self.dataset.session(0, last=True) as session:
+            while reads and not self._hurry.is_set():
+                try:
+                    async with asyncio.timeout(MIN_LAST_CALL_TIMEOUT):
+                        await session.call(reads[0])
+                    break
+                except Gone as gone:
+                    if now_ns() >= end:
+                        return gone.container
+                except (Failed, Unknown, TimeoutError):
+                    break
+                await asyncio.sleep(RETRY_INTERVAL)
+        return ""
+
+    async def _remove(self) -> None:
+        try:
+            await self.dataset.remove()
+        except Gone:
+            if "unread" in self._state and "gone" not in self._state:
+                raise  # the data may come back with its node
+
+    async def _note_serving(self) -> None:
+        self._note({"serving": await self.dataset.serving()})
 
     def _note(self, news: DatasetState) -> None:
         self._state |= news
@@ -225,11 +305,15 @@ class LoadGenerator:
     async def _retry(self, session: Session, call: Call, end: int) -> None:
         """Repeats the call until `end`, each time as a new process: the call before may still be under way."""
         outcome, error = Outcome.INFO, f"not finished within {LAST_READ_TIMEOUT:g} s"
+        for_size = min(MIN_LAST_CALL_TIMEOUT + self._ticks // LAST_CALL_RATE, MAX_LAST_CALL_TIMEOUT)
+        timeout = max(self.workload.timeout, for_size)
         while outcome is not Outcome.OK and now_ns() < end:
             self._process += 1
-            timeout = max(self.workload.timeout, MIN_LAST_CALL_TIMEOUT)
-            outcome, error, _ = await self.perform(session, self._process, call, timeout, now_ns())
-            if outcome is not Outcome.OK:
+            done = await self.operate(session, self._process, call, timeout, now_ns())
+            outcome, error = done.outcome, done.error
+            if outcome is Outcome.OK:
+                self._final |= contents_of(call, done.answer)
+            else:
                 await asyncio.sleep(RETRY_INTERVAL)
         if outcome is not Outcome.OK and "unread" not in self._state:
             self._note({"unread": error})
@@ -302,14 +386,16 @@ def read(spec: LoadSpec) -> LoadGenerator:
     key = f"chaosboard/{spec.get('run', directory.name)}-{secrets.token_hex(4)}"
     target = Target.from_dict(spec["target"])
     refuse_forbidden(target.nodes_and_entry)
-    return LoadGenerator(
+    load = LoadGenerator(
         workload, compatibility.open_for(name, workload, target, key), directory, target.nodes
     )
+    load.service = target
+    return load
 
 
 async def main(pipe: ParentPipe, spec: LoadSpec) -> None:
     load = read(spec)
-    await load.run(pipe.ending(load.follow))
+    await load.run(pipe.ending(load.handle))
     say("done")
     os._exit(0)  # whatever is still open belongs to nodes that do not answer
 

@@ -20,7 +20,9 @@ from engine.run.observer_specs import LeaderSpec, LoadSpec, ObserverSpec, Prober
 from engine.target import Target
 
 START_TIMEOUT = 60.0  # seconds for each of them to say that it is ready, also on a busy machine
-LOAD_STOP_TIMEOUT = 35.0  # seconds for the workload to end, read back and remove its data
+LOAD_STOP_TIMEOUT = (
+    120.0  # seconds for the workload to end, read back, compare the replicas and remove its data
+)
 PROBER_STOP_TIMEOUT = 10.0  # seconds
 POLL_INTERVAL = 0.2  # seconds
 MAX_REASON = 500  # characters
@@ -129,10 +131,10 @@ class Child:
     def ask_to_stop(self) -> None:
         self._send("stop")
 
-    def stop(self, seconds: float) -> None:
+    def stop(self, seconds: float, meanwhile: Callable[[], None] = lambda: None) -> None:
         """Waits for "done" after `ask_to_stop`; ends the process in any case."""
         try:
-            self.wait_for("done", seconds)
+            self.wait_for("done", seconds, meanwhile)
         finally:
             self.kill()
 
@@ -224,8 +226,16 @@ class Observers:
             if child and not child.alive():
                 raise EngineError(f"The {child.name} stopped, so the run has no data.", child.last_words())
 
-    def end(self) -> list[str]:
-        """Ends the load generator, which first reads back what it wrote, then the prober; errors in words."""
+    def end(self, in_a_hurry: Callable[[], bool] = lambda: False) -> list[str]:
+        """Ends the load generator, which first reads back what it wrote, then the prober; errors in words.
+
+        The load generator stops waiting for replicas as soon as the run is `in_a_hurry`.
+        """
+
+        def pass_on_hurry() -> None:
+            if self.load and self.load.alive() and in_a_hurry():
+                self.load.tell({"hurry": True})
+
         if self._waiting:
             self._waiting.discard()
         errors = []
@@ -234,7 +244,7 @@ class Observers:
             if child:
                 child.ask_to_stop()
                 try:
-                    child.stop(timeout)
+                    child.stop(timeout, pass_on_hurry)
                 except EngineError as error:
                     errors.append(str(error))
         return errors

@@ -48,13 +48,12 @@ class ParentPipe:
     ) -> "asyncio.Future[Literal['stop', 'eof']]":
         """A future with "stop" when the parent says so, or "eof" when the parent is dead.
 
-        `listener` is called with each further message of the parent.
+        `listener` is called with each further message of the parent, also after `stop`.
         """
         loop = asyncio.get_running_loop()
         self._listener = listener
         self._ending = loop.create_future()
-        if self._take(b""):
-            return self._ending
+        self._take(b"")
         os.set_blocking(_STDIN, False)
         loop.add_reader(_STDIN, self._readable)
         return self._ending
@@ -64,24 +63,22 @@ class ParentPipe:
             data = os.read(_STDIN, 65536)
         except BlockingIOError:
             return
-        if self._take(data) or not data:
-            asyncio.get_running_loop().remove_reader(_STDIN)
+        self._take(data)
         if not data:
+            asyncio.get_running_loop().remove_reader(_STDIN)
             self._end("eof")
 
-    def _take(self, data: bytes) -> bool:
-        """Whether `stop` was among the lines."""
+    def _take(self, data: bytes) -> None:
         *lines, self._rest = (self._rest + data).split(b"\n")
         for line in filter(None, map(bytes.strip, lines)):
             if line == b"stop":
                 self._end("stop")
-                return True
+                continue
             message = orjson.loads(line)
             if isinstance(message, dict) and "mask" in message:
                 mask_in_this_process(message["mask"])
             else:
                 self._listener(message)
-        return False
 
     def _end(self, reason: Literal["stop", "eof"]) -> None:
         if self._ending and not self._ending.done():

@@ -660,13 +660,17 @@ class _Run:
 
     def end_observers(self, *, finished: bool = True) -> None:
         """Ends the prober, the load generator and the journeys, and reports all that they measured."""
+
+        def in_a_hurry() -> bool:
+            return not finished or bool(self.stop() or files.halted(self.state))
+
         self.host.close()
         self.nodes.close()
         self.load.end()
         self.journeys.ask_to_stop(self.rolled_back)
-        problems = self.observers.end()
+        problems = self.observers.end(in_a_hurry)
         measured_until = now_ns()
-        problems += self.journeys.end(lambda: not finished or bool(self.stop() or files.halted(self.state)))
+        problems += self.journeys.end(in_a_hurry)
         for problem in problems:
             self.report.emit("note", level="error", text=problem)
         for problem in self.nodes.problems():
