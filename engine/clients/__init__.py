@@ -122,6 +122,13 @@ class Dataset(ABC):
         Where it can't tell the leader from a deposed one, it raises Failed.
         """
 
+    def leader_options(self) -> dict[str, str]:
+        """Options of the connection with which the probe finds the leader of this data, as in {"queue": "a"}.
+
+        It is called after `prepare`, and the kind must list these options. Empty if one leader has all data.
+        """
+        return {}
+
     async def serving(self) -> list[str]:
         """The nodes that would answer this workload's operations now; empty if unknown. Raises Failed or Unknown."""
         return []

@@ -74,6 +74,9 @@ class _Dataset(Dataset):
     def session(self, number: int, *, last: bool = False) -> "_Session":
         return _Session(self, number)
 
+    def leader_options(self) -> dict[str, str]:
+        return {"topic": self.topic, "partition": "0"}
+
     async def prepare(self) -> None:
         await self._administer(self._create)
 

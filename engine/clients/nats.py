@@ -51,6 +51,9 @@ class _Dataset(Dataset):
     def session(self, number: int, *, last: bool = False) -> "_Session":
         return _Session(self, self.place(number), from_replicas=self.from_replicas(last), last=last)
 
+    def leader_options(self) -> dict[str, str]:
+        return {"stream": f"KV_{self.bucket}"}
+
     async def prepare(self) -> None:
         from nats.js.api import KeyValueConfig
 

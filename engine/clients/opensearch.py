@@ -97,6 +97,9 @@ class _Dataset(Dataset):
     def session(self, number: int, *, last: bool = False) -> "_Session":
         return _Session(self, [api_of(node, 2) for node in self.target.nodes], self.place(number))
 
+    def leader_options(self) -> dict[str, str]:
+        return {"index": self.index}
+
     async def prepare(self) -> None:
         self._began = self._began or time.monotonic()
         await self._at_next_node(self._create, ATTEMPT_TIMEOUT)

@@ -70,6 +70,9 @@ class _Dataset(Dataset):
     def session(self, number: int, *, last: bool = False) -> "_Session":
         return _Session(self, number)
 
+    def leader_options(self) -> dict[str, str]:
+        return {"queue": self.queue}
+
     async def prepare(self) -> None:
         await self._administer(_Session.declare)
 

@@ -105,6 +105,7 @@ class Answer:
     view: View | None
     field: str = ""  # of the service's connection, which fixes a bad answer
     timed_out: bool = False
+    why_no_view: str = ""  # of a node that is up
 
 
 def health_of(status: Status) -> Health:
@@ -149,7 +150,12 @@ def unreachable(
 
 def leader(target: Target, timeout: float | None = None) -> str | None:
     """The name of the node that most nodes consider the leader now; see `leader_of`."""
-    return leader_of(target, [answer.view for answer in asyncio.run(_ask_all(target, timeout))])
+    return leader_of(target, [answer.view for answer in ask_nodes(target, timeout)])
+
+
+def ask_nodes(target: Target, timeout: float | None = None) -> list[Answer]:
+    """The health of each node, and its view of the leader."""
+    return asyncio.run(_ask_all(target, timeout))
 
 
 def locate(target: Target, *, ask_leader: bool) -> tuple[Target, str | None]:
@@ -205,9 +211,10 @@ async def ask(probe: Probe, node: Node, timeout: float, *, views: bool = True) -
         try:
             return Answer(Health.UP, seconds(took), await asyncio.wait_for(session.session.view(), timeout))
         except (WireError, OSError) as error:  # some tell it only on another port, or to other users
-            return Answer(Health.UP, f"{seconds(took)}, leader unknown: {str(error) or 'no answer'}", None)
+            why = str(error) or "no answer"
         except ODD_ANSWER:
-            return Answer(Health.UP, f"{seconds(took)}, leader unknown: an odd answer", None)
+            why = "an odd answer"
+        return Answer(Health.UP, f"{seconds(took)}, leader unknown: {why}", None, why_no_view=why)
     finally:
         await session.close()
 

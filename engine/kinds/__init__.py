@@ -133,6 +133,7 @@ class Kind:
     data_lock: ClassVar[str] = ""  # the name of a lock file that a server keeps open in its data directory
     launched: ClassVar[tuple[str, ...]] = ()  # arguments of a server that only its own launcher can start
     roles: ClassVar[str] = ""  # names a subclass of `engine.drivers.Roles`, which finds a promoted follower
+    leader_remedy: ClassVar[str] = ""  # how to reveal a leader that is not found, as the start of a sentence
     stays_leader: ClassVar[bool] = False  # nothing demotes a former leader that is started again
     coordinated: ClassVar[bool] = False  # a store beside the nodes, such as etcd, may hold the leader's lock
     promoting_faults: ClassVar[tuple[str, ...]] = ()  # these make a replica call itself a leader, harmlessly

@@ -7,6 +7,7 @@ class Http(Kind):
 
     label = "HTTP"
     schemes = {"http": Scheme(80), "https": Scheme(443, tls=True)}
+    leader_remedy = "Set the connection's `leader` to a request that reveals the leader"
 
     ports = (80, 443, 8000, 8080, 8443)
     programs = (

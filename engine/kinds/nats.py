@@ -7,10 +7,11 @@ if TYPE_CHECKING:
 
 
 class Nats(Kind):
-    """NATS servers, with or without JetStream."""
+    """NATS servers, with or without JetStream. The leader is that of one stream, or else of the metadata."""
 
     label = "NATS"
     schemes = {"nats": Scheme(4222)}
+    options = ("stream", "management_port")
 
     ports = (4222,)
     programs = ("nats-server",)
@@ -20,6 +21,9 @@ class Nats(Kind):
     admin_page = rb"href=\S*varz\b"
     auxiliary_ports = {"nats": (6222, 7422, 7777, 8222)}
 
+    leader_remedy = (
+        "Enable JetStream and `http_port`, and set the connection's option `management_port` to that port"
+    )
     has_heartbeats = True
     failover = Failover(20.0, "")  # two elections, each after up to 9 s
 

@@ -18,6 +18,7 @@ class Opensearch(Kind):
     query_fields = {key: field for key, field in USUAL_QUERY.items() if field != "database"} | {
         "ca_certs": "ca"
     }
+    options = ("index",)
     has_users = True
 
     ports = (9200,)

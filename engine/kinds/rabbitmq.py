@@ -35,6 +35,7 @@ class Rabbitmq(Kind):
     }
     default_user = "guest"
 
+    leader_remedy = "Add a workload or the connection's option `queue`"
     is_broker = True
     has_heartbeats = True
     failover = Failover(75.0, "net_ticktime")  # if the connections of the leader stay open

@@ -22,6 +22,7 @@ class Redis(Kind):
         "valkey": Scheme(6379),
         "valkeys": Scheme(6379, tls=True),
     }
+    options = ("slot",)
 
     ports = (6379,)
     programs = ("redis-server", "valkey-server", "redis-sentinel", "valkey-sentinel", "keydb-server")
@@ -33,6 +34,7 @@ class Redis(Kind):
 
     works_in_data = "idle"
     roles = "engine.drivers._roles.redis:RedisRoles"
+    leader_remedy = "In a Redis Cluster, add a workload or the connection's option `slot`"
     promoting_faults = ("detach-replica", "transfer-leader")
     failover = sentinel_failover()
 

@@ -1,4 +1,4 @@
-"""Which partition stands for a Kafka cluster: that of a running workload, or else a named one."""
+"""The topics that a check of a Kafka broker covers: that of a running workload, and a named one."""
 
 import time
 from collections import Counter

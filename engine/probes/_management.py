@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from engine.errors import Refused
 from engine.probes import Leads, Session
 from engine.target import Node, split_address
 from engine.wire import NO_TLS, NotConnected
@@ -41,9 +42,24 @@ class ManagedSession(Session, Leads):
 def management(
     node: Node, port: int | None, distance: int, *, tls: bool = True, headers: dict[str, str] | None = None
 ) -> Management:
-    """That of `port`, or else of the port `distance` above the node's own; never by way of a link proxy."""
+    """That of `port`, of the option `management_port`, or else of the port `distance` above the node's own.
+
+    It bypasses a link proxy. Raises Refused for a bad option.
+    """
+    port = port or _port(node)
     host, own_port = split_address(node.own_address)
     connection = node.connection
     context = connection.context() if tls else None
     pool = Pool(host, port or own_port + distance, 4, tls=context, server_name=connection.server_name)
     return Management(pool, headers or {})
+
+
+def _port(node: Node) -> int | None:
+    """`management_port` is one port, or one for each node: `n1=8081 n2=8082`."""
+    given, ports = str(node.connection.options.get("management_port", "")), {}
+    for word in given.replace(",", " ").split():
+        name, _, port = word.rpartition("=")
+        if not (port.isdecimal() and 0 < int(port) < 65536):
+            raise Refused(f"management_port: {word} is not a port.", "Write 15672, or n1=8081 n2=8082.")
+        ports[name] = int(port)
+    return ports.get(node.name, ports.get(""))

@@ -1,4 +1,4 @@
-"""Asks RabbitMQ's management API for the leader of a queue: a named one, or else the workload's."""
+"""Asks RabbitMQ's management API for the leader of a queue, and whether the workload's queue is down."""
 
 import asyncio
 import re
@@ -10,7 +10,6 @@ from urllib.parse import quote, urlencode
 
 import orjson
 
-from engine.errors import Refused
 from engine.probes import MARK, View
 from engine.probes._management import Management, management
 from engine.target import Node
@@ -19,10 +18,6 @@ from engine.wire.amqp import QUEUE_PREFIX
 
 DISTANCE = 15672 - 5672  # from the default port of clients to that of the management API
 PAUSE = 0.1  # seconds between two questions: each costs the broker a login and a call to every member
-LISTING_PAUSE = 1.0  # seconds at least, and
-LISTING_SHARE = 0.05  # of the time at most: a broker may have thousands of queues
-# A run ends with the deletion of its queue, which is no loss of the leader. So the last one counts for more seconds:
-DELETING, DELETED = 1.0, 30.0  # while the queue has no leader, and when it is gone
 REMEDY = "enable rabbitmq_management, or set the option management_port"
 PLAIN_REMEDY = "set the option management_tls to no"
 UNDER_TEST = rf"^{re.escape(QUEUE_PREFIX)}[0-9]+\."
@@ -33,18 +28,7 @@ def api_of(node: Node, user: str, password: str, port: int | None, tls: bool) ->
     token = b64encode(f"{user or 'guest'}:{password or 'guest'}".encode()).decode()
     tls = tls and str(node.connection.options.get("management_tls")).lower() not in ("no", "false")
     headers = {"Authorization": f"Basic {token}"}
-    return management(node, port or _port(node), DISTANCE, tls=tls, headers=headers)
-
-
-def _port(node: Node) -> int | None:
-    """`management_port` is one port, or one for each node: `n1=8081 n2=8082`."""
-    given, ports = str(node.connection.options.get("management_port", "")), {}
-    for word in given.replace(",", " ").split():
-        name, _, port = word.rpartition("=")
-        if not (port.isdecimal() and 0 < int(port) < 65536):
-            raise Refused(f"management_port: {word} is not a port.", "Write 15672, or n1=8081 n2=8082.")
-        ports[name] = int(port)
-    return ports.get(node.name, ports.get(""))
+    return management(node, port, DISTANCE, tls=tls, headers=headers)
 
 
 @dataclass
@@ -53,13 +37,10 @@ class Queues:
 
     api: Management
     vhost: str
-    named: str  # "" for the queue under test, or else the queue called chaosboard
+    named: str  # "" for the queue called chaosboard
     _me: str = ""
     _tested: str = ""
-    _leader: str | None = None  # of the queue under test,
-    _seen: float = 0.0  # at this time
     _next_question: float = 0.0
-    _next_listing: float = 0.0
 
     async def view(self) -> View:
         await asyncio.sleep(self._next_question - time.monotonic())
@@ -68,21 +49,7 @@ class Queues:
             self._me = (await self._get("overview") or {}).get("node", "")
         if not self._me:
             raise Lost("the management API does not name its node; give the user the tag monitoring")
-        return View(self._me, await self._current_leader())
-
-    async def _current_leader(self) -> str | None:
-        if not self.named and time.monotonic() >= self._next_listing:
-            self._tested = await self._newest() or self._tested
-        if self._tested and not self.named:
-            queue = await self._under_test()
-            if queue and (leader := _leader_of(queue)):
-                self._leader, self._seen = leader, time.monotonic()
-            if time.monotonic() - self._seen < (DELETING if queue else DELETED):
-                return self._leader
-            if queue:
-                return None
-            self._tested = ""
-        return _leader_of(await self._queue(self.named or MARK) or {})
+        return View(self._me, _leader_of(await self._queue(self.named or MARK) or {}))
 
     async def is_down(self) -> bool:
         """Whether the queue under test is a classic one, on a node that is down."""
@@ -92,10 +59,7 @@ class Queues:
 
     async def _newest(self) -> str:
         """The name of the newest queue of a workload; "" if there is none."""
-        began = time.monotonic()
-        self._next_listing = began + LISTING_PAUSE
         listed = await self._listed(UNDER_TEST)
-        self._next_listing = began + max(LISTING_PAUSE, (time.monotonic() - began) / LISTING_SHARE)
         return max((str(queue["name"]) for queue in listed), default="")
 
     async def _under_test(self) -> Any:

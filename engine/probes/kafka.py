@@ -32,7 +32,6 @@ from engine.wire._kafka import cluster as wire_cluster
 from engine.wire._kafka import groups, records
 
 CREATION = 10.0  # seconds in which the leader of a new topic may not know of it yet
-DELETED = 30.0  # seconds for which the last leader of a deleted workload's topic still counts
 LISTENERS_TIMEOUT = 1.5  # seconds
 LISTENERS, CONTROLLERS = "advertised.listeners", "controller.listener.names"
 SESSION_TIMEOUT = "broker.session.timeout.ms"
@@ -100,7 +99,6 @@ class _Session(Session, Leads):
     written: str = ""  # the last topic that took a check's record
     is_direct: bool = False  # the node has its advertised address, so those of the others should work too
     coordinator: int | None = None
-    last: tuple[str | None, float] = (None, 0.0)  # the leader of the workload's partition, and until when
 
     async def look(self) -> Reading:
         try:
@@ -153,19 +151,18 @@ class _Session(Session, Leads):
 
     async def view(self) -> View:
         """By the advertised addresses."""
-        known = await self.topics.metadata()
+        named = self.topics.named
+        known = await (self.client.metadata([named]) if named else self.topics.metadata())
         if not self.me and (number := await self.client.id_at(self.client.nodes[0])) in known.brokers:
             self.me = identity(known.brokers[number])
         leader = self._leader(known)
         return View(self.me or identity(self.node.address), leader and identity(leader))
 
     def _leader(self, known: kafka_broker.Metadata) -> str | None:
-        if tested := known.topics.get(self.topics.tested):
-            self.last = known.brokers.get(tested[0].leader), time.monotonic() + DELETED
-        if time.monotonic() < self.last[1]:  # the end of a run is no change of the leader
-            return self.last[0]
         if not self.topics.named:
             return known.brokers.get(self.topics.busiest)
+        if self.topics.named not in known.topics and records.OWN_TOPIC.fullmatch(self.topics.named):
+            return None  # the broker answers, and has lost the workload's topic
         partitions = known.partitions(self.topics.named)
         if self.partition >= len(partitions):
             raise Lost(f"topic {self.topics.named} has no partition {self.partition}")

@@ -1,5 +1,7 @@
+import asyncio
+import time
 from dataclasses import dataclass, replace
-from typing import ClassVar
+from typing import Any, ClassVar
 
 import orjson
 
@@ -16,11 +18,16 @@ from engine.wire.once import ask
 MONITOR = 8222 - 4222  # from the default port of clients to that of the monitoring server
 ABOUT = {"verbose": False, "lang": "chaosboard", "version": "1"}
 GREETING = b"INFO "
+LISTING_RATE = 1_000_000  # bytes per second of lists of streams: a server may have thousands of streams
+MAX_PAUSE = 0.5  # seconds between two such lists
 
 
 @dataclass(frozen=True)
 class Nats(Probe):
-    """Check a NATS server. Finds the JetStream leader through its monitoring port."""
+    """Check a NATS server. Finds the leader through its monitoring port.
+
+    That is the leader of the workload's stream, or else of the connection's option `stream`, or else of the metadata.
+    """
 
     check: str = param(
         "ping",
@@ -29,7 +36,7 @@ class Nats(Probe):
     )
     monitor: int | None = param(
         None,
-        help="Monitoring port. Default: the client port plus 4000.",
+        help="Monitoring port. Default: the connection's option `management_port`, or the client port plus 4000.",
         least=1,
         most=65535,
     )
@@ -57,6 +64,8 @@ class _Session(ManagedSession):
         login = {"user": user, "pass": password, "auth_token": token}
         about = ABOUT | {name: value for name, value in login.items() if value}
         self._hello = b"CONNECT %s\r\nPING\r\n" % orjson.dumps(about)
+        self._stream = str(self.node.connection.options.get("stream", ""))
+        self._next_listing = 0.0  # monotonic seconds
         self._tls = self.node.connection.context()
 
     async def look(self) -> Reading:
@@ -74,14 +83,35 @@ class _Session(ManagedSession):
         )
 
     async def view(self) -> View:
+        await asyncio.sleep(self._next_listing - time.monotonic())
         try:
             server = orjson.loads((await self.management.get("/varz")).body)
+            if self._stream:
+                return _view_of_stream(str(server["server_name"]), await self._own_copy())
             jetstream = orjson.loads((await self.management.get("/jsz")).body)
             return View(
                 str(server["server_name"]), (jetstream.get("meta_cluster") or {}).get("leader") or None
             )
         except (orjson.JSONDecodeError, KeyError, TypeError, AttributeError):
             raise Lost("not the answer of a NATS monitoring server") from None
+
+    async def _own_copy(self) -> Any:
+        """The details of the stream on this server; None if it has no copy."""
+        answer = await self.management.get("/jsz?accounts=true&streams=true&config=true")
+        self._next_listing = time.monotonic() + min(len(answer.body) / LISTING_RATE, MAX_PAUSE)
+        accounts = orjson.loads(answer.body).get("account_details") or ()
+        streams = (stream for account in accounts for stream in account.get("stream_detail") or ())
+        return next((stream for stream in streams if stream["name"] == self._stream), None)
+
+
+def _view_of_stream(me: str, stream: Any) -> View:
+    if stream is None:
+        return View(me, None, follows=True)
+    group = stream.get("cluster") or {}
+    if stream["config"]["num_replicas"] == 1:
+        return View(me, me)
+    # A starting server names itself as the leader until it has joined the stream's Raft group.
+    return View(me, group.get("leader") if group.get("replicas") else None)
 
 
 def _is_answer(data: bytes) -> bool:

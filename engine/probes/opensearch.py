@@ -3,6 +3,7 @@ import re
 import time
 from dataclasses import dataclass, field, replace
 from typing import ClassVar
+from urllib.parse import quote
 
 from engine import text
 from engine.json_object import Json
@@ -12,7 +13,7 @@ from engine.target import Node
 from engine.target.connection import Connection
 from engine.target.opensearch import api_of
 from engine.wire import Lost, WireError, diagnosis
-from engine.wire.opensearch import ODD, Api, ErrorStatus
+from engine.wire.opensearch import ACTIVE, ODD, Api, ErrorStatus
 
 GOOD_ENOUGH = {"green": ("green",), "yellow": ("green", "yellow"), "manager": ("green", "yellow", "red")}
 VIEW_INTERVAL = 0.1  # seconds at least between two reads of a node's cluster state, which cost it much
@@ -20,7 +21,11 @@ VIEW_INTERVAL = 0.1  # seconds at least between two reads of a node's cluster st
 
 @dataclass(frozen=True)
 class Opensearch(Probe):
-    """Check the cluster health through a node of OpenSearch or Elasticsearch. The elected manager is the leader."""
+    """Check the cluster health through a node of OpenSearch or Elasticsearch.
+
+    The leader has the first primary shard of the workload's index, or else of the connection's option `index`.
+    Without these, the elected manager is the leader.
+    """
 
     check: str = param(
         "yellow",
@@ -45,13 +50,14 @@ class Opensearch(Probe):
         return "GET /" if self.check == "responds" else f"GET /_cluster/health/{self.index}".rstrip("/")
 
     def session(self, node: Node) -> Session:
-        return _Session(api_of(node, self.connections), self)
+        return _Session(api_of(node, self.connections), self, str(node.connection.options.get("index", "")))
 
 
 @dataclass
 class _Session(Session, Leads):
     api: Api
     probe: Opensearch
+    index: str = ""  # whose first primary shard is on the leader
     _view: View | None = field(default=None, init=False)  # the last one
     _metric: str = field(default="", init=False)  # what the node calls the manager in its cluster state
     _viewed_at: float = field(default=0.0, init=False)
@@ -82,6 +88,8 @@ class _Session(Session, Leads):
         self._viewed_at = time.monotonic()
         try:
             view = self._view = self._view or await self._identify()
+            if self.index:
+                return View(view.me, await self._primary())
             if (await self._state(self._metric)).get(self._metric) != view.leader:
                 # An index that does not exist keeps the metadata of all others out of the answer.
                 state = await self._state(f"{self._metric},metadata/{MARK}-none")
@@ -91,6 +99,17 @@ class _Session(Session, Leads):
             self._view = None
             raise
         return view
+
+    async def _primary(self) -> str | None:
+        """None also on a node without a manager, which has an outdated routing table and refuses writes."""
+        path = f"/_cluster/state/{self._metric},routing_table/{quote(self.index, safe='')}"
+        wanted = f"{self._metric},routing_table.indices.**.shards.0"
+        state = await self.api.ask("GET", path, local="true", filter_path=wanted)
+        indexes = state.get("routing_table", {}).get("indices")
+        if not indexes or not state.get(self._metric):
+            return None
+        copies = indexes[max(indexes)]["shards"]["0"]
+        return next((copy["node"] for copy in copies if copy["primary"] and copy["state"] in ACTIVE), None)
 
     async def _identify(self) -> View:
         product, number = _product(await self._about())

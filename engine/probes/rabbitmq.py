@@ -25,7 +25,10 @@ MAX_CONNECTIONS = 16  # to a node; each new one costs a slow broker more than ma
 class Rabbitmq(Probe):
     """Check a RabbitMQ node, and the workload's queue through it. Only the leader needs the management API."""
 
-    queue: str = param(MARK, help="Queue whose leader is shown. A run takes the connection's option `queue`.")
+    queue: str = param(
+        MARK,
+        help="Queue whose leader is shown. A run takes its workload's queue, or the connection's option `queue`.",
+    )
     user: str = param(
         "", help="User of the management API. Default: that of the service's connection, or guest."
     )

@@ -12,6 +12,7 @@ from engine.probes import (
     Session,
     View,
     _redis_failover,
+    _redis_slots,
     identity,
     nodes_param,
     unanswered,
@@ -41,7 +42,10 @@ REQUESTS = {
 
 @dataclass(frozen=True)
 class Redis(Probe):
-    """Check a Redis or Valkey server. With `write`, only the primary passes."""
+    """Check a Redis or Valkey server. With `write`, only the primary passes.
+
+    In a Redis Cluster, the leader is the primary of the workload's slot, or else of the connection's option `slot`.
+    """
 
     check: str = param(
         "write",
@@ -60,7 +64,12 @@ class Redis(Probe):
     def session(self, node: Node) -> Session:
         me = identity(node.own_address)
         return _Session(
-            REQUESTS[self.check], self.check == "role", redis_client(node), me, is_entry=node.name == ENTRY
+            REQUESTS[self.check],
+            self.check == "role",
+            redis_client(node),
+            me,
+            is_entry=node.name == ENTRY,
+            slot=_redis_slots.named_by(node.connection),
         )
 
 
@@ -72,6 +81,7 @@ class _Session(Session, Leads):
     me: str
     trial: bytes = EMPTY_WRITE
     is_entry: bool = False
+    slot: int | None = None  # whose primary is the leader, in a Redis Cluster
 
     async def look(self) -> Reading:
         reading = await self._look()
@@ -114,10 +124,24 @@ class _Session(Session, Leads):
             its = await role(self.client)
         except ServerError as error:
             raise Lost(str(error)) from None
+        if (owner := await self._owner_of_slot()) and not owner.is_me:
+            position = its.position if owner.is_my_primary else None
+            return View(self.me, owner.address, position=position, follows=bool(owner.address))
         if its.name == "master" and await self._takes_writes():
             return View(self.me, identity(self.client.primary) or self.me, position=its.position)
         source = identity(its.source) if its.source else None  # after a failover, maybe by an unknown address
         return View(self.me, source, position=its.position, follows=bool(source))
+
+    async def _owner_of_slot(self) -> _redis_slots.Owner | None:
+        """None without a slot, and outside a Redis Cluster."""
+        if self.slot is None:
+            return None
+        try:
+            return _redis_slots.owner(self.slot, (await self.client.call("CLUSTER", "NODES")).decode())
+        except ServerError as error:
+            if str(error).startswith(("ERR", "NOPERM")):  # others pass, such as LOADING
+                self.slot = None
+            return None
 
     async def _takes_writes(self) -> bool:
         """A primary takes none while it loads its data, or while it has too few replicas."""
@@ -150,9 +174,8 @@ class _Session(Session, Leads):
 
 
 def _key_for(slots: list[str]) -> str:
-    """A key in one of the slots, which are written like `0-5460`, `7` or, while they move, `[7->-…]`."""
-    ranges = [slot.partition("-") for slot in slots if not slot.startswith("[")]
-    owned = [range(int(first), int(last or first) + 1) for first, _, last in ranges]
+    """A key in one of the slots, as CLUSTER NODES lists them."""
+    owned = _redis_slots.ranges(slots)
     keys = (f"{MARK}:probe:{number}" for number in range(20 * CLUSTER_SLOTS if owned else 0))
     return next((key for key in keys if any(slot_of(key) in slots for slots in owned)), "")
 

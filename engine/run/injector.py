@@ -18,10 +18,12 @@ from engine.experiment.plan import times
 from engine.faults import Selection
 from engine.judge.call_log import holds_one_call
 from engine.judge.result import lateness
+from engine.run import _first_leader
 from engine.run._comeback import Comeback
 from engine.run._failed_starts import FailedStarts
 from engine.run._socket_watch import SocketWatch
 from engine.run.heartbeat import Heartbeat
+from engine.run.leader_watch import with_options
 from engine.run.sampler import Sampler
 from engine.run.window import FaultWindow as FaultWindow
 from engine.target import Target, blast_radius
@@ -68,6 +70,7 @@ class Injector:
         for before, window in pairwise(self.windows):
             if window.step.during:
                 window.outer = before.outer if before.step is window.step else before
+        self.leader_options: dict[str, str] = {}  # see `Dataset.leader_options`
         self.first_leader: str | None = None  # before the first fault
         self._others = {w.step.service: w.step.service_in(target) for w in self.windows if w.step.service}
         self._first_leaders: dict[str, str | None] = {}  # of those other services
@@ -96,7 +99,9 @@ class Injector:
         return {node for window in begun for node in window.nodes}
 
     def _service(self, window: FaultWindow) -> Target:
-        return self._others[window.step.service] if window.step.service else self.target
+        if window.step.service:
+            return self._others[window.step.service]
+        return with_options(self.target, self.leader_options)
 
     def follow(self, service: Target) -> None:
         """Aims later faults at the nodes that the service has now."""
@@ -105,10 +110,18 @@ class Injector:
         elif service.name in self._others:
             self._others[service.name] = service
 
-    def note_leaders(self) -> None:
-        """Asks each service for its leader before the first fault, if a fault chooses its nodes by role."""
+    def note_leaders(self, meanwhile: Callable[[], None] = lambda: None) -> None:
+        """Asks each service for its leader before the first fault, if a fault chooses its nodes by role.
+
+        Waits for an election, and calls `meanwhile` now and then. Raises Refused without a single leader, except in
+        a step of an assessment, which has other questions to ask.
+        """
+        is_assessment = self._experiment.exited and self._experiment.recovery.after_each
         asked = {w.step.service: self._service(w) for w in self.windows if w.step.fault.needs_leader()}
-        self._first_leaders = {name: inspection.leader(service) for name, service in asked.items()}
+        self._first_leaders = {
+            name: inspection.leader(service) if is_assessment else _first_leader.find(service, meanwhile)
+            for name, service in asked.items()
+        }
         self.first_leader = self._first_leaders.pop("", None)
 
     def active(self) -> list[str]:
@@ -376,7 +389,11 @@ class Injector:
         return selection, leader
 
     def _election_ends(self) -> float:
-        return self._changed_at and self._changed_at + LEADER_TIMEOUT
+        """In monotonic seconds. The first fault waits only for a service that had a leader before the baseline."""
+        if self._changed_at:
+            return self._changed_at + LEADER_TIMEOUT
+        had_leader = self.first_leader or any(self._first_leaders.values())
+        return min(map(self._due, self.windows)) / 1e9 + LEADER_TIMEOUT if had_leader else 0.0
 
     def _begin(self, window: FaultWindow) -> bool:
         """Resolves the victims, writes and reports the undo records, and only then injects; False if it must wait.

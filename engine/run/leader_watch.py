@@ -4,7 +4,8 @@ Where nodes tell their position in the replicated log, it also writes how far ea
 """
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from pathlib import Path
 
 import orjson
@@ -25,6 +26,8 @@ class LeaderWatch:
     def __init__(self, probe: Probe, target: Target, path: Path) -> None:
         self._names = [node.name for node in target.nodes]
         self._probe = probe
+        self._options: Mapping[str, str] = {}
+        self._is_paused = False
         self._sessions = [_leads(probe, session) for session in map(probe.session, target.nodes)]
         self._tasks: list[asyncio.Task[None] | None] = [None] * len(self._names)
         self._late: dict[int, asyncio.Task[View | None]] = {}  # by node: see `_view_in_time`
@@ -39,8 +42,18 @@ class LeaderWatch:
         self._lag_written_at = [0] * len(self._names)  # monotonic ns
         self._log_ends: dict[str, int] = {}  # the last position of a leader in each file of the log, in order
 
+    def pause(self) -> None:
+        """Asks and writes nothing until `begin`."""
+        self._is_paused = True
+
+    def begin(self, target: Target, options: Mapping[str, str]) -> None:
+        """Watches the leader of the data that these options of the connection name."""
+        self._options, self._is_paused = options, False
+        self.follow(target, range(len(self._names)))
+
     def follow(self, target: Target, moved: Iterable[int]) -> None:
         """Asks the nodes with the numbers `moved` at their new addresses; what the old ones answer says nothing of them."""
+        target = with_options(target, self._options)
         for i in moved:
             for task in filter(None, [self._tasks[i], self._late.pop(i, None)]):
                 task.cancel()
@@ -48,6 +61,8 @@ class LeaderWatch:
         self._node_of = _names_of(target)
 
     def tick(self, scheduled: int) -> None:
+        if self._is_paused:
+            return
         for i, task in enumerate(self._tasks):
             if task is None or task.done():
                 self._tasks[i] = asyncio.get_running_loop().create_task(self._ask(i))
@@ -84,6 +99,8 @@ class LeaderWatch:
     async def _ask(self, i: int) -> None:
         asked = now_ns()
         view = await self._view_in_time(i)
+        if self._is_paused:
+            return
         at = now_ns()
         if view and self._node_of.get(view.me) != self._names[i]:
             self._node_of[view.me] = self._names[i]
@@ -144,6 +161,14 @@ class LeaderWatch:
     def close(self) -> None:
         self._file.close()
         self._lag_file.close()
+
+
+def with_options(service: Target, options: Mapping[str, str]) -> Target:
+    """The service with these options added to its connection."""
+    if not options:
+        return service
+    connection = replace(service.connection, options={**service.connection.options, **options})
+    return replace(service, connection=connection)
 
 
 def _names_of(target: Target) -> dict[str, str]:

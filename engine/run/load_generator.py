@@ -63,6 +63,7 @@ class DatasetState(TypedDict, total=False):
     read_back: bool  # the first write was read back
     unread: str  # the error of a last read that never succeeded
     serving: list[str]  # the nodes that answered this workload's operations before the baseline
+    leader_options: dict[str, str]  # see `Dataset.leader_options`
     gone: str  # what held the data and no longer exists, such as `table`
     replicas: list[ReplicaState]
     removed: bool  # `Dataset.remove` succeeded
@@ -159,6 +160,8 @@ class LoadGenerator:
             raise EngineError(f"{error.rstrip('.')}.", REMEDY)
         if len(self.dataset.target.nodes) > 1:
             await _persist(self._note_serving, SERVING_TIMEOUT)
+        if options := self.dataset.leader_options():
+            self._note({"leader_options": options})
         workers = [asyncio.create_task(client.work()) for client in self.clients]
         ticker = Ticker(now_ns() + LEAD_IN_NS, round(NS / self.workload.rate), self._due)
         say("ready")

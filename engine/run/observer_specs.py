@@ -31,6 +31,9 @@ class LeaderSpec(TypedDict):
 
     kind: str
     every: float
+    awaits_options: NotRequired[
+        bool
+    ]  # the watch begins when the parent sends the workload's `leader_options`
 
 
 class ProberSpec(ObserverSpec):

@@ -164,6 +164,7 @@ class Observers:
         self.directory = directory
         self.prober: Child | None = None
         self.load: Child | None = None
+        self.leader_options: dict[str, str] = {}  # see `Dataset.leader_options`
         self._waiting: Child | None = None  # the prober, before it has begun
 
     def warm_up(self, state: Path) -> Child:
@@ -195,6 +196,8 @@ class Observers:
         watched = [service.to_dict() for service in self.watched]
         knows_leader = kind in PROBES and PROBES.get(kind).leads
         leader: LeaderSpec | None = {"kind": kind, "every": LEADER_INTERVAL} if knows_leader else None
+        if leader and self.experiment.workload:
+            leader["awaits_options"] = True
         log = self.directory / "children.log"
         checks: ProberSpec = {**common, "watched": watched, "probes": probes, "leader": leader}
         self.prober, self._waiting = self.warm_up(state), None
@@ -209,6 +212,9 @@ class Observers:
                 self.load.kill()
                 self.load = None  # so that its end is not reported a second time
                 raise
+            dataset = files.read(self.directory / "dataset.json") or {}
+            self.leader_options = dataset.get("leader_options", {})
+            self.prober.tell({"leader_options": self.leader_options})
         self.prober.wait_for("ready", START_TIMEOUT + self._longest_check)
 
     @property
@@ -238,6 +244,8 @@ class Observers:
 
         if self._waiting:
             self._waiting.discard()
+        if self.prober and self.leader_options:  # the removal of the data must not look like a lost leader
+            self.prober.tell({"watch_leader": False})
         errors = []
         last_checks = PROBER_STOP_TIMEOUT + self._longest_check
         for child, timeout in ((self.load, LOAD_STOP_TIMEOUT), (self.prober, last_checks)):

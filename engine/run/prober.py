@@ -90,6 +90,8 @@ class Prober:
         if leader := spec.get("leader"):
             probe = build(REGISTRY.get(leader["kind"], "leader.kind"), {}, "leader")
             self.watch = LeaderWatch(probe, self.target, directory / "leaders.jsonl")
+            if leader.get("awaits_options"):
+                self.watch.pause()
             self._schedules.append((self.watch.tick, round(float(leader["every"]) * NS), 0.0))
 
         balancers = {name: s.connection for name, s in services.items() if s.connection.statistics}
@@ -104,9 +106,15 @@ class Prober:
             lane.fire(scheduled)
 
     def handle(self, message: Any) -> None:
-        """The parent pauses or resumes the checks, or sends a service whose nodes have moved."""
+        """The parent pauses or resumes the checks or the leader watch, or sends a service whose nodes have moved."""
         if "paused" in message:
             self._is_paused = message["paused"]
+        elif "leader_options" in message:
+            if self.watch:
+                self.watch.begin(self._services[self.target.name], message["leader_options"])
+        elif "watch_leader" in message:
+            if self.watch:
+                self.watch.pause()
         else:
             self.follow(message)
 

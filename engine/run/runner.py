@@ -351,7 +351,8 @@ class _Run:
                 )
         self.left_down.find_supervisors()
         self.wait_until_steady()
-        self.injector.note_leaders()
+        self.injector.leader_options = self.observers.leader_options
+        self.injector.note_leaders(self.tick)
 
     def lock_target(self) -> None:
         """Locks in the order of the names, so that one of two competing runs gets all its services."""

@@ -370,7 +370,7 @@ def test_a_target_that_another_run_hurts_is_refused_by_its_name(folder: Path) ->
 
 
 def test_a_leader_that_has_moved_is_told(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("engine.inspection.leader", lambda target: "n1")
+    monkeypatch.setattr("engine.run._first_leader.find", lambda target, meanwhile: "n1")
     monkeypatch.setattr("engine.inspection.locate", lambda target, ask_leader: (target, "n3"))
     heard = Heard()
     perform(folder, heard, faults=[{"at": "0s", "for": "300ms", "kill": {"nodes": "leader"}}])
