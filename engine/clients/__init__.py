@@ -111,6 +111,11 @@ class Dataset(ABC):
         """The nodes that the client `number` turns to."""
         return Place(len(self.target.nodes), number, self.use.placement)
 
+    def pinned_to(self, node: str) -> Place:
+        """The place of a session that asks only this node."""
+        names = [each.name for each in self.target.nodes]
+        return Place(len(names), names.index(node), "pinned")
+
     def from_replicas(self, last: bool) -> bool:
         """Whether a session reads from replicas; see `session` for the `last` one."""
         return self.use.read_from == "replicas" and not last
