@@ -172,7 +172,11 @@ class Client(ABC):
 
     def why_not_supported(self, use: DataSpec) -> str:
         """Why the client cannot do what `use` asks; "" if it can."""
-        return self.replicas if use.read_from == "replicas" else ""
+        if use.read_from != "replicas":
+            return ""
+        if use.what == "queue" and not self.replicas:
+            return "A dequeue changes the queue, so a replica can't answer it. Use read_from: leader."
+        return self.replicas
 
 
 REGISTRY: Registry[Client] = Registry(__name__, Client, "client", family="clients")  # type: ignore[type-abstract]  # the family's base

@@ -100,7 +100,6 @@ class LoadGenerator:
         self._ledger = Ledger(workload)
         self._final: Contents = {}  # the answers to the last calls
         self._hurry = asyncio.Event()
-        self._seems_gone = False  # an operation raised Gone
         self._state: DatasetState = {}
         self._state_file = directory / "dataset.json"
         self._ticks = 0
@@ -124,7 +123,6 @@ class LoadGenerator:
                 value, version = await session.call(call)
         except Failed as failed:
             outcome, error = Outcome.FAIL, str(failed)
-            self._seems_gone |= isinstance(failed, Gone)
         except Unknown as unknown:
             outcome, error = Outcome.INFO, str(unknown)
         except TimeoutError:
@@ -207,7 +205,7 @@ class LoadGenerator:
         await self._read_last()
         self.history.close()
         self.ops.flush()
-        if self._seems_gone and not self._final and (container := await self._gone(began)):
+        if not self._final and (container := await self._gone(began)):
             self._note({"gone": container})
         elif has_peers and "unread" not in self._state:
             with self._at_each_node():

@@ -113,6 +113,14 @@ class Member:
         return f"{'MariaDB' if self.is_mariadb else 'MySQL'} {self._variables['version'].partition('-')[0]}"
 
     @property
+    def is_galera(self) -> bool:
+        return self._is_galera
+
+    @property
+    def is_in_group(self) -> bool:
+        return bool(self._group)
+
+    @property
     def all_write(self) -> bool:
         """Whether it belongs to a cluster without a leader: Galera, or Group Replication with several primaries."""
         single = is_on(self._variables.get("group_replication_single_primary_mode", "ON"))
