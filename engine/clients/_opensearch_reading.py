@@ -1,11 +1,12 @@
 """Reads all documents of a test index, or fails: a search alone may leave out shards and recent writes."""
 
 from engine import text
-from engine.clients import Failed
+from engine.clients import Failed, Gone
 from engine.json_object import Json
-from engine.wire.opensearch import Api
+from engine.wire.opensearch import Api, ErrorStatus
 
 FIELD = "element"
+NO_INDEX = "index_not_found_exception"
 PAGE = 5000  # documents in one answer
 
 
@@ -19,6 +20,24 @@ async def read_all(api: Api, index: str, sent: set[int]) -> list[int]:
     return sorted(found)
 
 
+async def read_copies(api: Api, index: str, preferences: list[str]) -> list[int]:
+    """The elements in the shard copies that these search preferences name, in order. Raises WireError too."""
+    await _refresh(api, index)
+    found = []
+    for preference in preferences:
+        found += await _search(api, index, preference=preference)
+    return sorted(found)
+
+
+async def _is_gone(api: Api, index: str) -> bool:
+    """The manager answers this."""
+    try:
+        await api.ask("GET", f"/{index}/_settings")
+    except ErrorStatus as error:
+        return error.type == NO_INDEX
+    return False
+
+
 async def _refresh(api: Api, index: str) -> None:
     """A refresh reports no failure for a shard without a primary, or for a copy that the primary has dropped.
 
@@ -26,6 +45,8 @@ async def _refresh(api: Api, index: str) -> None:
     """
     health = await api.health(index, local="true")
     if health["status"] == "red":
+        if not health["active_shards"] and await _is_gone(api, index):
+            raise Gone("index")
         raise Failed(f"index {index} is red: a primary shard or the manager is missing")
     shards = (await api.ask("POST", f"/{index}/_refresh"))["_shards"]
     if shards["failed"] or shards["successful"] < health["active_shards"]:
@@ -33,7 +54,7 @@ async def _refresh(api: Api, index: str) -> None:
         raise Failed(f"the refresh reached {shards['successful']} of {text.count(copies, 'active shard')}")
 
 
-async def _search(api: Api, index: str) -> list[int]:
+async def _search(api: Api, index: str, **query: str) -> list[int]:
     """Elements are only added, so pages in their order need no snapshot."""
     found: list[int] = []
     while True:
@@ -44,6 +65,7 @@ async def _search(api: Api, index: str) -> list[int]:
             body | ({"search_after": found[-1:]} if found else {}),
             allow_partial_search_results="false",
             filter_path="timed_out,_shards,hits.hits.sort",
+            **query,
         )
         shards = page["_shards"]
         if page["timed_out"]:

@@ -12,7 +12,8 @@ C = TypeVar("C")
 class SingleConnection(Session, Generic[C]):
     """A session with one connection at a time, to the node whose turn it is.
 
-    It is never repaired: a new one is made for the next operation.
+    It is never repaired: a new one is made for the next operation. Each operation begins with `place.next()`,
+    so that all its requests go to one node.
     """
 
     connect_timeout: float  # seconds
@@ -25,7 +26,7 @@ class SingleConnection(Session, Generic[C]):
 
     async def connected(self) -> C:
         """The connection to the node whose turn it is. Raises Failed."""
-        node = self.target.nodes[self.place.next()]
+        node = self.target.nodes[self.place.at]
         self.asked = node.name
         if self.connection is not None and self.node is node and self.is_open(self.connection):
             return self.connection

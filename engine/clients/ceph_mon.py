@@ -42,6 +42,13 @@ class _Dataset(Dataset):
     def session(self, number: int, *, last: bool = False) -> "_Session":
         return _Session(self.target, self.place(number), self.prefix)
 
+    async def serving(self) -> list[str]:
+        return [node.name for node in self.target.nodes]
+
+    async def replica(self, node: str) -> "_Session":
+        """A monitor answers from its own store, and only under a lease, which it gets once it has caught up."""
+        return _Session(self.target, self.pinned_to(node), self.prefix)
+
     async def prepare(self) -> None:
         """Only checks that the monitors answer."""
         async with self.session(next(self.attempts)) as session:
@@ -63,6 +70,7 @@ class _Session(SingleConnection[Process]):
         self.prefix = prefix
 
     async def call(self, call: Call) -> Answer:
+        self.place.next()
         if call.f in ("read", "get"):
             try:
                 return Answer(await self._get(call.key))

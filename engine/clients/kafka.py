@@ -6,7 +6,8 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
 from engine.calls import Answer, Call, DataSpec
-from engine.clients import LIFETIME, Client, Dataset, Failed, Session, Unknown
+from engine.clients import LIFETIME, Client, Dataset, Failed, Gone, Session, Unknown
+from engine.clients._kafka_replicas import Replicas
 from engine.parameters import param
 from engine.target import Target
 from engine.target.client_options.kafka import kafka_cluster
@@ -70,12 +71,25 @@ class _Dataset(Dataset):
     position: int = 0
     fetched: deque[Entry] = field(default_factory=deque)  # and not yet delivered
     delivered: set[Entry] = field(default_factory=set)
+    broker_ids: dict[str, int] = field(default_factory=dict)  # of the nodes that have answered
 
     def session(self, number: int, *, last: bool = False) -> "_Session":
-        return _Session(self, number)
+        return _Session(self, number, last=last)
 
     def leader_options(self) -> dict[str, str]:
         return {"topic": self.topic, "partition": "0"}
+
+    def _replicas(self) -> Replicas:
+        return Replicas(self.target, self.topic, self.broker_ids, next(self.attempts))
+
+    async def serving(self) -> list[str]:
+        return await self._replicas().leader()
+
+    async def holders(self) -> list[str]:
+        return await self._replicas().holders()
+
+    async def replica(self, node: str) -> Session:
+        return await self._replicas().open(node)
 
     async def prepare(self) -> None:
         await self._administer(self._create)
@@ -137,10 +151,14 @@ async def _delete(broker: kafka_broker.Broker, topics: list[str]) -> None:
 
 
 class _Session(Session):
-    """Keeps to a leader until that fails, and then asks the node whose turn it is for the new one."""
+    """Keeps to a leader until that fails, and then asks the node whose turn it is for the new one.
 
-    def __init__(self, dataset: _Dataset, number: int) -> None:
+    With the placement `rotate`, it asks the next node before each operation.
+    """
+
+    def __init__(self, dataset: _Dataset, number: int, *, last: bool) -> None:
         self.dataset = dataset
+        self.last = last
         self.place = dataset.place(number)
         self.cluster = kafka_cluster(dataset.target.nodes)
         self.known: kafka_broker.Metadata | None = None
@@ -149,10 +167,13 @@ class _Session(Session):
     async def call(self, call: Call) -> Answer:
         self.sent = False
         try:
-            if self.known is None:
+            if self.known is None or self.place.placement == "rotate":
                 node = self.place.next()
                 self.asked = self.dataset.target.nodes[node].name
                 self.known = await self.cluster.metadata([self.dataset.topic], node)
+            if self.last and await self._is_gone(self.known):
+                self._forget()
+                raise Gone("topic")
             (partition,) = self.known.partitions(self.dataset.topic)
             self._note_leader(partition)
             async with self.cluster.leader(partition, self.known) as leader:
@@ -167,10 +188,25 @@ class _Session(Session):
                 raise
             raise Failed("no answer in time") from None
 
+    async def _is_gone(self, known: kafka_broker.Metadata) -> bool:
+        """One broker may have outdated metadata, so all live ones must agree."""
+        topic = self.dataset.topic
+        if topic in known.topics or not known.brokers:
+            return False
+        for number in known.brokers:
+            async with self.cluster.broker(number, known) as broker:
+                if (await broker.metadata([topic])).errors.get(topic) != kafka_broker.UNKNOWN_TOPIC:
+                    return False
+        return True
+
     def _note_leader(self, partition: kafka_broker.Partition) -> None:
+        """A broker that is not a node of the service is named by its address."""
         route = self.cluster.routes.get(partition.leader)
         if route in self.cluster.nodes:
             self.asked = self.dataset.target.nodes[self.cluster.nodes.index(route)].name
+        elif route and self.dataset.broker_ids:
+            names = {number: name for name, number in self.dataset.broker_ids.items()}
+            self.asked = names.get(partition.leader) or kafka_broker.address(*route)
 
     def _is_refusal(self, error: WireError) -> bool:
         if isinstance(error, kafka_broker.ServerError):

@@ -1,15 +1,27 @@
 import asyncio
+import secrets
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, ClassVar, TypeVar
 
 import orjson
 
 from engine.calls import MISMATCH, Answer, Call, DataSpec, Place
-from engine.clients import LIFETIME, Client, Dataset, Failed, Session, Unknown, first_line
+from engine.clients import (
+    LIFETIME,
+    Behind,
+    Client,
+    Dataset,
+    Failed,
+    Session,
+    Unknown,
+    Unsupported,
+    first_line,
+)
+from engine.clients._nats_stream import Stream, server_name
 from engine.parameters import param
-from engine.target import Target
+from engine.target import Node, Target
 from engine.target.client_options import nats_options
 from engine.wire import WRONG_PASSWORD, reason
 
@@ -43,16 +55,51 @@ class Nats(Client):
 @dataclass(eq=False)
 class _Dataset(Dataset):
     client: Nats
+    servers: dict[str, str] = field(default_factory=dict)  # the `server_name` of each node that has answered
 
     @property
     def bucket(self) -> str:
         return "".join(c if c.isalnum() or c in "-_" else "_" for c in self.use.prefix)
 
+    @property
+    def stream(self) -> str:
+        return f"KV_{self.bucket}"
+
     def session(self, number: int, *, last: bool = False) -> "_Session":
         return _Session(self, self.place(number), from_replicas=self.from_replicas(last), last=last)
 
     def leader_options(self) -> dict[str, str]:
-        return {"stream": f"KV_{self.bucket}"}
+        return {"stream": self.stream}
+
+    async def serving(self) -> list[str]:
+        """Each server passes requests on to the stream."""
+        await asyncio.gather(*map(self._learn_name, self.target.nodes))  # while all nodes are up
+        return [node.name for node in self.target.nodes]
+
+    async def _learn_name(self, node: Node) -> None:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(CONNECT_TIMEOUT):
+                if node.name not in self.servers and (name := await server_name(node)):
+                    self.servers[node.name] = name
+
+    async def holders(self) -> list[str]:
+        nodes = await self.serving()
+        async with self.session(next(self.attempts)) as session:
+            members = await session.at_stream(Stream.members)
+        return [node for node in nodes if node not in self.servers or self.servers[node] in members]
+
+    async def replica(self, node: str) -> Session:
+        """Writes a key after all others, by which the session knows that it has read the whole copy."""
+        await self._learn_name(self.target.node(node))
+        server, last = self.servers.get(node, ""), f"{BARRIER}-{secrets.token_hex(4)}"
+        async with _Session(self, self.pinned_to(node)) as session:
+            member = (await session.at_stream(Stream.members)).get(server)
+            if member is None:
+                raise Failed("the stream's leader does not list it")
+            if not member.get("current"):
+                raise Behind("the stream's leader does not list it as current")
+            await session.put(last, 1)
+        return _Replica(self, node, last)
 
     async def prepare(self) -> None:
         from nats.js.api import KeyValueConfig
@@ -88,8 +135,18 @@ class _Dataset(Dataset):
                 raise Unknown(_words(error)) from None
 
 
+class _Denied(Failed):
+    """The login may not publish to the subject of a request."""
+
+
+class _NoResponder(Failed):
+    """No stream took a message: it has no leader, or it is gone."""
+
+
 class _Session(Session):
-    def __init__(self, dataset: _Dataset, place: Place, *, from_replicas: bool, last: bool) -> None:
+    def __init__(
+        self, dataset: _Dataset, place: Place, *, from_replicas: bool = False, last: bool = False
+    ) -> None:
         self.dataset = dataset
         self.place = place
         self.from_replicas = from_replicas
@@ -102,9 +159,10 @@ class _Session(Session):
 
     async def call(self, call: Call) -> Answer:
         self.changing = False
+        self.place.next()
         try:
             if self.last and call.f in ("read", "get"):
-                return await self.permitted(self._read_last(call))
+                return await self._read_unless_gone(call)
             return await self.permitted(OPERATIONS[call.f](self, call))
         except asyncio.CancelledError:
             self._forget()
@@ -121,7 +179,7 @@ class _Session(Session):
         except TimeoutError:
             if not self.denial.expired():
                 raise
-            raise Failed(first_line(self.last_error)) from None
+            raise _Denied(first_line(self.last_error)) from None
         finally:
             self.denial = None
 
@@ -129,6 +187,24 @@ class _Session(Session):
         self.last_error = error
         if self.denial and not self.denial.expired() and "permissions violation for publish" in str(error):
             self.denial.reschedule(0)
+
+    async def at_stream(self, act: Callable[[Stream], Awaitable[T]]) -> T:
+        """Raises Failed, and Unsupported if the login lacks a right."""
+        import nats
+
+        try:
+            return await self.permitted(act(Stream(await self.connected(), self.dataset.stream)))
+        except _Denied as denied:
+            raise Unsupported(str(denied)) from None
+        except (nats.errors.Error, OSError) as error:
+            raise Failed(_words(error)) from None
+
+    async def _read_unless_gone(self, call: Call) -> Answer:
+        try:
+            return await self.permitted(self._read_last(call))
+        except _NoResponder:
+            await self.at_stream(Stream.members)  # raises Gone
+            raise
 
     async def _read_last(self, call: Call) -> Answer:
         """A deposed leader answers reads until it steps down, but only the real one can acknowledge a write."""
@@ -147,7 +223,7 @@ class _Session(Session):
         """The connection to the node whose turn it is. It never reconnects by itself. Raises Failed."""
         import nats
 
-        number = self.current = self.place.next()
+        number = self.current = self.place.at
         node = self.dataset.target.nodes[number]
         self.asked = node.name
         if number not in self.connections or self.connections[number].is_closed:
@@ -217,7 +293,7 @@ class _Session(Session):
             raise (Failed if error.err_code in NOT_STORED else Unknown)(_words(error)) from None
         except nats.js.errors.NoStreamResponseError as error:  # it reached no stream
             self.place.failed()
-            raise Failed(_words(error)) from None
+            raise _NoResponder(_words(error)) from None
         except (nats.errors.Error, OSError) as error:
             self._forget()
             raise Unknown(_words(error)) from None
@@ -232,13 +308,18 @@ class _Session(Session):
         import nats
 
         try:
-            names = await ((await self._bucket()).keys() if self.from_replicas else self._keys_of_leader())
+            names = await self._keys()
         except nats.js.errors.NoKeysError:
             return []
         except (nats.errors.Error, OSError) as error:
             self._forget()
             raise Failed(_words(error)) from None
-        return sorted(int(name) for name in names if name != BARRIER)
+        return sorted(int(name) for name in names if not name.startswith(BARRIER))
+
+    async def _keys(self) -> set[str]:
+        if self.from_replicas:
+            return set(await (await self._bucket()).keys())
+        return await self._keys_of_leader()
 
     async def _keys_of_leader(self) -> set[str]:
         """The library lists keys with a consumer, which any replica may serve. The leader lists them page by page."""
@@ -248,7 +329,7 @@ class _Session(Session):
         while True:
             request = orjson.dumps({"subjects_filter": ">", "offset": len(keys)})
             reply = await connection.request(
-                f"$JS.API.STREAM.INFO.KV_{self.dataset.bucket}", request, NO_TIMEOUT
+                f"$JS.API.STREAM.INFO.{self.dataset.stream}", request, NO_TIMEOUT
             )
             info = orjson.loads(reply.data)
             if "error" in info:
@@ -299,6 +380,27 @@ class _Session(Session):
             except Exception:  # it is given up in any case
                 continue
         self.connections.clear()
+
+
+class _Replica(_Session):
+    """Answers reads from one server's own copy, which it fetches once, up to the key `last_key`."""
+
+    def __init__(self, dataset: _Dataset, node: str, last_key: str) -> None:
+        super().__init__(dataset, dataset.pinned_to(node))
+        self.server = dataset.servers[node]
+        self.last_key = last_key
+        self.values: dict[str, bytes] = {}
+
+    async def call(self, call: Call) -> Answer:
+        if not self.values:
+            self.values = await self.at_stream(lambda stream: stream.copy_on(self.server, self.last_key))
+        return Answer((await self.read(call)).value)
+
+    async def get(self, name: str) -> tuple[Any, int]:
+        return orjson.loads(self.values.get(name) or b"null"), 0
+
+    async def _keys(self) -> set[str]:
+        return set(self.values)
 
 
 OPERATIONS: dict[str, Callable[[_Session, Call], Awaitable[Answer]]] = {

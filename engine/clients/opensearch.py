@@ -1,17 +1,18 @@
 import asyncio
 import re
 import time
-from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from typing import ClassVar
 
 from engine.calls import Answer, Call, DataSpec, Place
-from engine.clients import LIFETIME, Client, Dataset, Failed, Session, Unknown, outcome
-from engine.clients._opensearch_reading import FIELD, PAGE, read_all
+from engine.clients import LIFETIME, Client, Dataset, Failed, Session, Unknown, Unsupported, outcome
+from engine.clients._opensearch_copies import Routing, refuse_segment_replication
+from engine.clients._opensearch_reading import FIELD, NO_INDEX, PAGE, read_all, read_copies
 from engine.json_object import Json
 from engine.parameters import param
-from engine.target import Target
+from engine.target import Node, Target
 from engine.target.opensearch import api_of
 from engine.wire import Lost, WireError
 from engine.wire.opensearch import ODD, Api, ErrorStatus
@@ -21,6 +22,7 @@ MARK = "chaosboard_expires"  # in the `_meta` of a test index: when a later run 
 MAX_NAME = 200  # characters; the server allows 255 bytes
 MAX_USUAL_SHARDS = 16
 ATTEMPT_TIMEOUT = 4.0  # seconds after which the next node is asked to create or delete the index
+ID_TIMEOUT = 1.5  # seconds for a node to tell its ID
 SETTLE_TIMEOUT = 6.0  # seconds from the start of the setup, for which it waits for the replicas
 ACKNOWLEDGE = "2s"  # for which the manager waits until all nodes know of a new or deleted index
 # The settings that `like` copies: those that decide whether a write survives, and how soon a shard is replaced.
@@ -87,6 +89,7 @@ def _flat(settings: Json, prefix: str = "") -> Json:
 class _Dataset(Dataset):
     options: Opensearch
     sent: set[int] = field(default_factory=set, init=False)  # each element that may be in the index
+    alias: str = field(default="", init=False)  # that writes go to; see `_add_alias`
     _began: float = field(default=0.0, init=False)  # the first attempt of the setup
 
     @property
@@ -100,9 +103,27 @@ class _Dataset(Dataset):
     def leader_options(self) -> dict[str, str]:
         return {"index": self.index}
 
+    async def serving(self) -> list[str]:
+        return [node.name for node in self.target.nodes]
+
+    async def holders(self) -> list[str]:
+        nodes = self.target.nodes
+        async with _reading(nodes[next(self.attempts) % len(nodes)]) as api:
+            routing = await Routing.read(api, self.index)
+        ids = await asyncio.gather(*map(_id_of, nodes))
+        return [node.name for node, its in zip(nodes, ids, strict=True) if routing.may_have_copy(its)]
+
+    async def replica(self, node: str) -> Session:
+        async with _reading(self.target.node(node)) as api:
+            await refuse_segment_replication(api, self.index)
+            preferences = (await Routing.read(api, self.index)).preferences(await api.node_id())
+        return _Replica(self.target.node(node), self.index, preferences)
+
     async def prepare(self) -> None:
         self._began = self._began or time.monotonic()
         await self._at_next_node(self._create, ATTEMPT_TIMEOUT)
+        with suppress(Failed, Unknown):  # without an alias, a deleted index still shows as lost writes
+            await self._at_next_node(self._add_alias, self._began + SETTLE_TIMEOUT - time.monotonic())
         with suppress(Failed, Unknown):  # a replica that has no node never starts, and the run shows that
             await self._at_next_node(self._settle, self._began + SETTLE_TIMEOUT - time.monotonic())
 
@@ -143,6 +164,12 @@ class _Dataset(Dataset):
             if error.type != "resource_already_exists_exception":  # by an earlier attempt
                 raise
 
+    async def _add_alias(self, api: Api) -> None:
+        """A write to a deleted index would create it again, unless the write requires an alias."""
+        alias = f"{self.index}-writes"
+        if (await api.ask("PUT", f"/{self.index}/_alias/{alias}", timeout=ACKNOWLEDGE)).get("acknowledged"):
+            self.alias = alias
+
     async def _copied(self, api: Api) -> Json:
         """Of an alias or a data stream, those of the last index by name."""
         if not self.options.like:
@@ -167,8 +194,48 @@ async def _delete(api: Api, index: str) -> None:
     try:
         await api.ask("DELETE", f"/{index}", timeout=ACKNOWLEDGE)
     except ErrorStatus as error:
-        if error.type != "index_not_found_exception":
+        if error.type != NO_INDEX:
             raise
+
+
+@asynccontextmanager
+async def _reading(node: Node) -> AsyncIterator[Api]:
+    """Turns the errors of requests to this node into Failed, or Unsupported if the login lacks a right."""
+    api = api_of(node, 1)
+    try:
+        yield api
+    except WireError as error:
+        is_denied = isinstance(error, ErrorStatus) and error.type == "security_exception"
+        raise (Unsupported if is_denied else Failed)(str(error)) from None
+    except (LookupError, TypeError, ValueError):
+        raise Failed(ODD) from None
+    finally:
+        await api.pool.close()
+
+
+async def _id_of(node: Node) -> str | None:
+    try:
+        async with asyncio.timeout(ID_TIMEOUT), _reading(node) as api:
+            return await api.node_id()
+    except (Failed, TimeoutError):
+        return None
+
+
+@dataclass(eq=False)
+class _Replica(Session):
+    """Reads the node's own shards, and the primaries of the other shards."""
+
+    node: Node
+    index: str
+    preferences: list[str]
+
+    async def call(self, call: Call) -> Answer:
+        self.asked = self.node.name
+        async with _reading(self.node) as api:
+            return Answer(await read_copies(api, self.index, self.preferences))
+
+    async def close(self) -> None:
+        """Each read closes its own connection."""
 
 
 @dataclass(eq=False)
@@ -194,11 +261,15 @@ class _Session(Session):
         nothing of an earlier attempt. Only a login is refused before the first one.
         """
         self.dataset.sent.add(element)
+        path = f"/{self.dataset.alias or self.dataset.index}/_doc/{element}"
+        query = {"require_alias": "true"} if self.dataset.alias else {}
         try:
-            answer = await api.ask("PUT", f"/{self.dataset.index}/_doc/{element}", {FIELD: element})
+            answer = await api.ask("PUT", path, {FIELD: element}, **query)
             if answer.get("result") not in ("created", "updated"):
                 raise Lost(ODD)
         except ErrorStatus as error:
+            if error.type == "illegal_argument_exception":  # Elasticsearch before 7.10 lacks `require_alias`
+                self.dataset.alias = ""
             refused = error.status == 401 or (error.status, error.type) == (403, "security_exception")
             raise (Failed if refused else Unknown)(str(error)) from None
         except WireError as error:

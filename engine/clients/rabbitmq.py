@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
 from engine.calls import Answer, Call, DataSpec
-from engine.clients import LIFETIME, Client, Dataset, Failed, Unknown
+from engine.clients import LIFETIME, Client, Dataset, Failed, Gone, Session, Unknown, Unsupported
 from engine.clients._single_connection import SingleConnection
 from engine.parameters import param
 from engine.target import Node, Target
@@ -20,6 +20,7 @@ RELEASE = (
 )  # seconds after which a broker has taken back the messages of a lost connection
 DELIVERY_LIMIT = 1_000_000  # RabbitMQ 4 drops a message after 20 deliveries by default
 POLL = 0.02  # seconds
+NO_QUEUE = "no queue '"  # in the broker's error; it uses the same code for a queue whose node is down
 
 
 @dataclass(frozen=True)
@@ -72,6 +73,17 @@ class _Dataset(Dataset):
 
     def leader_options(self) -> dict[str, str]:
         return {"queue": self.queue}
+
+    async def serving(self) -> list[str]:
+        return [node.name for node in self.target.nodes]
+
+    async def holders(self) -> list[str]:
+        """AMQP does not name the members of a queue."""
+        has_replicas = self.client.queue_type == "quorum" and self.client.members != 1
+        return await super().holders() if has_replicas else []
+
+    async def replica(self, node: str) -> Session:
+        raise Unsupported("RabbitMQ can't read one member of a queue without consuming from all")
 
     async def prepare(self) -> None:
         await self._administer(_Session.declare)
@@ -146,14 +158,18 @@ class _Session(SingleConnection[Channel]):
     async def call(self, call: Call) -> Answer:
         """A read without an answer has failed: its message was not acknowledged, and is delivered again."""
         self.publishing, self.holds = False, 0
+        self.place.next()
         try:
             if self.queue_is_gone:  # as an application would, after a transient queue died with its node
                 await self.declare()
                 self.queue_is_gone = False
             return Answer(await OPERATIONS[call.f](self, await self.connected(), call.value))
         except ServerError as error:
-            self.queue_is_gone = error.code in (amqp.NO_ROUTE, amqp.NOT_FOUND)
             self.forget()
+            if not self.dataset.client.durable:
+                self.queue_is_gone = error.code in (amqp.NO_ROUTE, amqp.NOT_FOUND)
+            elif error.code == amqp.NOT_FOUND and NO_QUEUE in str(error):
+                raise Gone("queue") from None
             raise Failed(str(error)) from None
         except Lost as error:
             self._abandon()

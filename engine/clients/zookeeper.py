@@ -6,7 +6,7 @@ from typing import Any, ClassVar
 import orjson
 
 from engine.calls import MISMATCH, Answer, Call, DataSpec, Place
-from engine.clients import Client, Dataset, Failed, Unknown, first_line
+from engine.clients import Client, Dataset, Failed, Gone, Unknown, first_line
 from engine.clients._single_connection import SingleConnection
 from engine.target import Node, Target
 from engine.target.client_options import zookeeper_options
@@ -39,6 +39,13 @@ class _Dataset(Dataset):
 
     def session(self, number: int, *, last: bool = False) -> "_Session":
         return _Session(self, self.place(number), from_replicas=self.from_replicas(last), last=last)
+
+    async def serving(self) -> list[str]:
+        return [node.name for node in self.target.nodes]
+
+    async def replica(self, node: str) -> "_Session":
+        """A server answers a transaction only after it has applied all earlier ones, and reads from its own tree."""
+        return _Session(self, self.pinned_to(node), from_replicas=False, last=True)
 
     async def prepare(self) -> None:
         async with self.session(next(self.attempts)) as session:
@@ -76,6 +83,7 @@ class _Session(SingleConnection[Any]):
 
     async def call(self, call: Call) -> Answer:
         self.changing = False
+        self.place.next()
         try:
             answer: Answer = await getattr(self, f"do_{call.f}")(call)
             return answer
@@ -133,8 +141,10 @@ class _Session(SingleConnection[Any]):
         """Lets the next read see all acknowledged writes.
 
         A deposed leader answers `sync` by itself until it steps down. A transaction needs the majority, even one
-        that changes nothing.
+        that changes nothing. The leader checks it, so it also shows whether the workload's root is gone.
         """
+        from kazoo.exceptions import NoNodeError
+
         root = self.dataset.root
         if not self.last:
             await self.ask(lambda client: client.sync_async(root))
@@ -145,7 +155,9 @@ class _Session(SingleConnection[Any]):
             transaction.check(root, -1)
             return transaction.commit_async()
 
-        await self.ask(check)
+        (result,) = await self.ask(check)
+        if isinstance(result, NoNodeError):
+            raise Gone("znode")
 
     async def get(self, name: object, *, latest: bool = False) -> tuple[Any, Any]:
         """Value and stat; None and None if there is no such node. `latest`: never what only a replica has."""
@@ -175,7 +187,7 @@ class _Session(SingleConnection[Any]):
             except NodeExistsError:
                 continue
             except NoNodeError:
-                raise Failed(f"NoNodeError: {self.dataset.root} is gone") from None
+                raise Gone("znode") from None
         raise Failed(CONFLICT)
 
     async def _create(self, path: str, data: bytes) -> int:
@@ -218,7 +230,7 @@ class _Session(SingleConnection[Any]):
             return sorted(
                 map(int, await self.ask(lambda client: client.get_children_async(self.dataset.root)))
             )
-        except NoNodeError:  # the whole set is gone
+        except NoNodeError:  # this server lacks the whole set
             return []
 
     async def do_write(self, call: Call) -> Answer:

@@ -115,8 +115,7 @@ class _Session(Session, Leads):
         product, number = _product(await self._about())
         renamed = product == "OpenSearch" and not number.startswith(("1.", "7."))  # 1 may call itself 7.10
         self._metric = "cluster_manager_node" if renamed else "master_node"
-        (me,) = (await self.api.ask("GET", "/_nodes/_local/http", filter_path="nodes.*.name"))["nodes"]
-        return View(me, None)
+        return View(await self.api.node_id(), None)
 
     async def _state(self, part: str) -> Json:
         """As this node has it, and not as the manager has."""

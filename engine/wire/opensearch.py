@@ -63,6 +63,10 @@ class Api:
             raise Lost(ODD)
         return health
 
+    async def node_id(self) -> str:
+        (found,) = (await self.ask("GET", "/_nodes/_local/http", filter_path="nodes.*.name"))["nodes"]
+        return str(found)
+
     def _error(self, answer: Response, error: Any) -> ErrorStatus:
         status, type = answer.status, ""
         if isinstance(error, dict) and "type" in error:

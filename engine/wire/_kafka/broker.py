@@ -31,7 +31,7 @@ WANTS_SASL = Diagnosis("it wants a SASL login; fill in user and password in the 
 NO_SASL = Diagnosis("this listener has no SASL; remove the user from the service's connection", "options")
 OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, DENIED, BAD_TIMESTAMP = 1, 3, 6, 29, 32
 ILLEGAL_SASL_STATE = 34
-METADATA_API = 3
+FETCH_API, METADATA_API = 1, 3
 
 
 class ServerError(WireError):
@@ -60,7 +60,13 @@ class Partition(NamedTuple):
     topic: str
     number: int
     leader: int  # the id of a broker; -1 if there is none
-    is_whole: bool = True  # all replicas are in sync
+    replicas: tuple[int, ...] = ()  # the ids of brokers
+    in_sync: tuple[int, ...] = ()
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether all replicas are in sync."""
+        return len(self.replicas) == len(self.in_sync)
 
     def __str__(self) -> str:
         return f"{self.topic}-{self.number}"
@@ -185,6 +191,11 @@ class Broker:
     def is_open(self) -> bool:
         return not (self._writer.is_closing() or self._reader.at_eof())
 
+    @property
+    def serves_as_follower(self) -> bool:
+        """Whether consumers may read its replicas, as from Kafka 2.4 on."""
+        return self._versions.get(FETCH_API, (0, 0))[1] >= 11
+
     async def ask(self, request: Any) -> Any:
         """The answer to a request of `aiokafka.protocol`. Raises NotConnected or Lost."""
         from aiokafka.errors import IncompatibleBrokerVersion
@@ -232,8 +243,10 @@ class Broker:
             if code:
                 known.errors[name] = code
             else:
-                listed = (Partition(name, row[1], row[2], len(row[3]) == len(row[4])) for row in rows)
-                known.topics[name] = sorted(listed)
+                known.topics[name] = sorted(
+                    Partition(name, number, leader, tuple(replicas), tuple(in_sync))
+                    for _, number, leader, replicas, in_sync, *_ in rows
+                )
         return known
 
     async def settings(self, broker: int, *names: str) -> dict[str, str]:

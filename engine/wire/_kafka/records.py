@@ -20,6 +20,10 @@ REPLICATION_TIMEOUT = 30_000  # ms; the caller has a timeout of its own
 FETCH_SIZE = 1 << 20  # bytes; a larger batch is sent all the same
 
 
+class EndsEarly(Lost):
+    """A broker has fewer records than were asked for."""
+
+
 class Fetched(NamedTuple):
     records: list[Any]  # aiokafka's, with offset, key, value and headers
     following: int  # the offset to go on with
@@ -94,12 +98,12 @@ async def fetch(leader: Broker, partition: Partition, offset: int) -> Fetched:
 
 
 async def read(leader: Broker, partition: Partition, start: int, end: int) -> list[Any]:
-    """All records from the offset `start` up to `end`. Raises Lost where the leader has not that many."""
+    """All records from the offset `start` up to `end`. Raises EndsEarly where the broker has not that many."""
     records = []
     while start < end:
         fetched = await fetch(leader, partition, start)
         if fetched.following == start:
-            raise Lost(f"partition {partition} ends at offset {start}, and had reached {end}")
+            raise EndsEarly(f"partition {partition} ends at offset {start}, and had reached {end}")
         records += [record for record in fetched.records if record.offset < end]
         start = fetched.following
     return records

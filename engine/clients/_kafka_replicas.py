@@ -1,0 +1,103 @@
+"""Finds the brokers that have the workload's partition, and reads one broker's own log of it."""
+
+import asyncio
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+
+from engine.calls import Answer, Call
+from engine.clients import Behind, Failed, Session, Unsupported
+from engine.target import Node, Target
+from engine.target.client_options.kafka import kafka_cluster
+from engine.wire import WireError
+from engine.wire._kafka import records
+from engine.wire._kafka.broker import OUT_OF_RANGE, Metadata, Partition, ServerError
+from engine.wire._kafka.cluster import Cluster
+
+ID_TIMEOUT = 1.5  # seconds for a node to tell which broker it is
+NOT_AVAILABLE = 78  # the offset is in a follower's log, but above its high watermark
+
+
+@contextmanager
+def _connected(*nodes: Node) -> Iterator[Cluster]:
+    try:
+        with kafka_cluster(nodes) as cluster:
+            yield cluster
+    except WireError as error:
+        raise Failed(str(error)) from None
+
+
+@dataclass(frozen=True)
+class Replicas:
+    """Its methods raise Failed. They add to `ids`, the broker of each node, so that a node that is down is known."""
+
+    target: Target
+    topic: str
+    ids: dict[str, int]
+    attempt: int  # chooses the node that is asked for the metadata
+
+    async def leader(self) -> list[str]:
+        """Empty if the leader is not a node of the service."""
+        partition, _ = await self._look_up()
+        return [name for name, number in self.ids.items() if number == partition.leader]
+
+    async def holders(self) -> list[str]:
+        partition, _ = await self._look_up()
+        names = [node.name for node in self.target.nodes]
+        return [name for name in names if name not in self.ids or self.ids[name] in partition.replicas]
+
+    async def open(self, node: str) -> Session:
+        """Raises Behind while the node is not among the replicas in sync."""
+        partition, known = await self._look_up()
+        with _connected(self.target.node(node)) as cluster:
+            async with cluster.at(cluster.nodes[0]) as broker:
+                if not broker.serves_as_follower:
+                    raise Unsupported("a follower can be read only from Kafka 2.4 on")
+        if node not in self.ids:
+            raise Failed("it does not tell which broker it is")
+        if self.ids[node] not in partition.in_sync:
+            raise Behind("it is not among the replicas in sync")
+        with _connected(*self.target.nodes) as cluster:
+            async with cluster.leader(partition, known) as leader:
+                # The high watermark would not do: with acks=1, acknowledged records may lie beyond it.
+                end = await records.append(leader, partition, b"end", acks=1)
+        return _Log(self.target.node(node), partition, end)
+
+    async def _look_up(self) -> tuple[Partition, Metadata]:
+        nodes = self.target.nodes
+        await asyncio.gather(*(self._identify(node) for node in nodes if node.name not in self.ids))
+        with _connected(nodes[self.attempt % len(nodes)]) as cluster:
+            known = await cluster.metadata([self.topic])
+            return known.partitions(self.topic)[0], known
+
+    async def _identify(self, node: Node) -> None:
+        with suppress(Failed, TimeoutError), _connected(node) as cluster:
+            async with asyncio.timeout(ID_TIMEOUT):
+                if (number := await cluster.id_at(cluster.nodes[0])) is not None:
+                    self.ids[node.name] = number
+
+
+@dataclass(eq=False)
+class _Log(Session):
+    """Answers `read` and `drain` with all numbers in a node's log. Raises Behind until that reaches `end`."""
+
+    node: Node
+    partition: Partition
+    end: int
+
+    async def call(self, call: Call) -> Answer:
+        self.asked = self.node.name
+        with _connected(self.node) as cluster:
+            async with cluster.at(cluster.nodes[0]) as broker:
+                try:
+                    found = await records.read(broker, self.partition, 0, self.end)
+                except records.EndsEarly as error:
+                    raise Behind(str(error)) from None
+                except ServerError as error:
+                    raise (Behind if error.code in (OUT_OF_RANGE, NOT_AVAILABLE) else Failed)(
+                        str(error)
+                    ) from None
+        return Answer(sorted(int(record.value) for record in found if (record.value or b"").isdigit()))
+
+    async def close(self) -> None:
+        """Each read closes its own connection."""

@@ -1,0 +1,111 @@
+"""Requests to JetStream about the workload's stream, and the reading of one server's own copy of it."""
+
+from dataclasses import dataclass
+from typing import Any
+
+import orjson
+
+from engine.clients import Behind, Failed, Gone
+from engine.clock import NS
+from engine.json_object import Json
+from engine.target import Node
+from engine.wire import WireError
+from engine.wire.once import ask
+
+TIMEOUT = 2.0  # seconds for an answer; a request gets none during an election
+NO_STREAM = 10059
+BATCH = 5000  # messages
+MAX_PLACEMENTS = 60  # attempts to get a consumer on a certain server
+CONSUMER = {
+    "deliver_policy": "all",
+    "ack_policy": "none",
+    "num_replicas": 1,
+    "mem_storage": True,
+    "inactive_threshold": 30 * NS,
+}
+
+
+async def server_name(node: Node) -> str:
+    """The name by which the cluster knows the node, from its greeting; "" if it does not answer."""
+    try:
+        greeting = await ask(node.host, node.port, b"", lambda data: b"\n" in data)
+        return str(orjson.loads(greeting.splitlines()[0].removeprefix(b"INFO"))["server_name"])
+    except (WireError, ValueError, KeyError):
+        return ""
+
+
+@dataclass(frozen=True)
+class Stream:
+    """Its methods raise Failed, and the errors of the library's `connection`."""
+
+    connection: Any
+    name: str
+
+    async def _ask(self, subject: str, request: Json | None = None) -> Json:
+        body = orjson.dumps(request) if request else b""
+        answer: Json = orjson.loads((await self.connection.request(f"$JS.API.{subject}", body, TIMEOUT)).data)
+        if error := answer.get("error"):
+            code = error.get("err_code")
+            raise _Refusal(f"{error.get('description')} ({code})", code)
+        return answer
+
+    async def members(self) -> dict[str, Json]:
+        """The state of each server with a copy, by its name, as the leader sees it. Raises Gone."""
+        try:
+            group = (await self._ask(f"STREAM.INFO.{self.name}")).get("cluster")
+        except _Refusal as refusal:
+            if refusal.code == NO_STREAM:
+                raise Gone("stream") from None
+            raise
+        if group is None:  # a server without a cluster
+            return {}
+        if not group.get("leader"):
+            raise Failed("the stream has no leader")
+        return {group["leader"]: {"current": True}} | {
+            peer["name"]: peer for peer in group.get("replicas", ())
+        }
+
+    async def copy_on(self, server: str, last: str) -> dict[str, bytes]:
+        """The server's own latest value of each key, up to the key `last`. Raises Behind until it has that key."""
+        consumer = f"{self.name}.{await self._consumer_on(server)}"
+        inbox = await self.connection.subscribe(self.connection.new_inbox())
+        pull = orjson.dumps({"batch": BATCH, "expires": int(TIMEOUT / 2 * NS)})
+        values: dict[str, bytes] = {}
+        while last not in values:
+            await self.connection.publish(f"$JS.API.CONSUMER.MSG.NEXT.{consumer}", pull, reply=inbox.subject)
+            if not (batch := await _batch(inbox, last)):
+                break
+            values |= batch
+        await self._ask(f"CONSUMER.DELETE.{consumer}")
+        if last not in values:
+            raise Behind("it has not delivered the stream's last message yet")
+        return values
+
+    async def _consumer_on(self, server: str) -> str:
+        """A consumer with one replica reads the store of its own server, which JetStream chooses at random."""
+        request = {"stream_name": self.name, "config": CONSUMER}
+        for _ in range(MAX_PLACEMENTS):
+            consumer = await self._ask(f"CONSUMER.CREATE.{self.name}", request)
+            if consumer.get("cluster", {}).get("leader") == server:
+                return str(consumer["name"])
+            await self._ask(f"CONSUMER.DELETE.{self.name}.{consumer['name']}")
+        raise Failed(f"JetStream places no consumer on {server}")
+
+
+class _Refusal(Failed):
+    def __init__(self, text: str, code: int) -> None:
+        super().__init__(text)
+        self.code = code
+
+
+async def _batch(inbox: Any, last: str) -> dict[str, bytes]:
+    """The values that one pull delivers, by key."""
+    values = {}
+    for _ in range(BATCH):
+        message = await inbox.next_msg(TIMEOUT)
+        if message.subject == inbox.subject:  # a status, which ends the pull
+            break
+        values[message.subject.split(".", 2)[2]] = message.data
+        if last in values:
+            break
+    return values
