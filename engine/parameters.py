@@ -21,6 +21,14 @@ from engine.json_object import Json
 T = TypeVar("T")
 
 
+class BadParameter(ValueError):
+    """Raised by `__post_init__`, so that `build` reports the problem at the parameter `name`."""
+
+    def __init__(self, name: str, message: str) -> None:
+        super().__init__(message)
+        self.name = name
+
+
 def param(
     default: Any = MISSING,
     *,
@@ -31,6 +39,7 @@ def param(
     most: float | None = None,
     secret: bool = False,
     privilege: str = "",
+    nested: type | None = None,
 ) -> Any:
     """A dataclass field that is a parameter; without `default` it is required.
 
@@ -38,7 +47,7 @@ def param(
     list that may also be written as one name, as a number, or with commas. Paths keep the commas within them. Any other
     list is split as a shell splits a command. A `secret` text is stored as `engine.credentials.seal` returns it, and
     revealed only for a login. `privilege` is set where the parameter lets chaosboard act with its own rights, see
-    `Privilege`.
+    `Privilege`. A mapping that is not empty must hold the parameters of the dataclass `nested`, if one is given.
     """
     metadata = {
         "help": help,
@@ -48,6 +57,7 @@ def param(
         "most": most,
         "secret": secret,
         "privilege": privilege,
+        "nested": nested,
     }
     if isinstance(default, list | dict):
         copy = default.copy
@@ -70,6 +80,7 @@ class Parameter:
     most: float | None = None
     secret: bool = False
     privilege: str = ""
+    nested: type | None = None
 
     def read(self, value: object) -> Any:
         """Converts `value` to the parameter's type; raises ValueError saying what would be right."""
@@ -205,6 +216,7 @@ def _parameter(f: "dataclasses.Field[Any]", hint: Any) -> Parameter:
         most=meta.get("most"),
         secret=meta.get("secret", False),
         privilege=meta.get("privilege", ""),
+        nested=meta.get("nested"),
     )
 
 
@@ -261,12 +273,19 @@ def build(cls: type[T], values: object, where: str = "") -> T:
             continue
         try:
             read[name] = parameter.read(values[name])
+            if parameter.nested and read[name]:
+                checked = dump(build(parameter.nested, read[name], _join(where, name)), defaults=True)
+                read[name] = {key: checked[key] for key in read[name]}
+        except BadInput as error:
+            problems += error.problems
         except ValueError as error:
             problems.append(Problem(_join(where, name), str(error)))
     if problems:
         raise BadInput(problems)
     try:
         return cls(**read)
+    except BadParameter as error:
+        raise BadInput([Problem(_join(where, error.name), str(error))]) from None
     except ValueError as error:
         raise BadInput([Problem(where, str(error))]) from None
 
@@ -299,6 +318,8 @@ def schema(cls: type) -> Json:
             entry["items"] = {"type": ["string", "integer"] if p.kind == "names" else "string"}
         if p.kind in units.TABLES:
             entry["format"] = p.kind
+        if p.nested:
+            entry["properties"] = schema(p.nested)["properties"]
         if p.secret:
             entry["format"] = "password"
         if p.choices:

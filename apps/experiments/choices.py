@@ -9,6 +9,7 @@ from apps.targets.services import named
 from engine.drivers.outgoing import way_of
 from engine.errors import EngineError
 from engine.experiment.compatibility import why_not_compatible
+from engine.experiment.templates.promises import has_leader
 from engine.faults import REGISTRY as FAULTS
 from engine.host._processes import host_snapshot
 from engine.inspection import catalogue
@@ -93,7 +94,7 @@ def nodes_offered(target: Target, now: str) -> Choices:
     Values are written as `parameters.texts` writes those of a document, so that a stored selection is found among them.
     """
     whole = len(target.nodes)
-    possible = {**dict.fromkeys(ROLES, _has_leader(target)), "minority": whole > 2}
+    possible = {**dict.fromkeys(ROLES, has_leader(target)), "minority": whole > 2}
     choices = [(word, word) for word in WORDS if possible.get(word, True)]
     choices += [(str(n), f"{n} of {whole}") for n in range(2, whole)]
     if whole > 1:
@@ -136,8 +137,4 @@ def why_not_possible(topology: Topology, target: Target) -> str:
 
 def default_nodes(target: Target) -> str:
     """The leader if the probe can find it, else any node."""
-    return "leader" if _has_leader(target) and len(target.nodes) > 1 else "one"
-
-
-def _has_leader(target: Target) -> bool:
-    return target.kind in PROBES and PROBES.get(target.kind).leads
+    return "leader" if has_leader(target) and len(target.nodes) > 1 else "one"

@@ -6,7 +6,7 @@ from apps.reports import _alert_advice
 from engine import kinds, text
 from engine.assessment._runs import Advice as Advice
 from engine.assessment._runs import remedies
-from engine.experiment.compatibility import why_not_compatible
+from engine.experiment.compatibility import needs_requests, why_not_compatible
 from engine.judge._users import PROCESS_CHECKS
 from engine.judge.result import Load, Result
 from engine.verdict import Verdict
@@ -107,7 +107,7 @@ def _load(load: Load | None) -> Iterator[Advice]:
 def _workload(result: Result, kind: str) -> Iterator[Advice]:
     if result.impact_basis == PROCESS_CHECKS:
         yield Advice(f"Add a journey whose jobs {result.target} does, to measure delays and lost data.")
-    keeps_data = not why_not_compatible(kinds.of(kind).workload, kind)
+    keeps_data = not why_not_compatible(kinds.of(kind).workload, kind) and not needs_requests(kind)
     if (
         keeps_data
         and result.ending == "finished"

@@ -21,6 +21,7 @@ from engine.parameters import dump, parameters
 from engine.target import MAX_NODES, NodeDocument
 from engine.target import Node as EngineNode
 from engine.target import Target as EngineTarget
+from engine.target._http import DataRequests, LeaderRequest
 from engine.target.connection import Connection
 
 EMPTY_ROWS = 3  # with JavaScript, the page shows one and adds others on request
@@ -51,6 +52,16 @@ _CONNECTION_GROUPS = {
     "Login": "user password database token",
     "HTTP check": "path port status contains json host headers http2 redirects",
     "TLS": "tls verify ca certificate certificate_key server_name",
+}
+# Each of these mappings is a section, with a field for each of its parameters.
+_NESTED = {"leader": ("HTTP leader", LeaderRequest), "requests": ("HTTP data requests", DataRequests)}
+_NESTED_LABELS = {
+    "id": "Leader's ID",
+    "own_id": "Own ID",
+    "when": "Leader when",
+    "status": "Leader's status",
+    "cas": "Compare-and-set",
+    "cas_header": "Compare-and-set header",
 }
 _THRESHOLD = forms.NumberInput(attrs={"min": 1, "max": MAX_THRESHOLD})
 
@@ -298,6 +309,7 @@ class TargetForm(forms.Form):
         self.fields.update(form_fields(Connection, "connection", connection))
         for name, label in CONNECTION_LABELS.items():
             self.fields[field_name("connection", name)].label = label
+        self._add_nested(connection or {})
         self._add_selectors(described.selector if described else {})
         others = Target.objects.exclude(pk=instance.pk if instance else None).values_list("name", flat=True)
         self.fields["depends_on"].choices = self.fields["optional"].choices = [
@@ -309,6 +321,19 @@ class TargetForm(forms.Form):
         self.node_errors: list[str] = []
         self.fields["team"].choices = teams.choices()
         self.environments = Environment.objects.values_list("name", flat=True)
+
+    def _add_nested(self, connection: Json) -> None:
+        """Defaults are only placeholders, so that a section which is left alone stays empty."""
+        for name, (_, cls) in _NESTED.items():
+            prefix, given = field_name("connection", name), connection.get(name, {})
+            del self.fields[prefix]
+            self.fields.update(form_fields(cls, prefix, given))
+            for parameter in parameters(cls):
+                field = self.fields[field_name(prefix, parameter.name)]
+                field.required = False
+                field.label = _NESTED_LABELS.get(parameter.name, field.label)
+                if parameter.name not in given and field.initial:
+                    field.widget.attrs["placeholder"], field.initial = field.initial, ""
 
     def _add_selectors(self, chosen: Json) -> None:
         """Adds a field for each parameter of each selector."""
@@ -367,11 +392,15 @@ class TargetForm(forms.Form):
         """What the fields of the connection say; None where the request had none, as of a script."""
         if not any(name.startswith("connection-") for name in self.data):
             return None
-        return collect(Connection, "connection", self.cleaned_data)
+        connection = collect(Connection, "connection", self.cleaned_data)
+        for name, (_, cls) in _NESTED.items():
+            if given := collect(cls, field_name("connection", name), self.cleaned_data):
+                connection[name] = given
+        return connection
 
     @property
     def connection_fields(self) -> list[forms.BoundField]:
-        return [self[field_name("connection", parameter.name)] for parameter in parameters(Connection)]
+        return [self[name] for name in self.fields if name.startswith("connection-")]
 
     @property
     def connection_is_set(self) -> bool:
@@ -385,6 +414,8 @@ class TargetForm(forms.Form):
         groups = {
             title: [rest.pop(name) for name in names.split()] for title, names in _CONNECTION_GROUPS.items()
         }
+        for name, (title, cls) in _NESTED.items():
+            groups[title] = [rest.pop(field_name(name, parameter.name)) for parameter in parameters(cls)]
         groups["Advanced"] = list(rest.values())
         usual = "HTTP check" if self["kind"].value() == "http" else "Login"
         return [(title, fields, title == usual or self._is_set(fields)) for title, fields in groups.items()]
@@ -392,7 +423,7 @@ class TargetForm(forms.Form):
     @staticmethod
     def _is_set(fields: list[forms.BoundField]) -> bool:
         usual = texts(Connection, "connection", dump(Connection(), defaults=True))
-        return any(field.errors or str(field.value() or "") != usual[field.name] for field in fields)
+        return any(field.errors or str(field.value() or "") != usual.get(field.name, "") for field in fields)
 
     def blame(self, error: EngineError) -> None:
         if not isinstance(error, BadInput):
@@ -408,7 +439,7 @@ class TargetForm(forms.Form):
                 name = "-".join(place)
                 self.add_error(name if name in self.fields else "selector", problem.message)
             elif place[:1] == ["connection"]:
-                name = "-".join(place[:2])
+                name = "-".join(place[:3])
                 self.add_error(name if name in self.fields else None, problem.message)
             elif place[:1] == ["nodes"]:
                 known = rows or self.cleaned_data.get("selector")

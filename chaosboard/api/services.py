@@ -164,6 +164,7 @@ class NodeCheck(Schema):
     cannot: dict[str, str]
     process: str
     problem: str
+    role: Annotated[str, "leader or follower; empty if unknown"] = ""
 
 
 class ServiceCheck(Schema):

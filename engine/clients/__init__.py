@@ -12,12 +12,12 @@ from dataclasses import dataclass, field
 from typing import ClassVar, Self
 
 from engine import credentials
-from engine._secrets import sealed_path
 from engine.calls import Answer, Call, DataSpec, Place
 from engine.json_object import Json
 from engine.parameters import parameters
 from engine.registry import Registry
 from engine.target import Target
+from engine.target._http import REQUESTS, sealed_request
 from engine.target.connection import sealed
 from engine.wire import NotSent, WireError
 
@@ -195,8 +195,8 @@ def sealed_options(options: Json) -> Json:
             found[name] = value | {
                 key: text for key, text in sealed(value).items() if text != str(value[key])
             }
-        elif name in ("read", "write", "remove") and isinstance(value, str):
-            found[name] = sealed_path(value)
+        elif name in REQUESTS and isinstance(value, str):
+            found[name] = sealed_request(value)
     if options | found == options:
         return options
     plug_ins = (client for kind, client in REGISTRY if kind not in REGISTRY.built_in())

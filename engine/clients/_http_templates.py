@@ -1,21 +1,26 @@
-"""Fills the request templates of the HTTP client, and finds values in JSON answers."""
+"""Fills the request templates of the HTTP client."""
 
 import re
+from base64 import b64encode
 from collections.abc import Callable, Mapping
 from typing import Any
 from urllib.parse import quote
 
-import jmespath
 import orjson
-from jmespath.exceptions import JMESPathError
 
-_PLACEHOLDER = re.compile(r"\{(key|value)\}")
+_PLACEHOLDER = re.compile(r"\{(key|value|prefix|old|version)(\|base64)?\}")
 _JSON_STRING_OR_PLACEHOLDER = re.compile(rf'"(?:[^"\\]|\\.)*"|{_PLACEHOLDER.pattern}')
 _FORM = re.compile(r"[\w.%\[\]-]+=[^&\s]*(&[\w.%\[\]-]+=[^&\s]*)*")
 
 
 def fill_path(template: str, values: Mapping[str, Any]) -> str:
     return _fill(template, values, lambda text: quote(text, safe=""))
+
+
+def fill_header(template: str, values: Mapping[str, Any]) -> dict[str, str]:
+    """A version comes from the service, and must not begin another header."""
+    name, _, value = template.partition(":")
+    return {name: _fill(value.strip(), values, lambda text: re.sub(r"[\r\n\0]", "", text))}
 
 
 def fill_body(template: str, values: Mapping[str, Any], content_type: str) -> str:
@@ -36,37 +41,20 @@ def _is_json(template: str) -> bool:
 
 
 def _in_json(found: re.Match[str], values: Mapping[str, Any]) -> str:
-    if found[1]:
-        return _json(values[found[1]])
+    if found[1] in values:
+        return _json(_text(found, values) if found[2] else values[found[1]])
     return _fill(found[0], values, lambda text: _json(text)[1:-1])
 
 
 def _fill(template: str, values: Mapping[str, Any], escape: Callable[[str], str]) -> str:
-    texts = {name: value if isinstance(value, str) else _json(value) for name, value in values.items()}
-    return _PLACEHOLDER.sub(lambda found: escape(texts[found[1]]), template)
+    return _PLACEHOLDER.sub(lambda found: escape(_text(found, values)), template)
+
+
+def _text(placeholder: re.Match[str], values: Mapping[str, Any]) -> str:
+    value = values.get(placeholder[1], placeholder[0])
+    text = value if isinstance(value, str) else _json(value)
+    return b64encode(text.encode()).decode() if placeholder[2] else text
 
 
 def _json(value: Any) -> str:
     return orjson.dumps(value).decode()
-
-
-def find(data: Any, path: str) -> Any:
-    """What a dotted path such as `a.0.b` names, or else the path as JMESPath; None if neither matches."""
-    if (found := _dotted(data, path)) is not None:
-        return found
-    try:
-        found = jmespath.search(path, data)
-    except JMESPathError:
-        return None
-    return None if found == [] else found  # a filter without a match
-
-
-def _dotted(data: Any, path: str) -> Any:
-    for name in path.split("."):
-        if isinstance(data, list) and name.isdecimal() and int(name) < len(data):
-            data = data[int(name)]
-        elif isinstance(data, dict) and name in data:
-            data = data[name]
-        else:
-            return None
-    return data

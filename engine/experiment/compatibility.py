@@ -8,8 +8,10 @@ from engine.clients import REGISTRY as CLIENTS
 from engine.clients import Client, Dataset
 from engine.errors import BadInput, Problem
 from engine.experiment import Experiment, SteadyState
+from engine.json_object import Json
 from engine.parameters import build
 from engine.target import WORKER, Target
+from engine.target._http import DataRequests
 from engine.text import join
 from engine.workloads import REGISTRY as WORKLOADS
 from engine.workloads import Workload
@@ -23,6 +25,16 @@ def why_not_compatible(name: str, kind: str) -> str:
         return ""
     others = f" It runs on {join(kinds)}." if kinds else ""
     return f"This workload does not run on {kind}.{others}"
+
+
+def needs_requests(kind: str) -> bool:
+    """Whether the client of this kind must be told which requests write and read."""
+    return kind in CLIENTS and issubclass(CLIENTS.get(kind), DataRequests)
+
+
+def lacks_requests(service: Target) -> bool:
+    """If so, chaosboard never adds a workload by itself: it would send guessed writes to an application."""
+    return needs_requests(service.kind) and not service.connection.requests
 
 
 def probe_problems(experiment: Experiment, target: Target) -> list[Problem]:
@@ -50,11 +62,15 @@ def why_not_checked(state: SteadyState, service: Target) -> str:
     return ""
 
 
-def client_for(name: str, workload: Workload, kind: str) -> Client:
-    """The client that runs the workload on this kind of target; raises BadInput where there is none."""
+def client_for(name: str, workload: Workload, kind: str, requests: Json | None = None) -> Client:
+    """The client that runs the workload on this kind of target; raises BadInput where there is none.
+
+    `requests` are those of the service's connection. The workload's options override them.
+    """
     where = f"workload.{name}"
     CLIENTS.get(kind, "target.kind")
-    client = build(CLIENTS.get(kind), workload.client, f"{where}.client")
+    options = requests | workload.client if requests and needs_requests(kind) else workload.client
+    client = build(CLIENTS.get(kind), options, f"{where}.client")
     if why := why_not_compatible(name, kind):
         raise BadInput([Problem(where, why)])
     if why := client.why_not_supported(workload.data_spec("")):
@@ -65,7 +81,7 @@ def client_for(name: str, workload: Workload, kind: str) -> Client:
 def open_for(name: str, workload: Workload, target: Target, prefix: str) -> Dataset:
     """The workload's data on the target, under `prefix`; raises BadInput where no client can keep it."""
     spec: DataSpec = workload.data_spec(prefix)
-    client = client_for(name, workload, target.kind)
+    client = client_for(name, workload, target.kind, target.connection.requests)
     extras._preload(client.libraries)
     return client.open(reached_by(workload, target), spec)
 

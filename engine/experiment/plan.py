@@ -231,7 +231,8 @@ def _workload_problems(experiment: Experiment, target: Target) -> list[Problem]:
     if experiment.workload is None:
         return []
     try:
-        client_for(*experiment.workload, target.kind)
+        requests = experiment.connection.get("requests", target.connection.requests)
+        client_for(*experiment.workload, target.kind, requests)
     except BadInput as error:
         return list(error.problems)
     return []

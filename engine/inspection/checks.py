@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import time
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import NotRequired, TypedDict
 
@@ -50,6 +50,7 @@ class NodeSeen:
     field: str = ""  # of the service's connection, which fixes a bad answer
     advice: str = ""  # of its driver, where the node is out of reach
     timed_out: bool = False
+    role: str = ""  # leader or follower, as the node sees itself
 
     @property
     def reachable(self) -> bool:
@@ -120,6 +121,8 @@ def check(target: Target, timeout: float | None = None, probe: Probe | None = No
     answers = asyncio.run(_ask_all(target, timeout, probe))
     leader = leader_of(target, [answer.view for answer in answers])
     known = any(answer.view for answer in answers)
+    if leader is None and target.connection.leader:
+        answers = [_with_unknown_leader(answer) for answer in answers]
     seen = [
         _describe_node(node, answer, (node.name == leader) if known else None, FAULTS)
         for node, answer in zip(target.nodes, answers, strict=True)
@@ -247,6 +250,20 @@ def leader_of(target: Target, views: Sequence[View | None]) -> str | None:
     return max(votes, key=lambda name: (len(votes[name]), max(votes[name])), default=None)
 
 
+def _role(view: View | None) -> str:
+    if view is None or not (view.leader or view.follows):
+        return ""
+    return "leader" if view.leader == view.me else "follower"
+
+
+def _with_unknown_leader(answer: Answer) -> Answer:
+    """Explains the answer of an HTTP node whose leader is none of the service's nodes."""
+    if answer.view is None or answer.view.leader is None:
+        return answer
+    why = "the leader that it names is not among the nodes. Add that node, or set own_id"
+    return replace(answer, text=f"{answer.text}, leader unknown: {why}", view=None, why_no_view=why)
+
+
 def _describe_node(
     node: Node, answer: Answer, leads: bool | None, faults: Iterable[tuple[str, type[Fault]]]
 ) -> NodeSeen:
@@ -274,4 +291,5 @@ def _describe_node(
         field=answer.field,
         advice=advice,
         timed_out=answer.timed_out,
+        role=_role(answer.view),
     )

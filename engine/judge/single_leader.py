@@ -6,7 +6,7 @@ from engine import kinds, text
 from engine.judge.leadership import leaders, strays
 from engine.judge.recording import Recording
 from engine.judge.result import LeaderView, SplitBrain
-from engine.probes import REGISTRY as PROBES
+from engine.probes import leadership_of
 from engine.verdict import Judgement, Verdict
 
 AT_ONCE, AS_BEFORE = "one leader", "leaders"
@@ -30,8 +30,9 @@ def _lasted(run: Recording, split: SplitBrain) -> float:
 
 
 def _is_harmful(run: Recording, split: SplitBrain) -> bool:
-    """A leader that needs a quorum acknowledges nothing alone: only a second one of its term does harm."""
-    if PROBES.get(run.target.kind).needs_quorum:
+    """A deposed leader that needs a quorum acknowledges nothing, so its claim only counts within one term."""
+    leadership = leadership_of(run.target)
+    if leadership and _lasted(run, split) < leadership.overlap:
         return split.sure
     return not any(
         fault.name in kinds.of(run.target.kind).promoting_faults

@@ -1,5 +1,6 @@
 """Probes check nodes. They change nothing there, except for writes of one key that carries `MARK`."""
 
+import math
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from typing import Any, ClassVar, NamedTuple
@@ -9,7 +10,7 @@ from engine.kinds import Failover
 from engine.parameters import param
 from engine.registry import Registry
 from engine.samples import Status
-from engine.target import Node, identity
+from engine.target import Node, Target, identity
 from engine.target.connection import Connection
 from engine.wire import Overload, WireError
 
@@ -106,6 +107,13 @@ class Leads(ABC):
         """Raises WireError if the node does not answer."""
 
 
+class Leadership(NamedTuple):
+    """How the leader of a service is watched."""
+
+    every: float = 0.0  # the least seconds between two questions to a node during a run
+    overlap: float = 0.0  # seconds for which a deposed leader may still claim the role, if terms are unknown
+
+
 def nodes_param() -> Any:
     """The parameter `nodes` of a probe; see `Probe.joins`."""
     return param("any", choices=("any", "all"), help="Nodes that must respond for the service to be up.")
@@ -133,6 +141,11 @@ class Probe(ABC):
         name = cls.__module__.removeprefix("engine.probes.").replace("_", "-")
         if cls.__module__.startswith("engine.probes.") and name in KINDS.built_in():
             cls.programs, cls.ports = KINDS.get(name).programs, KINDS.get(name).ports
+
+    @classmethod
+    def leadership(cls, connection: Connection) -> Leadership | None:
+        """None if the probe can't find the leader of a service with this connection."""
+        return Leadership(overlap=math.inf if cls.needs_quorum else 0.0) if cls.leads else None
 
     @property
     def needs_port(self) -> bool:
@@ -167,6 +180,7 @@ __all__ = [
     "MARK",
     "ODD_ANSWER",
     "REGISTRY",
+    "Leadership",
     "Leads",
     "Probe",
     "Reading",
@@ -174,6 +188,7 @@ __all__ = [
     "View",
     "identity",
     "kinds",
+    "leadership_of",
     "nodes_param",
     "too_late",
     "unanswered",
@@ -185,6 +200,11 @@ __all__ = [
 def kinds() -> list[str]:
     """The kinds of service."""
     return sorted({*KINDS.names(), *(name for name, probe in REGISTRY if probe.is_kind)})
+
+
+def leadership_of(service: Target) -> Leadership | None:
+    """None if the service has no leader that its probe can find."""
+    return REGISTRY.get(service.kind).leadership(service.connection) if service.kind in REGISTRY else None
 
 
 def usual_for(kind: str) -> str:

@@ -6,9 +6,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import unquote, urljoin, urlsplit
 
 from engine._secrets import revealed_path, sealed_path, secrets_of_path
-from engine.parameters import param
-from engine.probes import Probe, Reading, Session, nodes_param, unanswered
+from engine.parameters import build, param
+from engine.probes import Leadership, Leads, Probe, Reading, Session, View, nodes_param, unanswered
 from engine.target import Node
+from engine.target._http import LeaderRequest, roles
 from engine.target.connection import Connection
 from engine.wire import WANTS_CERTIFICATE, WANTS_LOGIN, WANTS_TLS, Diagnosis, Lost, WireError, expected
 from engine.wire._errors import statuses
@@ -59,12 +60,20 @@ class Http(Probe):
             )
         object.__setattr__(self, "path", sealed_path(self.path))
 
+    @classmethod
+    def leadership(cls, connection: Connection) -> Leadership | None:
+        if not connection.leader:
+            return super().leadership(connection)
+        settings = build(LeaderRequest, connection.leader)
+        return Leadership(settings.every, settings.overlap)
+
     def line(self, connection: Connection) -> str:
         return f"{self.method} {without_secrets(self.path or connection.path or '/')}"
 
     def session(self, node: Node) -> Session:
         """The port and the good response of the service's connection are those of its own path."""
         probe, usual = self, node.connection
+        reader = roles.RoleReader(node) if usual.leader else None
         if self.path in ("", usual.path):
             good = {
                 name: getattr(self, name) or getattr(usual, name) for name in ("status", "contains", "json")
@@ -72,7 +81,7 @@ class Http(Probe):
             probe = replace(self, **good)
             if usual.port:
                 node = replace(node, address=f"{node.address.rpartition(':')[0]}:{usual.port}")
-        return _Session(probe, node)
+        return _MemberSession(probe, node, reader) if reader else _Session(probe, node)
 
     def reading(
         self, status: int, body: bytes, by: str = "", took: int = 0, sent: Mapping[str, str] | None = None
@@ -216,6 +225,22 @@ class _Session(Session):
     async def close(self) -> None:
         for pool in self._pools.values():
             await pool.close()
+
+
+class _MemberSession(_Session, Leads):
+    """Also asks for the node's role."""
+
+    def __init__(self, probe: Http, node: Node, reader: roles.RoleReader) -> None:
+        super().__init__(probe, node)
+        self._reader = reader
+
+    async def view(self) -> View:
+        role = await self._reader.read()
+        return View(role.me, role.leader, role.term, follows=role.follows)
+
+    async def close(self) -> None:
+        await super().close()
+        await self._reader.aclose()
 
 
 def _redirects(answer: Response) -> bool:

@@ -150,12 +150,13 @@ class LeaderWatch:
                 self._write_all()
 
     def _leader_in(self, view: View) -> str | None:
-        """A replica that can't name its leader counts for the only node that leads."""
+        """A replica that can't name its leader counts for the only leader of the latest term."""
         named = self._node_of.get(view.leader) if view.leader else None
         if named or not view.follows:
             return named
         views = [answer[1] for answer in self._answers if answer]
-        leading = [other.me for other in views if other and other.leader == other.me]
+        terms = {other.me: other.term or 0 for other in views if other and other.leader == other.me}
+        leading = [node for node, term in terms.items() if term == max(terms.values())]
         return self._node_of.get(leading[0]) if len(leading) == 1 else None
 
     def close(self) -> None:

@@ -15,7 +15,7 @@ from engine import state as files
 from engine.errors import EngineError, _TimedOut
 from engine.experiment import Experiment
 from engine.parameters import dump
-from engine.probes import REGISTRY as PROBES
+from engine.probes import leadership_of
 from engine.run.observer_specs import LeaderSpec, LoadSpec, ObserverSpec, ProberSpec, ProbeSpec
 from engine.target import Target
 
@@ -194,8 +194,9 @@ class Observers:
             for s in self.experiment.steady_state
         ]
         watched = [service.to_dict() for service in self.watched]
-        knows_leader = kind in PROBES and PROBES.get(kind).leads
-        leader: LeaderSpec | None = {"kind": kind, "every": LEADER_INTERVAL} if knows_leader else None
+        leader: LeaderSpec | None = None
+        if leadership := leadership_of(self.target):
+            leader = {"kind": kind, "every": max(LEADER_INTERVAL, leadership.every)}
         if leader and self.experiment.workload:
             leader["awaits_options"] = True
         log = self.directory / "children.log"

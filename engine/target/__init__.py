@@ -314,6 +314,11 @@ class Target:
                 problems.extend(error.problems)
         entry = _entry(data.get("entry"), kind_of(read, kind), f"{where}.entry", problems)
         logs = _logs(data.get("logs"), f"{where}.logs", problems)
+        if (connection.leader or connection.requests) and kind_of(read, kind) != "http":
+            why = (
+                "Only the type http has a leader request and data requests. Change the type, or remove them."
+            )
+            problems.append(Problem(f"{where}.kind", why))
         names = Counter(node.name for node in read)
         problems += [
             Problem(f"{where}.nodes", f"two nodes are called {name!r}; each needs its own name")

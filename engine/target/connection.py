@@ -13,6 +13,7 @@ from engine import _secrets, credentials, kinds
 from engine.errors import Refused
 from engine.json_object import Json
 from engine.parameters import build, dump, param
+from engine.target._http import DataRequests, LeaderRequest, sealed_headers
 from engine.wire.names import ascii_host
 
 # Of an address that is written as a URL: the kind of service, its usual port, and whether it speaks TLS.
@@ -68,6 +69,10 @@ class Connection:
     )
     manager_login: str = param("", secret=True, help="Login of Patroni's API, as user:password.")
     port_only: bool = param(False, help="Check only that the port is open, which needs no login.")
+    leader: Json = param({}, nested=LeaderRequest, help="How the nodes of an HTTP service show their leader.")
+    requests: Json = param(
+        {}, nested=DataRequests, help="How workloads write to an HTTP service and read from it."
+    )
 
     def __post_init__(self) -> None:
         if self.path and (not self.path.startswith("/") or re.search(r"\s", self.path)):
@@ -128,18 +133,7 @@ class Connection:
         return build(Connection, {**dump(self), **values}, "connection")
 
 
-def sealed(headers: Mapping[str, Any]) -> dict[str, str]:
-    """HTTP headers as they may be stored: the values of those that log in are sealed."""
-    return {
-        name: credentials.seal(str(value)) if _logs_in(name, str(value)) else str(value)
-        for name, value in headers.items()
-    }
-
-
-def _logs_in(name: str, value: str) -> bool:
-    if name.lower() == "host":  # `secret:8080` is an address
-        return False
-    return _secrets.is_secret_header(name, value) or any(_secrets.field_spans(value, ()))
+sealed = sealed_headers
 
 
 def revealed(headers: Mapping[str, str]) -> dict[str, str]:

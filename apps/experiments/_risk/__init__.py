@@ -14,6 +14,7 @@ from engine.clients import REGISTRY as CLIENTS
 from engine.drivers import driver_for
 from engine.errors import EngineError
 from engine.experiment import Experiment, Step
+from engine.experiment.compatibility import lacks_requests
 from engine.faults import ends_node
 from engine.target import Target
 from engine.text import join
@@ -53,7 +54,7 @@ class Risk:
 
 
 def is_store(service: Target) -> bool:
-    return service.kind in CLIENTS and service.kind != "http"
+    return service.kind in CLIENTS and not lacks_requests(service)
 
 
 def risks(experiment: Experiment, target: TargetRow, described: Target | None = None) -> list[Risk]:

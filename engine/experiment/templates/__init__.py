@@ -17,7 +17,7 @@ from engine.checkers import REGISTRY as CHECKERS
 from engine.drivers import RemoteDriver, driver_for
 from engine.errors import BadInput, EngineError, Refused
 from engine.experiment import DEPENDENTS, Experiment, _rates, destinations
-from engine.experiment.compatibility import why_not_compatible
+from engine.experiment.compatibility import lacks_requests, why_not_compatible
 from engine.experiment.documents import ExperimentDocument
 from engine.experiment.plan import problems_of
 from engine.experiment.templates.promises import EFFECTS, Aim, Promise, has_leader
@@ -170,6 +170,8 @@ class Template:
             document["workload"] = {kinds.of(target.kind).workload: workload[usual]}
         if any(why_not_compatible(name, target.kind) for name in document.get("workload") or ()):
             raise Refused(f"Needs a workload to find lost writes, and none runs on type {target.kind}.")
+        if lacks_requests(target) and document.get("workload") and self.promises:
+            raise Refused("Needs a workload to find lost writes.", f"Add data requests to {target.name}.")
         return document
 
     def _checked(self, document: Json, aim: Aim, rehearse: bool) -> Experiment:

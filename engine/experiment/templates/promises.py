@@ -4,8 +4,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from engine import kinds
+from engine.experiment.compatibility import lacks_requests
 from engine.json_object import Json
-from engine.probes import REGISTRY as PROBES
+from engine.probes import leadership_of
 from engine.target import Target
 
 SINGLE, CLUSTER, POOL = "single", "cluster", "pool"
@@ -63,6 +64,8 @@ class Promise:
         return self.is_made(Aim(target))
 
     def is_made(self, aim: Aim) -> bool:
+        if "lost_writes" in self.expect and has_leader(aim.target) and lacks_requests(aim.target):
+            return False  # its failover can be tested without data
         kind = aim.target.kind
         traits = {kind, shape_of(aim.target), *[DURABLE] * kinds.of(kind).durable}
         fits = not self.only or not traits.isdisjoint(self.only)
@@ -71,7 +74,7 @@ class Promise:
 
 def has_leader(target: Target) -> bool:
     """Whether the probe of its kind can ask for the leader."""
-    return target.kind in PROBES and PROBES.get(target.kind).leads
+    return leadership_of(target) is not None
 
 
 def shape_of(target: Target) -> str:

@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from engine.clients import Dataset, Failed, Unknown
-from engine.clients._http_templates import fill_body, fill_path, find
+from engine.clients._http_templates import fill_body, fill_path
+from engine.target._http.json_path import find
 from tests.support.databases.logins import service
 from tests.support.runs.sessions import call, prepared
 from tests.support.servers.key_value_server import KeyValueServer, Reply, key_value_server
@@ -75,7 +76,7 @@ def test_keys_and_values_are_escaped_for_their_place() -> None:
 
 async def test_the_key_may_be_in_the_body_alone(server: KeyValueServer) -> None:
     dataset = await written(server, write="PUT /books", body='{"id": "{key}", "n": {value}}')
-    assert json.loads(server.values["/books"]) == {"id": dataset.key("k0"), "n": 7}
+    assert json.loads(server.values["/books"]) == {"id": dataset.keys.key("k0"), "n": 7}
 
 
 @pytest.mark.parametrize(

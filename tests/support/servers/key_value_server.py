@@ -10,7 +10,9 @@ Reply = tuple[int, str]  # status and body
 
 
 class KeyValueServer(ThreadingHTTPServer):
-    """PUT stores the body under the path. GET answers `{"items": [body]}`."""
+    """PUT stores the body under the path. GET answers `{"items": [body]}`, with the quoted body as its ETag."""
+
+    request_queue_size = 32
 
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
@@ -18,11 +20,12 @@ class KeyValueServer(ThreadingHTTPServer):
         self.requests: list[tuple[str, str, str]] = []  # method, path and body
         self.missing: Reply = (404, '{"error": "no such key"}')
         self.instead: dict[str, Reply] = {}  # by method
+        self.pages: dict[str, Reply] = {"/": (200, "ok")}  # by path
 
     def reply(self, method: str, path: str, body: str) -> Reply:
         self.requests.append((method, path, body))
-        if path == "/":
-            return 200, "ok"
+        if path in self.pages:
+            return self.pages[path]
         if method in self.instead:
             return self.instead[method]
         if method == "GET":
@@ -31,7 +34,7 @@ class KeyValueServer(ThreadingHTTPServer):
             self.values.pop(path, None)
         else:
             self.values[path] = body
-        return 200, ""
+        return 200, "{}"
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -39,8 +42,13 @@ class _Handler(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"] or 0)).decode()
-        status, text = self.server.reply(self.command, self.path, body)
+        etag = json.dumps(self.server.values.get(self.path))
+        if self.headers["If-Match"] in (None, etag):
+            status, text = self.server.reply(self.command, self.path, body)
+        else:
+            status, text = 412, ""
         self.send_response(status)
+        self.send_header("ETag", etag)
         self.send_header("Content-Length", str(len(text.encode())))
         self.end_headers()
         self.wfile.write(text.encode())
