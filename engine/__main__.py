@@ -152,7 +152,12 @@ def _parser(
     sub.add_argument("file", type=Path)
     command("check", _check, "analyze an operation history; exit status as for run", _arguments_of_check)
     sub = command("discover", discover, "list running services, or those of a compose file, manifest or URL")
-    sub.add_argument("source", nargs="?", metavar="FILE|FOLDER|URL", help="default: what runs here")
+    sub.add_argument(
+        "source",
+        nargs="?",
+        metavar="FILE|FOLDER|URL",
+        help="a URL or host:port finds its whole cluster; default: what runs here",
+    )
     many: dict[str, Any] = {"action": "append", "default": []}
     sub.add_argument("-f", "--file", type=Path, help="compose file or manifest; repeat to merge", **many)
     sub.add_argument("--env-file", type=Path, metavar="FILE", help="variables in place of .env", **many)
@@ -340,9 +345,11 @@ def import_(arguments: Any) -> int:
 
 def discover(arguments: Any) -> int:
     from engine import inspection
+    from engine.inspection._members import listing
 
     source, named = arguments.source, arguments.file or arguments.env_file or arguments.profile
-    if source and ("://" in source or ("=" in source and not os.path.exists(source))):
+    is_text = source and ("=" in source or (":" in source and source.rpartition(":")[2].isdecimal()))
+    if source and ("://" in source or (is_text and not os.path.exists(source))):
         found = inspection.read_text(source)
     elif source or named:
         found = inspection.read_files(
@@ -360,7 +367,7 @@ def discover(arguments: Any) -> int:
     for discovered in found.services:
         service = discovered.service
         print(f"{service.name}: {service.kind}, {discovered.about}")
-        print(f"  nodes: {', '.join(node.address or f'{node.name} (no port)' for node in service.nodes)}")
+        print(*listing.lines(discovered), sep="\n")
         if service.entry:
             print(f"  entry address: {service.entry}")
         if "kubernetes" in service.selector and service.connection.path:

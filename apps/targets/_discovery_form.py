@@ -49,10 +49,8 @@ class DiscoveryForm(forms.Form):
 
     @classmethod
     def offering(cls, offers: Sequence[discovery.Offer]) -> "DiscoveryForm":
-        """The largest application comes first. Callers stand above their dependencies, and workers last."""
-        position = {
-            offer.name: (offer.discovered.service.kind == WORKER, -i) for i, offer in enumerate(offers)
-        }
+        """The largest application comes first. Callers stand above their dependencies, and workers and Sentinels last."""
+        position = {offer.name: (_is_auxiliary(offer), -i) for i, offer in enumerate(offers)}
         return cls(
             [
                 {**offer.discovered.to_dict(), "registered": offer.registered and offer.registered.pk}
@@ -122,6 +120,11 @@ class DiscoveryForm(forms.Form):
         return documents
 
 
+def _is_auxiliary(offer: discovery.Offer) -> bool:
+    service = offer.discovered.service
+    return service.kind == WORKER or bool(service.connection.sentinel)
+
+
 def _why_not_name(name: str, registered: set[str], used: set[str]) -> str:
     if not name:
         return "Enter a service name."
@@ -138,6 +141,8 @@ def _can_merge(one: Json, other: Json) -> bool:
     """A web server is no node of its backend. Pods need their selector, which finds only one workload."""
     has_pods = any("kubernetes" in service.get("selector", ()) for service in (one, other))
     are_linked = one["name"] in other.get("depends_on", ()) or other["name"] in one.get("depends_on", ())
+    if one.get("connection", {}).get("sentinel") != other.get("connection", {}).get("sentinel"):
+        return False
     return one["kind"] == other["kind"] and not has_pods and not (are_linked and one["kind"] == "http")
 
 

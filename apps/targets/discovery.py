@@ -5,6 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from apps import rights
 from apps.rights import By
 from apps.targets import _ownership
 from apps.targets.models import Node, Target
@@ -14,9 +15,11 @@ from engine.errors import BadInput, EngineError
 from engine.inspection import Discovered
 from engine.inspection.discovery import free_name
 from engine.json_object import Json
+from engine.parameters import build, privileges
 from engine.target import Node as EngineNode
 from engine.target import Target as EngineTarget
 from engine.target import identity
+from engine.target.connection import Connection, read_url
 
 PODS = ("workload", "port", "server", "kubeconfig")  # with the namespace, these tell selectors of pods apart
 
@@ -40,6 +43,16 @@ class Offer:
     def text(self) -> str:
         """The document for `add`, as a page sends it."""
         return json.dumps(self.discovered.document())
+
+
+def require_rights(text: str, by: By) -> None:
+    """Raises BadInput if a pasted URL names a secret or file of this host that `by` may not use."""
+    try:
+        given = read_url(text.strip())[2]
+    except ValueError:  # another kind of text, or a mistake that discovery reports
+        return
+    if problems := rights.problems(privileges(build(Connection, given), "text"), by):
+        raise BadInput(problems)
 
 
 def offers(discovered: Sequence[Discovered]) -> list[Offer]:

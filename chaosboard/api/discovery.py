@@ -28,6 +28,9 @@ class DiscoveredService(Schema):
     health_paths: Annotated[
         list[str], "health paths of Spring Boot's Actuator that answer; `service` has the first"
     ]
+    roles: Annotated[dict[str, str], "role of each node in its cluster, by the node's name"]
+    election: Annotated[str, "what elects the leader, as a sentence"]
+    unreached: Annotated[dict[str, str], "members that its nodes name but that are left out, with the reason"]
     registered: Annotated[int | None, "id of the service if it was added already"]
 
 
@@ -39,7 +42,7 @@ class Discovery(Schema):
 
 
 class Description(Schema):
-    text: Annotated[str, "a compose file, Kubernetes manifest or URL"]
+    text: Annotated[str, "a compose file, Kubernetes manifest, URL or `host:port`"]
     variables: Annotated[dict[str, str], "values for the variables of a compose file"] = {}
     profiles: Annotated[list[str], "compose profiles to enable, or `*` for all"] = []
 
@@ -52,6 +55,7 @@ def index(request: HttpRequest) -> Any:
 
 @router.post("", response=Discovery, summary="Services of a compose file, Kubernetes manifest or URL")
 def read(request: HttpRequest, description: Description) -> Any:
+    discovery.require_rights(description.text, request.user)
     found = inspection.read_text(description.text, description.variables, description.profiles)
     return {"services": _offered(found.services), "problems": found.problems}
 

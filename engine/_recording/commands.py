@@ -25,8 +25,9 @@ from engine.exchange.journeys import MAX_BYTES, Paste, proposal
 from engine.exchange.journeys.calls import parsed
 from engine.exchange.journeys.draft import Draft
 from engine.experiment.journey_reader import MAX_REQUESTS
-from engine.inspection import discovery
+from engine.inspection import discovery, pasted
 from engine.inspection._dependencies import served_url
+from engine.inspection._members import listing
 from engine.inspection.checks import unreachable
 from engine.installation import ENGINE
 from engine.json_object import Json
@@ -38,6 +39,9 @@ READY, FAILED, NOT_PLAYED = 0, 1, 2
 
 def init(arguments: Namespace) -> int:
     output = _writable(arguments.output or OUTPUT, force=arguments.force)
+    is_bare = not (arguments.source or arguments.store)
+    if is_bare and served_url.is_data_store(served_url.serving(survey.whole_url(arguments.url)).service):
+        return _write_cluster(arguments.url, output, force=arguments.force)
     service, stores = _services(arguments)
     recorded = []
     if arguments.source:
@@ -158,6 +162,28 @@ def _store(url: str) -> Target:
             f"Can't use the store at {node.address}: {node.answer.rstrip('.')}.", "Correct --store."
         )
     return store
+
+
+def _write_cluster(url: str, output: Path, *, force: bool) -> int:
+    found = pasted.discover_at(url)
+    notes = [f"{address}: {problem}" for address, problem in found.problems.items()]
+    if not (found.main and found.main.answers):
+        if found.main and found.main.missing:
+            needed = f"{found.main.service.name} needs its {join(found.main.missing)}."
+            raise Refused(needed, "Enter a URL with the login.")
+        raise Unreachable(" ".join(notes) or "The service is not responding.", "Check the address.")
+    services = [found.main, *(one for one in found.services if one is not found.main)]
+    for one in services:
+        _say("\n".join([f"Found {one.service.name}: {one.about or one.service.kind}", *listing.lines(one)]))
+    _note([*notes, *(one.advice for one in services if one.advice)])
+    usable = [
+        front_page.with_connection(one.service, port_only=True) if one.missing else one.service
+        for one in services
+    ]
+    file = shlex.quote(str(output))
+    _write(output, survey_file.text_of([], Behind(usable), file), force=force)
+    _say(f"Wrote {file}. Next: {ENGINE} assess {file}")
+    return READY
 
 
 def _write_file(

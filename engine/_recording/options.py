@@ -40,7 +40,11 @@ def add_to_record(parser: ArgumentParser) -> None:
 
 def _add_shared(parser: ArgumentParser) -> None:
     add = parser.add_argument
-    add("url", metavar="URL", help="a page of the application, such as http://localhost:8000")
+    add(
+        "url",
+        metavar="URL",
+        help="a page of the application, such as http://localhost:8000; `init` also takes a node of a cluster",
+    )
     add("-o", "--output", type=Path, metavar="FILE", help=f"the file for `assess`; default: {OUTPUT}")
     add(
         "--store",

@@ -20,7 +20,7 @@ from engine.inspection.checks import (
 
 if TYPE_CHECKING:
     from engine.inspection.discovery import Discovered, Discovery, as_worker, discover, located
-    from engine.inspection.pasted import read, read_files, read_text
+    from engine.inspection.pasted import discover_at, read, read_files, read_text
 
 __all__ = [
     "ODD",
@@ -34,6 +34,7 @@ __all__ = [
     "as_worker",
     "check",
     "discover",
+    "discover_at",
     "faults_for",
     "leader",
     "leader_of",
@@ -51,6 +52,6 @@ if not TYPE_CHECKING:  # mypy would accept any name
         """Imports discovery and its file formats at their first use: a run only checks its services."""
         if name in ("Discovered", "Discovery", "as_worker", "discover", "located"):
             return getattr(import_module("engine.inspection.discovery"), name)
-        if name in ("read", "read_files", "read_text"):
+        if name in ("discover_at", "read", "read_files", "read_text"):
             return getattr(import_module("engine.inspection.pasted"), name)
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -1,6 +1,7 @@
 """Which nodes are one service. What they say of themselves counts most, then their connections, then their likeness."""
 
 from collections.abc import Mapping, Sequence
+from itertools import permutations
 
 from engine import kinds, probes
 from engine.inspection import _replication
@@ -23,7 +24,7 @@ def services_of(nodes: Mapping[Member, Ports]) -> dict[Member, str]:
         is_silent = len(alike) == 1 and not ports[0][1].well  # such as a member that is starting
         services[member] = told.get(member) or (min(alike) if is_silent else guessed[member])
     clusters = set(told.values())
-    for pair in (*_connected(nodes), *_replicating(nodes)):
+    for pair in (*_connected(nodes), *_replicating(nodes), *_naming(nodes)):
         kept, merged = sorted((services[member] for member in pair), key=lambda name: name not in clusters)
         if merged not in clusters:
             services = {member: kept if name == merged else name for member, name in services.items()}
@@ -38,6 +39,8 @@ def _guessed(nodes: Mapping[Member, Ports]) -> dict[Member, str]:
     groups = {member: member[0] for member in nodes}
     first_at: dict[tuple[str, str], Member] = {}
     for member, ((endpoint, spoken), *_) in nodes.items():
+        if spoken.kind == "http" and spoken.membership:  # the agents and servers of Consul start alike
+            groups[member] += spoken.membership.cluster
         if endpoint.sockets is None or not _is_store(endpoint, spoken):
             continue
         groups[member] = " ".join(member)
@@ -79,6 +82,21 @@ def _replicating(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:
         main for main, *_ in nodes.values() if _is_store(*main) and "kubernetes" not in main[0].selector
     ]
     return [(members[source.key], members[replica.key]) for replica, source in _replication.pairs(stores)]
+
+
+def _naming(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:
+    """The pairs that report the same cluster, and in which one names the other. Pods stay with their workload."""
+    told = [
+        (member, endpoint, spoken.membership)
+        for member, ((endpoint, spoken), *_) in nodes.items()
+        if spoken.membership and spoken.membership.cluster and "kubernetes" not in endpoint.selector
+    ]
+    return [
+        (member, other)
+        for (member, endpoint, own), (other, named, its) in permutations(told, 2)
+        if (own.cluster, endpoint.program, endpoint.project) == (its.cluster, named.program, named.project)
+        and named.names(endpoint).union(its.own_addresses).intersection(own.members)
+    ]
 
 
 def _connected(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:

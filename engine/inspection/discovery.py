@@ -9,7 +9,8 @@ from itertools import product
 from typing import Any
 
 from engine import kinds
-from engine.inspection import _replication
+from engine.inspection import _peer_ports, _replication
+from engine.inspection._members.asking import with_memberships
 from engine.inspection.clusters import services_of
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.entries import entries
@@ -51,7 +52,9 @@ class Discovered:
     calls: tuple[str, ...] = ()
     health_paths: tuple[str, ...] = ()
     elsewhere: tuple[str, ...] = ()  # addresses in its settings that belong to no discovered service
-    roles: dict[str, str] = field(default_factory=dict)  # `primary` or `replica`, by the name of a node
+    roles: dict[str, str] = field(default_factory=dict)  # such as `primary` or `follower`, by node name
+    election: str = ""  # a sentence that says what elects the leader
+    unreached: dict[str, str] = field(default_factory=dict)  # the reason for each member that is left out
 
     def document(self) -> Json:
         """As it is registered; the environment and its limits stay as they are."""
@@ -75,9 +78,15 @@ class Discovery:
 
     services: tuple[Discovered, ...]
     problems: dict[str, str]
+    main: Discovered | None = None  # of a cluster that was found from an address: the service with the data
 
     def to_dict(self) -> Json:
-        return {"services": [service.to_dict() for service in self.services], "problems": self.problems}
+        main = {"main": self.main.service.name} if self.main else {}
+        return {
+            "services": [service.to_dict() for service in self.services],
+            "problems": self.problems,
+            **main,
+        }
 
 
 def discover() -> Discovery:
@@ -151,21 +160,29 @@ async def _recognized(endpoints: Sequence[Endpoint]) -> Group:
     for kind in sorted({spoken.kind for _, spoken in ports}):
         if regroup := kinds.of(kind).regroup:
             ports = await pkgutil.resolve_name(regroup)(kind, ports)
-    return ports
+    return await with_memberships(ports)
 
 
 def _services(
     endpoints: Iterable[Endpoint], sources: Mapping[str, str], *, ask: bool = True
 ) -> tuple[Discovered, ...]:
+    ports = answered(_recognized(list(endpoints))) if ask else [(e, _silent(e)) for e in endpoints]
+    return _of_ports(ports, sources)
+
+
+def _of_ports(
+    asked: Group, sources: Mapping[str, str], *, are_grouped: bool = False
+) -> tuple[Discovered, ...]:
+    """With `are_grouped`, each group of endpoints is known to be exactly one service."""
     members: Members = {}
-    for endpoint, spoken in (
-        answered(_recognized(list(endpoints))) if ask else [(e, _silent(e)) for e in endpoints]
-    ):
+    for endpoint, spoken in asked:
         members.setdefault((endpoint.group, endpoint.member), []).append((endpoint, spoken))
-    chosen = {member: offered(ports) for member, ports in members.items()}
+    running = [endpoint for endpoint, _ in asked if endpoint.sockets or endpoint.noun == "pid"]
+    chosen = {member: offered(_peer_ports.marked(ports, running)) for member, ports in members.items()}
     alike: dict[str, list[Group]] = {}
     main_first = {member: [chosen[member][0], *ports] for member, ports in members.items()}
-    for member, service in services_of(main_first).items():
+    service_of = {member: member[0] for member in members} if are_grouped else services_of(main_first)
+    for member, service in service_of.items():
         alike.setdefault(service, []).append(chosen[member])
     names = _names(group for nodes in alike.values() for group in _by_protocol(nodes))
     rest = {name: list(_rest(group, members, chosen)) for name, group in names.items()}
@@ -272,7 +289,11 @@ def _service(
 ) -> Discovered:
     """`login` is the user and database of a caller. It is proposed if the service refuses the default user."""
     first, spoken = group[0]
-    roles = _replication.roles(group)
+    told = {endpoint.key: own.membership for endpoint, own in group if own.membership}
+    roles = _replication.roles(group) | {key: own.role for key, own in told.items() if own.role}
+    advice = [e.advice for e, own in group if not (own.well or own.missing)] + [
+        own.note for own in told.values()
+    ]
     own_names = len({endpoint.node for endpoint, _ in group} - {""}) == len(group)
     numbered = f"{name}{'-' if name[-1:].isdigit() else ''}"
     nodes = [
@@ -309,9 +330,8 @@ def _service(
         calls=tuple(sorted({call for e, _ in group if not e.address for call in e.calls if ":" in call})),
         elsewhere=first.elsewhere,
         roles={node.name: roles[e.key] for node, (e, _) in zip(nodes, group, strict=True) if e.key in roles},
-        advice=next(
-            (e.advice for e, spoken in group if e.advice and not (spoken.well or spoken.missing)), ""
-        ),
+        advice=next(filter(None, advice), ""),
+        election=next((own.election for own in told.values() if own.election), ""),
     )
 
 

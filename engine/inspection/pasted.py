@@ -9,6 +9,7 @@ from pathlib import Path
 from engine.drivers import _backends
 from engine.errors import BadInput, Problem, Unreachable
 from engine.inspection import _bootstrap
+from engine.inspection._members.search import services_at
 from engine.inspection.discovery import Discovered, Discovery, described
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.formats import compose, manifests, yaml_stream
@@ -24,6 +25,7 @@ from engine.target import split_address
 from engine.target.connection import read_url
 
 URL = re.compile(r"[a-z][a-z0-9+.-]*://\S+")
+_ADDRESS = re.compile(r"([\w.-]+|\[[\da-fA-F:]+\]):\d+")
 SEPARATOR = re.compile(r"^---.*$", re.MULTILINE)  # of YAML documents; a public name of earlier releases
 EXPECTED = "Enter a URL, a compose file or a Kubernetes manifest."
 MANIFESTS = (".yaml", ".yml", ".json")  # the files of a folder that kubectl reads
@@ -38,12 +40,12 @@ def read_text(
     text: str, variables: Mapping[str, str] | None = None, profiles: Sequence[str] = ()
 ) -> Discovery:
     """As `read`, with what was skipped or is unresolved. Opens no file, and knows only the given `variables`."""
-    if URL.fullmatch(text.strip()):
-        return Discovery(_of_url(text.strip()), {})
+    if URL.fullmatch(text.strip()) or _ADDRESS.fullmatch(text.strip()):
+        return discover_at(text)
     reading = Reading()
     reading.characters.spend(len(text))
-    if services := _of_setting(text):
-        return Discovery(services, {})
+    if nodes := _of_setting(text):
+        return services_at(nodes, "Setting")
     documents = yaml_stream.documents(text, reading)
     if not any(map(compose.is_compose, documents)):
         return _of_manifests(documents, reading)
@@ -130,30 +132,34 @@ def _found(endpoints: list[Endpoint], source: str, reading: Reading) -> Discover
     return Discovery(services, reading.notes)
 
 
-def _of_setting(text: str) -> tuple[Discovered, ...]:
+def _of_setting(text: str) -> list[Endpoint]:
     try:
         kind, addresses = _bootstrap.read(text) or ("", [])
     except ValueError as error:
         raise BadInput([Problem("text", str(error))]) from None
-    nodes = [Endpoint(kind, address, addresses[0], address, kind=kind) for address in addresses]
-    return described(nodes, "Setting") if nodes else ()
+    return [Endpoint(kind, address, addresses[0], address, kind=kind) for address in addresses]
 
 
-def _of_url(url: str) -> tuple[Discovered, ...]:
-    """The targets that it scrapes, where it is a Prometheus, else the service itself."""
+def discover_at(url: str) -> Discovery:
+    """The service at a URL or `host:port`, with all members of its cluster and what elects its leader.
+
+    `Discovery.main` is the service with the data. For a Prometheus, returns the targets that it scrapes.
+    Raises BadInput.
+    """
+    url = url.strip()
     try:
-        kind, addresses, connection = read_url(url)
+        kind, addresses, connection = read_url(url) if "://" in url else ("", [url], {})
+        host, port = split_address(addresses[0])
     except ValueError as error:
         raise BadInput([Problem("text", str(error))]) from None
-    host, port = split_address(addresses[0])
     if kind == "http" and not connection and len(addresses) == 1:
         try:
-            return described(answered(targets(host, port)), "Prometheus")
+            return Discovery(described(answered(targets(host, port)), "Prometheus"), {})
         except Unreachable:
             pass  # it is another service
-    name = re.sub(r"^www\.|[.:].*$", "", host) if not host[:1].isdigit() else kind
+    name = re.sub(r"^www\.|[.:].*$", "", host) if not host[:1].isdigit() else ""
     nodes = [
-        Endpoint(name or kind, address, addresses[0], address, kind=kind, connection=connection)
+        Endpoint(name, address, addresses[0], address, kind=kind, connection=connection)
         for address in addresses
     ]
-    return described(nodes, "URL")
+    return services_at(nodes, "URL")

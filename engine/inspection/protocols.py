@@ -21,6 +21,7 @@ from engine.inspection.programs import kind_at
 from engine.json_object import Json
 from engine.parameters import build
 from engine.probes import ODD_ANSWER
+from engine.probes._membership import Membership
 from engine.target import WORKER, Node, split_address
 from engine.target.connection import Connection
 from engine.wire import WireError, reach
@@ -38,6 +39,7 @@ MISSING = {  # fields that people are asked for, by the one that an answer names
     "user": ("user", "password"),
     "password": ("password",),
     "path": ("path",),
+    "sentinel": ("sentinel",),
     "certificate": ("certificate",),
 }
 KNOCK_TIMEOUT = 0.5  # seconds for the answer to a knock, or for a greeting that is expected
@@ -60,6 +62,8 @@ class Spoken:
     cluster: str = ""
     health_paths: tuple[str, ...] = ()
     follows: str = ""  # the address of its primary, if it says that it is a replica
+    membership: Membership | None = None
+    problem: str = ""  # why it failed its check, or did not report its membership
 
     @property
     def rank(self) -> int:
@@ -272,7 +276,9 @@ def _spoken(kind: str, connection: Json, answer: Answer) -> Spoken:
     if "password" in missing and kinds.of(kind).has_users:
         missing = MISSING["password" if "user" in connection else "user"]
     well = answer.health is Health.UP
-    return Spoken(kind, connection, missing, well, heard=well or bool(missing))
+    return Spoken(
+        kind, connection, missing, well, heard=well or bool(missing), problem="" if well else answer.text
+    )
 
 
 async def _settle(kind: str, address: str, connection: Json) -> tuple[Json, Answer]:

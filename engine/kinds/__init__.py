@@ -115,6 +115,10 @@ class Kind:
     meshed: ClassVar[bool] = False  # servers that are connected to each other are nodes of one service
     # A pattern in the command line of the process that connects a replica to its primary.
     replicator: ClassVar[str] = ""
+    # Names the async function that reads a node's role and members: see `engine.probes._membership`.
+    # The key is a word in the name of the image or program, or "" for any software.
+    membership: ClassVar[Mapping[str, str]] = {}
+    members_at_api: ClassVar[str] = ""  # likewise, for a web server that may be an API of this kind
     # Names an async function of the kind's name and all ports that were found, which returns these ports changed.
     regroup: ClassVar[str] = ""
     # By the program of a pooler: names the function that reads its configuration. See `engine.inspection.balancers`.

@@ -7,6 +7,8 @@ class Etcd(Kind):
     label = "etcd"
 
     ports = (2379,)
+    membership = {"": "engine.probes._membership.etcd:read"}
+    members_at_api = "engine.probes._membership.etcd:of_api"
     programs = ("etcd",)
     tools = ("etcdctl",)
     auxiliary_ports = {"": (2380, 2381)}

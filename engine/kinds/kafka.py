@@ -20,6 +20,7 @@ class Kafka(Kind):
     extra = Extra("Kafka", "aiokafka", "aiokafka[lz4]>=0.15.0,<0.16")
 
     ports = (9092,)
+    membership = {"": "engine.probes._membership.kafka:read"}
     programs = ("kafka.Kafka",)
     images = ("kafka", "kafka-native", "cp-kafka", "cp-server", "confluent-local")
     tools = ("kcat", "kafkacat", "kaf", "kafkactl")

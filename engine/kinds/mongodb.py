@@ -41,6 +41,7 @@ class Mongodb(Kind):
     has_databases = True
 
     ports = (27017, 27018, 27019)
+    membership = {"": "engine.probes._membership.mongodb:read"}
     programs = ("mongod", "mongos")
     images = (
         "mongo",

@@ -14,6 +14,7 @@ class Nats(Kind):
     options = ("stream", "management_port")
 
     ports = (4222,)
+    membership = {"": "engine.probes._membership.nats:read"}
     programs = ("nats-server",)
     images = ("nats",)
     tools = ("nats",)

@@ -38,6 +38,8 @@ class Postgres(Kind):
     has_databases = True
 
     ports = (5432,)
+    membership = {"": "engine.probes._membership.postgres:read"}
+    members_at_api = "engine.probes._membership.postgres:of_api"
     programs = ("postgres", "postmaster")
     images = ("postgresql", "postgis", "pgvector", "timescaledb", "pgbouncer")
     tools = ("psql", "pgcli", "pg_dump", "pg_dumpall")

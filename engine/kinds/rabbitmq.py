@@ -22,6 +22,7 @@ class Rabbitmq(Kind):
     has_databases = True
 
     ports = (5672, 5671)
+    membership = {"": "engine.probes.rabbitmq:_read_membership"}
     programs = ("rabbit",)
     images = ("rabbitmq",)
     tools = ("rabbitmqadmin",)

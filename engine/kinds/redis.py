@@ -25,6 +25,7 @@ class Redis(Kind):
     options = ("slot",)
 
     ports = (6379,)
+    membership = {"": "engine.probes._membership.redis:read"}
     programs = ("redis-server", "valkey-server", "redis-sentinel", "valkey-sentinel", "keydb-server")
     images = ("redis", "valkey", "keydb", "dragonfly")
     tools = ("redis-cli", "redis-benchmark", "valkey-cli", "valkey-benchmark")

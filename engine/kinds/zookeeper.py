@@ -1,4 +1,4 @@
-from engine.kinds import Failover, Kind
+from engine.kinds import Failover, Kind, Knock
 
 
 class Zookeeper(Kind):
@@ -8,8 +8,10 @@ class Zookeeper(Kind):
     options = ("management_port",)
 
     ports = (2181,)
+    membership = {"": "engine.probes._membership.zookeeper:read"}
     programs = ("QuorumPeerMain", "ZooKeeperServerMain")
     images = ("zookeeper",)
+    knock = Knock(b"srvr", rb"Zookeeper version: |This ZooKeeper instance")
     auxiliary_ports = {"zookeeper": (2888, 3888, 7000, 8080)}
 
     leader_remedy = "Set the connection's option `management_port` to the port of the AdminServer"

@@ -9,6 +9,7 @@ from typing import ClassVar
 from engine.json_object import Json
 from engine.parameters import param
 from engine.probes import GOOD, Leads, Probe, Reading, Session, View, nodes_param, unanswered
+from engine.probes._membership import Membership
 from engine.target import Node, split_address
 from engine.target.connection import Connection
 from engine.wire import Lost, NotConnected, WireError
@@ -144,3 +145,20 @@ async def _command(path: str, command: str) -> Json:
         raise Lost(str(error)) from None
     finally:
         writer.close()
+
+
+async def _read_membership(node: Node) -> Membership:
+    """A monitor lists the others at its admin socket."""
+    if not node.control:
+        raise Lost("its admin socket is not on this host")
+    status = await _command(await _find_socket(node), "mon_status")
+    monitors = status["monmap"]["mons"]
+    addresses = {row["name"]: row["public_addrs"]["addrvec"][0]["addr"] for row in monitors}
+    return Membership(
+        "leader" if status["state"] == "leader" else "follower",
+        tuple(addresses.values()),
+        "The monitors elect the leader.",
+        cluster=status["monmap"]["fsid"],
+        node_id=status["name"],
+        own_addresses=(addresses[status["name"]],),
+    )

@@ -1,11 +1,14 @@
+import json
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
 from engine import credentials
+from engine.json_object import Json
 from engine.parameters import param
 from engine.probes import GOOD, MARK, Probe, Reading, Session, View, nodes_param, unanswered
 from engine.probes._management import ManagedSession
+from engine.probes._membership import Membership, address_of
 from engine.probes._rabbitmq_queues import DISTANCE, Queues, api_of
 from engine.target import Node
 from engine.target.client_options.rabbitmq import amqp_endpoint
@@ -156,3 +159,33 @@ class _Session(ManagedSession):
         while self.idle:
             await self.idle.pop().close()
         await super().close()
+
+
+async def _read_membership(node: Node) -> Membership:
+    """The management API lists the listeners of all nodes, for a user with the tag monitoring."""
+    endpoint = amqp_endpoint(node)
+    api = api_of(node, endpoint.user, endpoint.password, None, True)
+    try:
+        answer = await api.get("/api/overview")
+    finally:
+        await api.pool.close()
+    told = json.loads(answer.body) if answer.status == 200 else {}
+    if "listeners" not in told:
+        raise Lost("the management API needs a user with the tag monitoring")
+    protocol = "amqp/ssl" if node.connection.tls else "amqp"
+    addresses = {row["node"]: _address(row) for row in told["listeners"] if row["protocol"] == protocol}
+    if len(addresses) < 2:
+        return Membership()
+    return Membership(
+        "member",
+        tuple(addresses.values()),
+        "The members of each quorum queue elect its leader with Raft.",
+        node_id=told["node"],
+        own_addresses=(addresses[told["node"]],),
+    )
+
+
+def _address(listener: Json) -> str:
+    is_everywhere = listener["ip_address"] in ("::", "0.0.0.0")
+    host = listener["node"].partition("@")[2] if is_everywhere else listener["ip_address"]
+    return address_of(host, listener["port"])

@@ -22,10 +22,11 @@ from engine.target import Node
 from engine.target.clients import redis_client
 from engine.target.connection import Connection
 from engine.target.entry import ENTRY
-from engine.wire import WANTS_PASSWORD, WRONG_PASSWORD, Lost, WireError
+from engine.text import shorten
+from engine.wire import WANTS_PASSWORD, WRONG_PASSWORD, Diagnosis, Lost, WireError
 from engine.wire.redis import CLUSTER_SLOTS, ServerError, encode, slot_of
 from engine.wire.redis import Redis as Client
-from engine.wire.redis_role import info, role
+from engine.wire.redis_role import ask_sentinel, info, role
 
 ROLE = encode("ROLE")
 STANDBY_ERRORS = ("READONLY", "NOREPLICAS")  # of a replica, and of a primary that lost its replicas
@@ -94,15 +95,29 @@ class _Session(Session, Leads):
             if not self.must_lead:
                 await self.client.exchange(self.request)
             elif (name := (await role(self.client)).name) != "master":
+                if name == "sentinel" and (why := await self._unnamed_sentinel()):
+                    return Reading(False, why)
                 return Reading(False, f"the role is {name}", Status.STANDBY)
         except ServerError as error:
             if str(error).startswith("MOVED"):
                 return await self._look_at_own_slot()
+            if str(error).startswith(("ERR", "WRONGPASS")) and (why := await self._unnamed_sentinel()):
+                return Reading(False, why)
             standby = str(error).startswith(STANDBY_ERRORS)
             return Reading(False, _advice(str(error)), Status.STANDBY if standby else Status.BAD)
         except WireError as error:
             return unanswered(error)
         return GOOD
+
+    async def _unnamed_sentinel(self) -> Diagnosis | None:
+        """The error for a Sentinel whose connection lacks the name of the service; None for any other node."""
+        try:
+            primaries = [] if self.client.sentinel else await ask_sentinel(self.client, "MASTERS")
+        except (ServerError, WireError):
+            return None
+        names = " or ".join(sorted(row[1].decode(errors="replace") for row in primaries))
+        text = f"this node is a Sentinel: set `sentinel` in the connection to {shorten(names, 60)}"
+        return Diagnosis(text, "sentinel") if names else None
 
     async def _look_at_own_slot(self) -> Reading:
         """Of a node of a Redis Cluster: writes a key that belongs to it, now and from now on."""
@@ -124,6 +139,8 @@ class _Session(Session, Leads):
             its = await role(self.client)
         except ServerError as error:
             raise Lost(str(error)) from None
+        if its.name == "sentinel" and (why := await self._unnamed_sentinel()):
+            raise Lost(why)
         if (owner := await self._owner_of_slot()) and not owner.is_me:
             position = its.position if owner.is_my_primary else None
             return View(self.me, owner.address, position=position, follows=bool(owner.address))

@@ -1,6 +1,7 @@
 """The role of a Redis server in replication, also for a user who may not call ROLE."""
 
-from typing import NamedTuple
+from dataclasses import replace
+from typing import Any, NamedTuple
 
 from engine.wire.redis import Redis, ServerError
 
@@ -35,6 +36,27 @@ async def info(client: Redis, section: str) -> dict[str, str]:
     """The fields of a section of INFO. Raises WireError or ServerError."""
     lines = (await client.call("INFO", section)).decode(errors="replace").splitlines()
     return dict(line.split(":", 1) for line in lines if ":" in line)
+
+
+async def ask_sentinel(client: Redis, *words: str) -> Any:
+    """Sends SENTINEL to the client's own address, with the login only if the Sentinel wants one.
+
+    Raises WireError, or ServerError, also if the server is not a Sentinel.
+    """
+
+    async def ask(login: tuple[str, str]) -> Any:
+        sentinel = replace(client, login=login, database="", sentinel="")
+        try:
+            return await sentinel.call("SENTINEL", *words)
+        finally:
+            await sentinel.close()
+
+    try:
+        return await ask(("", ""))
+    except ServerError as error:
+        if not str(error).startswith("NOAUTH"):
+            raise
+    return await ask(client.login)
 
 
 async def _greeted(client: Redis, refusal: Exception) -> Role:

@@ -17,6 +17,7 @@ from engine.errors import EngineError
 from engine.host import listening, processes
 from engine.host._sockets import call_record
 from engine.inspection import _bootstrap, _places, workers
+from engine.inspection._members.local import is_cluster_software
 from engine.inspection._places import Places
 from engine.inspection.endpoint import Endpoint
 from engine.probes._checks import advertised_addresses
@@ -171,7 +172,9 @@ class CallMap:
         if listener and (not {*listener.pids}.isdisjoint(caller.pids) or _is_port_mapper(listener)):
             return caller
         if endpoints := places.endpoints(connect):
-            return self._of_endpoints(endpoints, listener)
+            return (
+                None if self._is_peer_port(caller, endpoints[0]) else self._of_endpoints(endpoints, listener)
+            )
         if (
             not connect.port
             or (not listener and places.has_other_family(connect))
@@ -183,6 +186,16 @@ class CallMap:
         if not party.endpoints and (endpoint := self._of_cluster(caller, connect, address)):
             party.endpoints, party.is_guess = [endpoint], True
         return party
+
+    def _is_peer_port(self, caller: Party, called: Endpoint) -> bool:
+        """Whether a node of a cluster calls another one. A replica calls the port for clients, which is the lowest."""
+        if not (caller.pids and is_cluster_software(called)) or called.kind not in ("", caller.kind):
+            return False
+        pids = _places.pids_of_endpoint(called)
+        if not pids or listening.of_process(pids[0]).program != listening.of_process(caller.pids[0]).program:
+            return False
+        ports = (each.port for each in self._record.listeners if each.port and {*each.pids} & {*pids})
+        return not kinds.of(called.kind).replicator or any(port < called.own_port for port in ports)
 
     def _of_cluster(self, caller: Party, connect: call_record.Connect, address: str) -> Endpoint | None:
         """A server on another host that sends its clients to others, so that all of them must be one dependency.

@@ -4,11 +4,14 @@ import socket
 from contextlib import suppress
 from dataclasses import replace
 
+from engine import kinds
 from engine.errors import BadInput, EngineError, Problem
 from engine.host import listening, processes
 from engine.inspection import _places, discovery
+from engine.inspection._members.local import is_cluster_software
 from engine.inspection.discovery import Discovered
 from engine.inspection.endpoint import Endpoint
+from engine.inspection.programs import kind_at
 from engine.inspection.protocols import answered, healthy_pages
 from engine.inspection.sources import processes as of_processes
 from engine.inspection.sources.containers import Containers
@@ -36,6 +39,15 @@ def serving(url: str) -> Discovered:
         return replace(found, service=service, missing=(), answers=True)
     name = f"service-{node.port}" if not node.host.strip("0123456789.") or ":" in node.host else node.host
     return Discovered(replace(plain, name=name, nodes=(replace(node, name=name),)), "Address", node.address)
+
+
+def is_data_store(service: Target) -> bool:
+    """Whether its kind, or else its program or port, is that of a database or broker. Sends nothing."""
+    node = service.nodes[0]
+    if service.kind != "http":
+        return bool(kinds.of(service.kind).membership)
+    by_port = Endpoint("", node.address, "", kind=kind_at(node.port))
+    return is_cluster_software(next(iter(_endpoints(node.host, node.port)), by_port))
 
 
 def health_pages(service: Target) -> list[Json]:

@@ -106,6 +106,13 @@ def of_server(pid: int, addresses: Sequence[str]) -> list[Endpoint]:
     return list(_endpoints(server, unit, lambda port: True)) if addresses else [_worker(server, unit)]
 
 
+def _of_all_servers() -> list[Endpoint]:
+    """For matching the members of a cluster. They were named, so PORTS does not apply."""
+    servers = [server for server in listening.servers() if _offered(server)]
+    units = _units(server.pid for server in servers)
+    return [e for server in servers for e in _endpoints(server, units.get(server.pid), lambda port: True)]
+
+
 def of_worker(pid: int) -> list[Endpoint]:
     """The endpoint of the pool that a process belongs to; none for a tool."""
     with suppress(psutil.Error, OSError):

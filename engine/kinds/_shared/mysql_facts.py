@@ -40,6 +40,7 @@ class MysqlFamily(Kind):
         "MySQL blocks a client's host (error 1129): run `mysqladmin flush-hosts`",
     )
     ports = (3306,)
+    membership = {"": "engine.probes._membership.mysql:read"}
     meshed = True  # a replica is connected to its source
     replicator = "mysqld|mariadbd"
 

@@ -1,0 +1,3 @@
+"""Finds a whole cluster from one address, by asking each node for its role and its members."""
+
+__all__ = ["listing"]

@@ -1,0 +1,22 @@
+"""The lines that commands print about the nodes of a discovered service."""
+
+from collections.abc import Iterator
+
+from engine.inspection.discovery import Discovered
+from engine.target import Node
+
+
+def lines(found: Discovered) -> Iterator[str]:
+    yield f"  nodes: {', '.join(_node(node, found.roles.get(node.name, '')) for node in found.service.nodes)}"
+    if found.election:
+        yield f"  {found.election}"
+    for address, why in found.unreached.items():
+        yield f"  not reached: {address} ({why})"
+
+
+def _node(node: Node, role: str) -> str:
+    if not node.address:
+        return f"{node.name} (no port)"
+    if not role:
+        return node.address
+    return f"{node.address} ({role})" if node.control else f"{node.address} ({role}, no driver)"

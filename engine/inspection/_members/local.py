@@ -1,0 +1,126 @@
+"""Matches addresses with the processes and containers of this host. Connects to none of them."""
+
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Self
+
+import psutil
+
+from engine import kinds
+from engine.errors import EngineError
+from engine.host import listening, processes
+from engine.host.managers import patroni
+from engine.inspection.endpoint import Endpoint
+from engine.inspection.sources.containers import Containers
+from engine.inspection.sources.processes import _of_all_servers
+from engine.inspection.traffic import is_auxiliary
+
+
+@dataclass(frozen=True)
+class Local:
+    endpoints: Sequence[Endpoint]
+
+    @classmethod
+    def read(cls) -> Self:
+        """Containers come first, since their engine's proxy may hold the port."""
+        containers: list[Endpoint] = []
+        with suppress(EngineError):
+            containers += Containers().endpoints()
+        return cls(
+            [endpoint for endpoint in (*containers, *_of_all_servers()) if endpoint.port and endpoint.driver]
+        )
+
+    def at(self, ips: Collection[str], port: int) -> Endpoint | None:
+        wanted = {listening.reached(ip, port) for ip in ips}
+        for endpoint in self.endpoints:
+            if wanted.intersection((endpoint.address, *endpoint.known_at)):
+                return endpoint
+        own = [ip for ip in ips if processes.is_local(ip)]
+        at_loopback = (e for e in self.endpoints if own and e.address == f"127.0.0.1:{port}")
+        return next((endpoint for endpoint in at_loopback if _listens_at(endpoint, own)), None)
+
+    def container_named(self, address: str, caller: Endpoint) -> Endpoint | None:
+        """Containers know each other by names that the host can't resolve."""
+        containers = (e for e in self.endpoints if e.noun == caller.noun == "container")
+        return next((e for e in containers if address in e.names(caller)), None)
+
+    def ports_of(self, node: Endpoint) -> list[Endpoint]:
+        return [e for e in self.endpoints if (e.noun, e.member) == (node.noun, node.member)]
+
+    def client_ports(self, node: Endpoint, like: int) -> list[Endpoint]:
+        """The ports of a node. The first is the likeliest match for the port `like` of its peer."""
+
+        def unlikeness(port: Endpoint) -> tuple[bool, bool, int]:
+            is_other = is_auxiliary(port.own_port, port.port_name, software=port.software)
+            return port.own_port != like, is_other, abs(port.own_port - like)
+
+        return sorted(self.ports_of(node), key=unlikeness)
+
+    def neighbors(self, node: Endpoint) -> list[Endpoint]:
+        """One endpoint of each server that is connected to the node, and has the same software and owner.
+
+        Any process can connect to a port, so one of another user must not get the login for that.
+        """
+        alike = {e.member: e for e in self.endpoints if e.member != node.member and _is_alike(e, node)}
+        connected = (e for e in alike.values() if self._calls(e, node) or self._calls(node, e))
+        return [endpoint for endpoint in connected if _owner(endpoint) == _owner(node)]
+
+    def replicates(self, one: Endpoint, other: Endpoint) -> bool:
+        return bool(one.follows & self._addresses(other) or other.follows & self._addresses(one))
+
+    def manager_ports(self, node: Endpoint) -> list[Endpoint]:
+        """The ports at which the Patroni of a server may have its API."""
+        if node.noun != "pid":
+            return [e for e in self.ports_of(node) if e.own_port != node.own_port]
+        managers = []
+        with suppress(EngineError, OSError, psutil.Error):
+            managers = patroni.processes_of([int(node.member)])
+        return [port for pid in managers for port in self.ports_of(replace(node, member=str(pid)))]
+
+    def _calls(self, caller: Endpoint, called: Endpoint) -> bool:
+        return not self._addresses(called).isdisjoint(caller.sockets or ())
+
+    def _addresses(self, node: Endpoint) -> set[str]:
+        return {address for port in self.ports_of(node) for address in (port.address, *port.known_at)}
+
+
+def serves(endpoint: Endpoint, kind: str) -> bool:
+    """Whether it is the server itself, and not a tunnel, pooler or balancer in front of it."""
+    facts = kinds.of(kind)
+    if endpoint.balances or endpoint.program in facts.poolers:
+        return False
+    if endpoint.noun == "container" and "" in facts.membership:
+        return True
+    return is_cluster_software(endpoint) and kinds.of(endpoint.kind or "http").membership == facts.membership
+
+
+def is_cluster_software(endpoint: Endpoint) -> bool:
+    """Whether its program or image is one that can list its members."""
+    return any(name in endpoint.software for name in kinds.of(endpoint.kind or "http").membership)
+
+
+def _is_alike(one: Endpoint, other: Endpoint) -> bool:
+    if one.noun != other.noun:
+        return False
+    if one.noun == "pid" and other.kind not in ("", "http"):
+        return one.kind == other.kind
+    return one.program == other.program
+
+
+def _owner(endpoint: Endpoint) -> object:
+    if endpoint.noun != "pid":
+        return endpoint.project
+    try:
+        return psutil.Process(int(endpoint.member)).uids().effective
+    except psutil.Error:
+        return endpoint.member
+
+
+def _listens_at(endpoint: Endpoint, ips: list[str]) -> bool:
+    """A server that listens on all interfaces is listed at 127.0.0.1."""
+    if endpoint.noun != "pid":
+        return True
+    with suppress(EngineError, OSError):
+        return not set(ips).isdisjoint(listening.addresses_at(endpoint.port, [int(endpoint.member)], ips))
+    return False

@@ -1,0 +1,37 @@
+"""What a node reports about its cluster. Each kind names the function that reads it, under `membership`."""
+
+from dataclasses import dataclass, field
+
+from engine.json_object import Json
+
+__all__ = ["Membership"]
+
+
+@dataclass(frozen=True)
+class Membership:
+    """Each address is a `host:port` for clients, or only a host if the node does not know that port.
+
+    Addresses come from the server, so they are untrusted.
+    """
+
+    role: str = ""  # in the system's own words; "" outside a cluster
+    members: tuple[str, ...] = ()  # may include the node itself
+    election: str = ""  # a sentence that says what elects the leader
+    cluster: str = ""  # nodes with different values belong to different services
+    node_id: str = ""  # the same at every address of the node
+    own_addresses: tuple[str, ...] = ()  # by which the other members may name it
+    connection: Json = field(default_factory=dict)  # fields that its service needs
+    # Nodes of a second service of the same kind: the Sentinels of a server, or the servers of a Sentinel.
+    related: tuple[str, ...] = ()
+    related_connection: Json = field(default_factory=dict)
+    is_helper: bool = False  # it holds no data, and depends on the `related` nodes
+    note: str = ""
+
+
+NO_ELECTION = "No automatic failover was found."
+
+
+def address_of(host: object, port: object = "") -> str:
+    """Only the host if the port is empty or 0."""
+    name = f"[{host}]" if ":" in str(host) else str(host)
+    return f"{name}:{port}" if port and port != "0" else name

@@ -1,0 +1,97 @@
+"""MySQL and MariaDB: Galera, Group Replication, or a source with replicas."""
+
+from dataclasses import replace
+from typing import Any
+
+from engine import extras
+from engine.probes._membership import NO_ELECTION, Membership, address_of
+from engine.target import Node
+from engine.target.client_options import mariadb_options
+from engine.wire import Lost
+from engine.wire.mysql import Mysql, ServerError
+from engine.wire.mysql_role import NOT_TOLD, Member
+
+NO_LEADER = "{} has no leader: every node takes writes."
+IDENTITY = "SELECT @@hostname, @@port, @@server_id, @@datadir, @@report_host"
+GROUP = "SELECT member_host, member_port FROM performance_schema.replication_group_members WHERE member_port"
+READERS = "SELECT host FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'"
+
+
+async def read(node: Node) -> Membership:
+    extras.need(node.kind)
+    try:
+        server = await Mysql.connect(mariadb_options(node.connection, node.host, node.port, "", ""))
+        try:
+            member = await Member.of(server)
+            found = await _in_galera(member) or await _in_group(member) or await _in_replication(member)
+            (identity,) = await server.ask(IDENTITY)
+        finally:
+            server.close()
+    except ServerError as error:
+        raise Lost(str(error)) from None
+    host, port, *_, reported = identity
+    return replace(
+        found, node_id=found.node_id or str(identity), own_addresses=(address_of(reported or host, port),)
+    )
+
+
+async def _in_galera(member: Member) -> Membership | None:
+    status = dict(await _rows(member, "SHOW GLOBAL STATUS LIKE 'wsrep%'"))
+    if not (member.all_write and status.get("wsrep_cluster_state_uuid")):
+        return None
+    listed = status.get("wsrep_incoming_addresses", "").split(",")  # an arbitrator's entry is empty
+    return Membership(
+        "read-only" if await member.why_not_source() else "primary",
+        tuple(address.removesuffix(":0") for address in listed if address not in ("", "AUTO")),
+        NO_LEADER.format("Galera"),
+        cluster=status["wsrep_cluster_state_uuid"],
+        node_id=status.get("wsrep_gcomm_uuid", ""),
+        note="Nodes on other hosts may be missing. Set wsrep_node_incoming_address."
+        if "AUTO" in listed
+        else "",
+    )
+
+
+async def _in_group(member: Member) -> Membership | None:
+    if member.expel_timeout is None:
+        return None
+    ((group,),) = await member.server.ask("SELECT @@group_replication_group_name")
+    members = tuple(address_of(*row) for row in await _rows(member, GROUP))
+    return Membership(
+        "secondary" if await member.is_read_only() else "primary",
+        members,
+        NO_LEADER.format("This group") if member.all_write else "Group Replication elects the leader.",
+        cluster=str(group),
+        note="" if members else "Nodes on other hosts may be missing. Grant SELECT on performance_schema.",
+    )
+
+
+async def _in_replication(member: Member) -> Membership:
+    channels = await member.channels()
+    if channels is None:
+        raise Lost("the user may not see the status of replication")
+    members = [*(channel.source for channel in channels), *await _replicas(member)]
+    if not (members or await member.is_followed()):
+        return Membership()
+    is_replica = channels and await member.why_not_source()
+    return Membership("replica" if is_replica else "primary", tuple(members), NO_ELECTION)
+
+
+async def _replicas(member: Member) -> list[str]:
+    """MySQL lists no host for a replica without `report_host`, so its connection must show it."""
+    rows = await _rows(member, "SHOW REPLICAS") or await _rows(member, "SHOW SLAVE HOSTS")
+    ports = {row[2] for row in rows if not row[1]}
+    readers = await _rows(member, READERS) if ports else []
+    hosts = {reader.rpartition(":")[0] for (reader,) in readers} - {""}
+    unnamed = (address_of(host, port) for host in sorted(hosts) for port in sorted(ports))
+    return [*(address_of(row[1], row[2]) for row in rows if row[1]), *unnamed]
+
+
+async def _rows(member: Member, statement: str) -> list[Any]:
+    """Empty if the user lacks the privilege, or the server lacks the statement."""
+    try:
+        return list(await member.server.ask(statement))
+    except ServerError as error:
+        if error.code not in NOT_TOLD:
+            raise
+        return []

@@ -1,0 +1,21 @@
+"""A NATS server names its cluster in its greeting, and the other servers too unless it has no_advertise."""
+
+import json
+
+from engine.probes._membership import Membership
+from engine.target import Node
+from engine.wire.once import ask
+
+
+async def read(node: Node) -> Membership:
+    greeting = await ask(node.host, node.port, b"", lambda data: b"\r\n" in data)
+    info = json.loads(greeting.splitlines()[0].removeprefix(b"INFO "))
+    if not info.get("cluster"):
+        return Membership()
+    return Membership(
+        "member",
+        tuple(info.get("connect_urls", ())),
+        "The replicas of each stream elect its leader with Raft." if info.get("jetstream") else "",
+        cluster=str(info["cluster"]),
+        node_id=str(info["server_id"]),
+    )

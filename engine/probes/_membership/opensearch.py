@@ -1,0 +1,32 @@
+"""A node of OpenSearch or Elasticsearch lists the HTTP addresses of all nodes."""
+
+from engine.probes._membership import Membership, address_of
+from engine.target import Node, split_address
+from engine.target.opensearch import api_of
+
+
+async def read(node: Node) -> Membership:
+    api = api_of(node, 1)
+    try:
+        listed = await api.ask("GET", "/_nodes/http", filter_path="nodes.*.http.publish_address")
+        if len(listed["nodes"]) == 1:
+            return Membership()
+        (me,) = (await api.ask("GET", "/_nodes/_local/http", filter_path="nodes.*.name"))["nodes"]
+        state = await api.ask("GET", "/_cluster/state/master_node", local="true")
+    finally:
+        await api.pool.close()
+    addresses = {key: _address(row["http"]["publish_address"]) for key, row in listed["nodes"].items()}
+    return Membership(
+        "manager" if state.get("master_node") == me else "member",
+        tuple(addresses.values()),
+        "The nodes elect a manager, which chooses the primary of each shard.",
+        cluster=str(state["cluster_uuid"]),
+        node_id=me,
+        own_addresses=(addresses[me],),
+    )
+
+
+def _address(published: str) -> str:
+    """`search1/10.0.0.1:9200` becomes `search1:9200`, since a certificate has the name."""
+    name, _, address = published.rpartition("/")
+    return address_of(name, split_address(address)[1]) if name else address

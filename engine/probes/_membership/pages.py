@@ -1,0 +1,20 @@
+"""Reads a JSON page of a node."""
+
+import json
+from typing import Any
+
+from engine.target import Node
+from engine.target.clients import http_pool
+from engine.wire import Lost
+
+
+async def get(node: Node, path: str) -> Any:
+    """Raises WireError, or ValueError if the page is not JSON. Patroni's replicas send theirs with status 503."""
+    pool = http_pool(node, 1)
+    try:
+        answer = await pool.request("GET", path, headers=node.connection.request_headers())
+    finally:
+        await pool.close()
+    if answer.status not in (200, 503):
+        raise Lost(f"status {answer.status} for {path}")
+    return json.loads(answer.body)

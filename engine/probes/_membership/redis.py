@@ -1,0 +1,94 @@
+"""Redis and Valkey: a primary with replicas, their Sentinels, or a Redis Cluster."""
+
+import asyncio
+import re
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+
+from engine.probes._membership import NO_ELECTION, Membership, address_of
+from engine.target import Node
+from engine.target.clients import redis_client
+from engine.text import join, shorten
+from engine.wire import Lost
+from engine.wire.redis import Redis, ServerError
+from engine.wire.redis_role import ask_sentinel, info
+
+HELLO_CHANNEL = "__sentinel__:hello"
+HELLO_TIMEOUT = 3.0  # seconds; each Sentinel announces itself every two
+
+
+async def read(node: Node) -> Membership:
+    client = redis_client(node, node.address)
+    try:
+        with suppress(ServerError):  # it is a server
+            return await _of_sentinel(client, node.connection.sentinel)
+        server = await info(client, "default")
+        own = Membership("primary" if server["role"] == "master" else "replica", node_id=server["run_id"])
+        if server.get("cluster_enabled") == "1":
+            return await _in_cluster(client, own)
+        return await _in_replication(client, own, server)
+    except ServerError as error:
+        raise Lost(str(error)) from None
+    finally:
+        await client.close()
+
+
+async def _of_sentinel(client: Redis, wanted: str) -> Membership:
+    primaries = {row["name"]: row for row in _rows(await ask_sentinel(client, "MASTERS"))}
+    if not primaries:
+        return Membership("sentinel", cluster="Sentinels", connection={"port_only": True}, is_helper=True)
+    name = wanted if wanted in primaries else min(primaries)
+    servers = [primaries.pop(name), *_rows(await ask_sentinel(client, "SLAVES", name))]
+    sentinels = _rows(await ask_sentinel(client, "SENTINELS", name))
+    node_id = ""
+    with suppress(ServerError):  # before Redis 6.2
+        node_id = (await ask_sentinel(client, "MYID")).decode()
+    others = shorten(join(sorted(primaries)), 100) if primaries else ""
+    return Membership(
+        "sentinel",
+        tuple(address_of(row["ip"], row["port"]) for row in sentinels),
+        cluster=f"Sentinels of {name}",
+        node_id=node_id,
+        connection={"sentinel": name},
+        related=tuple(address_of(row["ip"], row["port"]) for row in servers),
+        related_connection={"sentinel": ""},
+        is_helper=True,
+        note=others
+        and f"These Sentinels also watch {others}. To add those servers, enter one of their addresses.",
+    )
+
+
+def _rows(reply: Any) -> list[dict[str, str]]:
+    texts = ([word.decode() for word in row] for row in reply)
+    return [dict(zip(row[::2], row[1::2], strict=True)) for row in texts]
+
+
+async def _in_cluster(client: Redis, own: Membership) -> Membership:
+    for line in (await client.call("CLUSTER", "NODES")).decode().splitlines():
+        _, addresses, flags, *_ = line.split()
+        host, _, port = addresses.partition("@")[0].rpartition(":")
+        if "myself" in flags:
+            own = replace(own, own_addresses=(address_of(host, port),))
+        elif host and "handshake" not in flags:
+            own = replace(own, members=(*own.members, address_of(host, port)))
+    return replace(
+        own, cluster="Redis Cluster", election="The primaries elect a replica if one of them fails."
+    )
+
+
+async def _in_replication(client: Redis, own: Membership, server: dict[str, str]) -> Membership:
+    replicas = filter(None, (re.match(r"ip=([^,]+),port=(\d+)", value) for value in server.values()))
+    members = [address_of(*replica.groups()) for replica in replicas]
+    if "master_host" in server:
+        members.append(address_of(server["master_host"], server["master_port"]))
+    own = replace(own, members=tuple(members))
+    with suppress(ServerError, TimeoutError):  # an ACL may forbid the channel
+        if not (await client.call("PUBSUB", "NUMSUB", HELLO_CHANNEL))[1]:
+            return replace(own, election=NO_ELECTION) if members else Membership()
+        own = replace(own, election="Sentinels elect the leader.")
+        await client.call("SUBSCRIBE", HELLO_CHANNEL)
+        *_, hello = await asyncio.wait_for(client.exchange(b""), HELLO_TIMEOUT)  # waits for the next message
+        host, port, _, _, name, *_ = hello.decode().split(",")
+        return replace(own, related=(address_of(host, port),), related_connection={"sentinel": name})
+    return own

@@ -1,0 +1,33 @@
+"""A ZooKeeper server reports its role to srvr. Every client may read the ensemble from /zookeeper/config."""
+
+import re
+import struct
+
+from engine.probes._membership import Membership, address_of
+from engine.target import Node
+from engine.wire.once import ask
+
+CONFIG = b"/zookeeper/config"
+GET_DATA, CLOSE = 4, -11
+REQUESTS = (
+    struct.pack("!iqiqi16s", 0, 0, 4000, 0, 16, b""),  # opens a session with a timeout of 4 s
+    struct.pack("!iii", 1, GET_DATA, len(CONFIG)) + CONFIG + b"\0",
+    struct.pack("!ii", 2, CLOSE),
+)
+# As in `server.1=zk1:2888:3888:participant;0.0.0.0:2181`. The address for clients is optional.
+SERVER = re.compile(r"server\.\d+=(\[[^]]+\]|[^:\s]+):[^;\s]+(?:;\S*?(\d+)$)?", re.MULTILINE)
+
+
+async def read(node: Node) -> Membership:
+    mode = re.search(r"\nMode: (leader|follower|observer)", await _ask(node, b"srvr"))
+    if not mode:
+        return Membership()
+    config = await _ask(node, b"".join(struct.pack("!i", len(request)) + request for request in REQUESTS))
+    members = (
+        address_of(host.strip("[]"), port) for host, port in SERVER.findall(config) if host != "0.0.0.0"
+    )
+    return Membership(mode[1], tuple(members), "The servers of the ensemble elect the leader.")
+
+
+async def _ask(node: Node, request: bytes) -> str:
+    return (await ask(node.host, node.port, request, tls=node.connection.context())).decode(errors="replace")
