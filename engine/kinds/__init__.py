@@ -139,7 +139,14 @@ class Kind:
     roles: ClassVar[str] = ""  # names a subclass of `engine.drivers.Roles`, which finds a promoted follower
     leader_remedy: ClassVar[str] = ""  # how to reveal a leader that is not found, as the start of a sentence
     stays_leader: ClassVar[bool] = False  # nothing demotes a former leader that is started again
-    coordinated: ClassVar[bool] = False  # a store beside the nodes, such as etcd, may hold the leader's lock
+    coordinated: ClassVar[bool] = False  # something beside the nodes, such as etcd, may decide on the leader
+    coordinator: ClassVar[str] = ""  # what plans and reports call that
+    # If it calls the nodes: names the function that lists its parts. See `engine.drivers._electors`.
+    electors: ClassVar[str] = ""
+    # A pattern for a whole option, variable or line of configuration with which a node founds a new cluster.
+    bootstrap: ClassVar[str] = ""
+    # If a restarted node needs more than its command: names a subclass of `engine.drivers._rejoining.Rejoin`.
+    rejoin: ClassVar[str] = ""
     promoting_faults: ClassVar[tuple[str, ...]] = ()  # these make a replica call itself a leader, harmlessly
     is_broker: ClassVar[bool] = False  # its callers may send and consume in the background
     redelivery: ClassVar[float] = 0.0  # seconds that stock clients may wait for the work of a dead consumer

@@ -1,6 +1,11 @@
 from engine.kinds import Failover, Kind, Remedy
 
 
+def election(timeout: int | None = None) -> Failover:
+    """Allows for two elections, each after up to twice the `timeout` in milliseconds."""
+    return Failover.by(4 * (timeout or 1000) / 1000 + 1, "etcd's --election-timeout", timeout)
+
+
 class Etcd(Kind):
     """Members of an etcd cluster."""
 
@@ -13,7 +18,8 @@ class Etcd(Kind):
     tools = ("etcdctl",)
     auxiliary_ports = {"": (2380, 2381)}
 
-    failover = Failover(5.0, "etcd's --election-timeout")  # two elections, each after up to 2 s
+    bootstrap = r"(?i)(-*|etcd_)force.new.cluster(=(true|t|1))?"
+    failover = election()
 
     client_like = "grpc"
     templates = ("database-crashes",)

@@ -64,6 +64,7 @@ class Postgres(Kind):
     works_in_data = "always"  # its open files may all be in one part of it, such as pg_wal
     roles = "engine.drivers._roles.postgres:PostgresRoles"
     stays_leader = True
+    coordinator = "coordinator of Patroni"
     coordinated = True
     failover = patroni_failover({})
 

@@ -36,6 +36,9 @@ class Redis(Kind):
     works_in_data = "idle"
     roles = "engine.drivers._roles.redis:RedisRoles"
     leader_remedy = "In a Redis Cluster, add a workload or the connection's option `slot`"
+    coordinated = True
+    coordinator = "Sentinels"
+    electors = "engine.drivers._electors.sentinels:read"
     promoting_faults = ("detach-replica", "transfer-leader")
     failover = sentinel_failover()
 

@@ -46,6 +46,12 @@ class MysqlFamily(Kind):
 
     roles = "engine.drivers._roles.mariadb:MariadbRoles"
     stays_leader = True
+    bootstrap = (
+        r"(?i)(--)?(loose.)?"
+        r"(wsrep.new.cluster|group.replication.bootstrap.group|mariadb_galera_cluster_bootstrap)"
+        r"(=(on|true|yes|1))?"
+    )
+    rejoin = "engine.drivers._rejoining.mysql:MysqlRejoin"
 
     templates = ("database-crashes", "replica-lag", "slow-database")
     durable = True
