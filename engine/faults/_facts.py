@@ -20,6 +20,7 @@ class FaultTrait(Flag):
     BLOCKS_CLIENTS = auto()  # the fault is not tested if they still reach the node
     SLOWS = auto()  # the node still answers, so the services that depend on it must answer too
     ONLY_DELAYS = auto()  # it breaks no connection, so it explains no redelivery and no stopped consumer
+    DAMAGES_DATA = auto()  # so a run with a workload passes only if the node's own copy was read
 
     RESTARTS = ENDS_NODE | INTERRUPTS_JOBS | STARTS_NODE
     ABSENT = LEAVES_DOWN | FREEZES  # with one of these, the node can't answer at all

@@ -25,7 +25,7 @@ class CorruptFiles(OnFiles):
     """
 
     title = "Corrupted files"
-    traits = FaultTrait.ENDS_NODE
+    traits = FaultTrait.ENDS_NODE | FaultTrait.DAMAGES_DATA
 
     bytes: int = param(
         64,

@@ -20,7 +20,7 @@ class TruncateFiles(OnFiles):
     """
 
     title = "Truncated files"
-    traits = FaultTrait.ENDS_NODE
+    traits = FaultTrait.ENDS_NODE | FaultTrait.DAMAGES_DATA
 
     bytes: float = param(512.0, unit="size", help="Bytes to cut off each file.", least=1)
 

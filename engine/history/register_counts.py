@@ -26,7 +26,12 @@ def counts(c: Columns, read: str, changes: tuple[str, ...]) -> dict[str, int | N
     lost one began: with unique values nothing else can have brought that value back. `read_back` is the number
     of registers that were read at the end.
     """
-    result = tally(c, changes)
+    read_back, lost = last_reads(c, read, changes)
+    return tally(c, changes) | {"read_back": read_back, "lost": None if lost is None else len(lost)}
+
+
+def last_reads(c: Columns, read: str, changes: tuple[str, ...]) -> tuple[int | None, Ints | None]:
+    """The number of registers that were read at the end, and the rows of the lost changes; None where unknown."""
     written = np.flatnonzero(c.named(*changes) & (c.outcome != Outcome.FAIL))
     acknowledged = written[c.outcome[written] == Outcome.OK]
     reads = np.flatnonzero(c.named(read) & (c.outcome == Outcome.OK))
@@ -36,11 +41,11 @@ def counts(c: Columns, read: str, changes: tuple[str, ...]) -> dict[str, int | N
     last_read[c.key[reads]] = reads  # rows are in the order of their calls, so the last assignment stays
     keys = np.unique(c.key[acknowledged])
     if not len(keys) or (last_read[keys] < 0).any() or (c.invoked[last_read[keys]] <= last_end[keys]).any():
-        return result
-    return result | {"read_back": len(keys), "lost": _lost(c, written, acknowledged, last_read)}
+        return None, None
+    return len(keys), _lost(c, written, acknowledged, last_read)
 
 
-def _lost(c: Columns, written: Ints, acknowledged: Ints, last_read: Ints) -> int | None:
+def _lost(c: Columns, written: Ints, acknowledged: Ints, last_read: Ints) -> Ints | None:
     """None where the values do not tell which change was read."""
     if c.named("append").any():
         return None  # the value after an append depends on the one before
@@ -60,7 +65,8 @@ def _lost(c: Columns, written: Ints, acknowledged: Ints, last_read: Ints) -> int
     # by key: the end of the change that was read at the end
     read_end = np.full(len(last_read), NEVER, np.int64)
     read_end[keys] = np.where(is_written, c.completed[written[order[at]]], -1)
-    return int((c.invoked[acknowledged] > read_end[c.key[acknowledged]]).sum())
+    lost: Ints = acknowledged[c.invoked[acknowledged] > read_end[c.key[acknowledged]]]
+    return lost
 
 
 def written_values(c: Columns, write: Bools, cas: Bools) -> tuple[Ints, Ints]:

@@ -13,6 +13,7 @@ from engine.history import in_run
 from engine.json_object import Json
 from engine.judge import (
     _call_table,
+    _cluster,
     _ended_by_restart,
     _stopped,
     _team_alerts,
@@ -28,6 +29,7 @@ from engine.judge._doubts import Doubts, hidden_failure
 from engine.judge._measurements import measurements
 from engine.judge._traffic import own_load
 from engine.judge.causes import causes
+from engine.judge.cluster_result import Cluster
 from engine.judge.consistency import checked
 from engine.judge.convergence import convergence, looks_of
 from engine.judge.during_faults import steps
@@ -63,7 +65,9 @@ from engine.verdict import Judgement, Verdict, worst
 def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Result:
     """The result of the run recorded in `directory`. `reason` says why it ended early, if it did."""
     run = load(directory)
-    judged = partial(_judged, ending, reason, measurements(run), *_checks(run))
+    checks, operations = _checks(run)
+    cluster = _cluster.of_data(run, _leader_views(run), checks, operations)
+    judged = partial(_judged, ending, reason, measurements(run), checks, operations, cluster)
     doubts = Doubts.of(run, lambda best: judged(best, Doubts()))
     seen = judged(run, doubts)
     if seen.verdict is Verdict.HELD and (gap := hidden_failure(run, lambda worst: judged(worst, Doubts()))):
@@ -77,6 +81,7 @@ def _judged(
     collected: Json,
     checks: list[Judgement],
     operations: result.Operations | None,
+    cluster: Cluster | None,
     run: Recording,
     doubts: Doubts,
     gap: Judgement | None = None,
@@ -132,6 +137,7 @@ def _judged(
     )
     excused = partial(doubts.excused, met=met)
     stated, restored = excused(stated), excused(restored)
+    stated += _cluster.judged(run, cluster, ending, doubts.reason)
     alerting, by_alerts = _team_alerts.judged(run, doubts.marked(met))
     stated, met = [*by_alerts, *stated], replace(met, alerting=alerting)
     main = next(state for state in states if state.name == figures.probe)
@@ -154,6 +160,7 @@ def _judged(
     verdict = _verdict(expected, checks, run.experiment, ending)
     differs = [row.headline for row in evidence if row.name == "restored" and row.verdict is Verdict.VIOLATED]
     met = _users.with_outage_end(run, doubts.marked(met))
+    met = replace(met, cluster=_cluster.with_pause(run, cluster, met))
     rolled_back = restored[-1].verdict is Verdict.HELD
     return replace(
         met,
@@ -267,7 +274,9 @@ def _verdict(
     if ending == "finished":
         return worst(judgement.verdict for judgement in (*expected, *counted))
     lasting = [
-        j for j in expected if j.name in ("clean", "lost writes", AT_ONCE, NO_ALERT) or is_of_effect(j)
+        j
+        for j in expected
+        if j.name in ("clean", "lost writes", _cluster.REPLICAS, AT_ONCE, NO_ALERT) or is_of_effect(j)
     ]
     is_violated = any(judgement.verdict is Verdict.VIOLATED for judgement in (*lasting, *counted))
     return Verdict.VIOLATED if is_violated else Verdict.UNKNOWN
@@ -319,7 +328,11 @@ def _checks(run: Recording) -> tuple[list[Judgement], result.Operations | None]:
     path = in_run(run.directory)
     if path is None or run.zero is None:
         return [Judgement(name, Verdict.UNKNOWN, "the workload never began", "", "unknown")], None
-    return checked(run.experiment, path, run.at, run.zero)
+    checks, operations = checked(run.experiment, path, run.at, run.zero)
+    if gone := run.dataset.get("gone"):
+        total = operations.acknowledged
+        operations = replace(operations, gone=gone, read_back=0, lost=total, checked=total)
+    return checks, operations
 
 
 def _convergence(run: Recording) -> result.Convergence | None:

@@ -13,6 +13,7 @@ from engine.samples import LineTail
 from engine.verdict import Judgement, Verdict
 
 NEW_LEADER, LEADER_CHANGES, CATCH_UP = "new leader", "leader changes", "replica catch-up"
+FAILOVER = "failover"  # needs no limit: see `_cluster.requirements`
 Lags = list[tuple[float, int]]  # of a replica: seconds of the run, and bytes behind its leader
 
 

@@ -23,7 +23,7 @@ class Takeover(JsonObject):
     fault: Annotated[str, "its id"]
     from_: Annotated[str, "the leader when the fault began"]
     fault_lasted: float
-    to: Annotated[str | None, "null if no other node became the leader during the fault"] = None
+    to: Annotated[str | None, "null if no other node became the leader before the next fault"] = None
     after: Annotated[float | None, "from the injection until that node was the leader"] = None
     took_writes: Annotated[bool, "whether the new leader acknowledged writes during the fault"] = False
 
@@ -51,9 +51,17 @@ class Cluster(JsonObject):
         "how long a failover may take by the service's settings; 0 without failover, null if unknown",
     ] = None
     failover_setting: Annotated[str, "the setting behind that time"] = ""
+    failed_writes: Annotated[int, "those with an error or without an answer, since the first injection"] = 0
     lost_on: Annotated[tuple[str, ...], "the nodes that acknowledged the lost writes"] = ()
     replicas: tuple[Replica, ...] = ()
+    reads: Annotated[int, "answered reads of the workload's clients"] = 0
+    stale_for: Annotated[float, "the age of the stalest read; 0 if none is known to be stale"] = 0.0
+    stale_on: Annotated[tuple[str, ...], "the nodes with the stalest reads"] = ()
     read_nodes: Annotated[tuple[str, ...], "the nodes that answered reads of the workload's clients"] = ()
     write_nodes: Annotated[tuple[str, ...], "the nodes that acknowledged writes"] = ()
     unused_nodes: Annotated[tuple[str, ...], "nodes that serve these operations, but answered none"] = ()
     explanation: Annotated[str, "how the writes were lost, as a sentence; empty if that was not seen"] = ""
+
+    def replicas_that(self, state: str) -> list[str]:
+        """The nodes whose copy has this state."""
+        return [replica.node for replica in self.replicas if replica.state == state]

@@ -35,7 +35,12 @@ def checked(
         in_words = stories(history, judgement.findings, zero)
         findings = [on_clock(finding, at) for finding in judgement.findings]
         judgements.append(replace(judgement, stories=in_words, findings=findings))
-    return judgements, Operations.from_dict(workload.counts(history))
+    operations = Operations.from_dict(workload.counts(history))
+    if operations.lost is not None:
+        operations = replace(
+            operations, checked=(operations.acknowledged or 0) - workload.overwritten(history)
+        )
+    return judgements, operations
 
 
 def counting(experiment: Experiment) -> dict[str, Checker]:

@@ -172,6 +172,9 @@ def out_of_bound(bound: Comparison, value: float | None) -> str:
 
 def lost_writes(operations: Operations) -> str:
     """`37 of 1,779 acknowledged writes lost`."""
+    if operations.overwritten and not operations.lost:
+        checked = text.count(operations.checked or 0, "checked write")
+        return f"0 of {checked} lost ({operations.overwritten:,} more were overwritten)"
     return (
         f"{operations.lost or 0:,} of {text.count(operations.acknowledged or 0, 'acknowledged write')} lost"
     )

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from engine import _alerts, text
 from engine._causes import Cause, aborts, cause_of, subject_of
-from engine.judge import _alerting, _journey_words, _users
+from engine.judge import _alerting, _cluster, _journey_words, _users
 from engine.judge._passed_headline import passed
 from engine.judge.anomalies import short_name
 from engine.judge.expectations import NOT_RECOVERED, lost_writes
@@ -23,6 +23,7 @@ from engine.verdict import Judgement, Verdict
 
 MAX_REASONS = 2  # unused: a headline has one reason
 OTHER = "other"
+CLUSTER_LENGTH = 120  # characters at most: the headline of a cluster has a second sentence
 RANKS = (  # of what is wrong, from the worst; OTHER stands for all that are not named
     "clean",
     "host not blocked",
@@ -30,6 +31,7 @@ RANKS = (  # of what is wrong, from the worst; OTHER stands for all that are not
     "one leader",
     "effects",
     "lost writes",
+    _cluster.REPLICAS,
     "consistency",
     "staleness",
     "other nodes",
@@ -37,6 +39,7 @@ RANKS = (  # of what is wrong, from the worst; OTHER stands for all that are not
     "nodes recovered",
     "crashes",
     "new leader",
+    "failover",
     *_alerts.JUDGEMENTS,
     *_users.LIMITS,
     "recovers",
@@ -89,13 +92,29 @@ def headline(
     met = met or Result()
     counted = [check for check in checks if check.counted]
     if verdict is Verdict.VIOLATED:
-        return _failed(run, met, _violations(run, operations, expected, counted), _stopped(run, ending))
+        wrong, end = _violations(run, operations, expected, counted), _stopped(run, ending)
+        if sentences := _failed_workload(run, met, operations, [rank for rank, _ in wrong]):
+            return _fitting(sentences, end, CLUSTER_LENGTH)
+        return _failed(run, met, wrong, end)
     if ending != "finished":
         return _early(run, ending, ending_reason)
     if verdict is Verdict.UNKNOWN:
-        return _fitting([_untested(expected, counted)])
-    line = _fitting(*passed(run, met, recovery, operations))
+        return _fitting(
+            [_untested(expected, counted)], length=CLUSTER_LENGTH if met.cluster else HEADLINE_LENGTH
+        )
+    if met.cluster and run.faults and _is_told_by_writes(met):
+        line = _fitting(_cluster.sentences(run, met.cluster, operations), length=CLUSTER_LENGTH)
+    else:
+        line = _fitting(*passed(run, met, recovery, operations))
     return _with_alert(line, met) if run.experiment.expect.alert_within else line
+
+
+def _is_told_by_writes(met: Result) -> bool:
+    """Not if requests only became slower, or a watched service failed while writes continued."""
+    if not (met.cluster and met.is_about_cluster):
+        return False
+    has_other_news = met.impact == "slower" or (met.recovery.broken and met.recovery.service)
+    return bool(met.cluster.pause or met.cluster.takeovers or not has_other_news)
 
 
 def _with_alert(line: str, met: Result) -> str:
@@ -153,7 +172,9 @@ def details(result: Result) -> str:
     if result.expectations:
         parts.append(f"{passed} of {text.count(len(judged), 'expectation')} passed")
     if operations and operations.acknowledged and operations.lost is not None:
-        parts.append(f"{operations.lost:,} of {text.count(operations.acknowledged, 'write')} lost")
+        parts.append(
+            f"{operations.lost:,} of {text.count(operations.acknowledged - operations.overwritten, 'write')} lost"
+        )
     return " · ".join(parts)
 
 
@@ -162,13 +183,26 @@ def only_lost(check: Judgement) -> bool:
     return bool(check.findings) and all(finding["kind"] == "lost" for finding in check.findings)
 
 
-def _fitting(sentences: Sequence[str], end: str = "") -> str:
+def _fitting(sentences: Sequence[str], end: str = "", length: int = HEADLINE_LENGTH) -> str:
     """The first that fits, or else the last one cut short."""
-    room = HEADLINE_LENGTH - len(end)
+    room = length - len(end)
     return next((line for line in sentences if len(line) <= room), text.shorten(sentences[-1], room)) + end
 
 
 # Failed
+
+
+def _failed_workload(
+    run: Recording, met: Result, operations: Operations | None, ranks: Sequence[str]
+) -> list[str]:
+    """The headline about lost or paused writes, with ever fewer details. Empty if something else is worse."""
+    cluster = met.cluster if met.is_about_cluster else None
+    if not operations or not (cluster or operations.gone) or ranks[0] == "clean":
+        return []
+    if "lost writes" in ranks:
+        return _cluster.losses(run, cluster, operations)
+    is_of_pause = ranks[0] in (*_users.LIMITS, "recovers", "writes resume") and not met.recovery.service
+    return _cluster.sentences(run, cluster, operations) if cluster and cluster.pause and is_of_pause else []
 
 
 def _failed(run: Recording, met: Result, reasons: Sequence[Reason], end: str) -> str:
@@ -186,7 +220,7 @@ def _failed(run: Recording, met: Result, reasons: Sequence[Reason], end: str) ->
     if not (met.users and met.users.faults) or RANKS.index(rank) < RANKS.index(_users.IMPACT):
         return _fitting([line], end)
     # Where the target stands for users, its own missed limit says what they met.
-    is_news = met.users.source != "target" or run.experiment.expect.has_user_limits
+    is_news = met.users.source in ("journeys", "entry") or run.experiment.expect.has_user_limits
     return _fitting(_users.sentences(run, met) if is_news else [line], end)
 
 

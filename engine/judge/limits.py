@@ -58,6 +58,8 @@ def limits(
         expect = expect_of(run.experiment, service)
         if not service and _is_judged_by_others(run):
             expect = replace(expect, **dict.fromkeys(OF_ANSWERS))
+        if not service and operations and operations.gone and expect.lost_writes is None:
+            expect = replace(expect, lost_writes=0)  # no checker sees this loss, since nothing could be read
         of_service = expectations(
             judged_by(run.experiment, expect),
             [recovery for name in names for recovery in recoveries[name]],

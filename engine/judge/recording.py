@@ -17,13 +17,14 @@ from engine.history import History, in_run
 from engine.history import read as read_history
 from engine.journeys import recorded
 from engine.json_object import Json
-from engine.judge import _fault_ends
+from engine.judge import _client_calls, _fault_ends
 from engine.judge.node_recovery import Lane, lanes
 from engine.judge.readings import Readings, of_node, of_operations, readings
 from engine.judge.recovery import in_time
 from engine.judge.result import Fault, Gap, Phase, Versions
 from engine.judge.traffic import OPERATIONS
 from engine.judge.workload_flow import Flow, Usual, flows, usual_flows
+from engine.samples import Samples
 from engine.state import read as read_json
 from engine.target import Target
 
@@ -103,6 +104,16 @@ class Recording:
     def faults_on(self, service: str = "") -> list[Fault]:
         """Returns the faults on the nodes of one watched service, or else of the target."""
         return [fault for fault in self.faults if fault.service == service]
+
+    def blocked_links(self, fault: Fault) -> set[tuple[str, str]]:
+        """Each as its source and its destination, which are nodes or `clients`."""
+        return {(source, to) for source, to in self._links_by_fault.get(fault.id, ())}
+
+    @cached_property
+    def _links_by_fault(self) -> dict[str, list[list[str]]]:
+        return {
+            e.data["id"]: e.data["links"] for e in self.events if e.kind == "fault" and e.data.get("links")
+        }
 
     def flows_of(self, service: str) -> dict[str, Readings]:
         """Returns `flows` for the target, and for a watched service its first probe's checks of each node."""
@@ -319,9 +330,13 @@ class Recording:
         return samples.strings(self.directory / "ops-strings.jsonl")
 
     @cached_property
+    def operation_samples(self) -> Samples:
+        return samples.load(self.directory / "ops.bin")
+
+    @cached_property
     def operations(self) -> dict[str, Flow]:
         """The writes and the reads of the workload."""
-        return flows(samples.load(self.directory / "ops.bin"), self.operation_errors)
+        return flows(self.operation_samples, self.operation_errors)
 
     @cached_property
     def usual_operations(self) -> dict[str, Usual]:
@@ -329,6 +344,27 @@ class Recording:
         if self.experiment.workload is None or self.zero is None or not self.has_evidence:
             return {}
         return usual_flows(self.operations, self.zero, self.first_injection, self.experiment.workload[1].rate)
+
+    @cached_property
+    def client_calls(self) -> dict[str, Samples]:
+        """The writes and the reads from second 0 to the end, in the form of checks."""
+        if self.experiment.workload is None or self.zero is None:
+            return {}
+        workload, ops = self.experiment.workload[1], self.operation_samples
+        return _client_calls.as_checks(
+            ops[(ops["scheduled"] >= self.zero) & (ops["scheduled"] < self.end)],
+            self.operation_errors,
+            workload.timeout,
+            fails_over=workload.placement == "failover",
+        )
+
+    @cached_property
+    def write_pauses(self) -> list[tuple[int, int]]:
+        """The times after the first injection in which no write was acknowledged."""
+        if self.zero is None or not (self.faults and self.usual_operations):
+            return []
+        writes, usual = self.operations["writes"], self.usual_operations["writes"]
+        return _client_calls.pauses(writes, usual, self.zero, self.first_injection, self.end)
 
     @cached_property
     def dataset(self) -> Json:

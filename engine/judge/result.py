@@ -187,8 +187,12 @@ class Recovery(JsonObject):
 class Users(JsonObject):
     """What users met from each injection until its rollback, or until their errors ended. Null if not measured."""
 
-    source: Annotated[str, "what stands for users: `journeys`, or the checks of the `entry` or the `target`"]
-    probes: Annotated[tuple[str, ...], "the names of these journeys or probes"]
+    source: Annotated[
+        str, "what stands for users: `journeys`, the `workload`, or the checks of the `entry` or the `target`"
+    ]
+    probes: Annotated[
+        tuple[str, ...], "the names of these journeys or probes; with a workload, the probes beside it"
+    ]
     recovery: Annotated[
         Recovery, "of the one that took longest: the recovery time and availability of the run"
     ]
@@ -425,6 +429,11 @@ class Operations(JsonObject):
     ] = None
     gone: Annotated[str, "`stream`, `table` or the like, if that no longer existed at the end"] = ""
 
+    @property
+    def overwritten(self) -> int:
+        """Acknowledged writes that the last reads could not show."""
+        return 0 if self.checked is None else (self.acknowledged or 0) - self.checked
+
 
 @dataclass(frozen=True)
 class Result(JsonObject):
@@ -512,6 +521,11 @@ class Result(JsonObject):
     def user_recovery(self) -> Recovery:
         """The recovery time, time to detect and availability that stand for the whole run."""
         return self.users.recovery if self.users else self.recovery
+
+    @property
+    def is_about_cluster(self) -> bool:
+        """Whether the report is in a cluster's terms: no journey or entry service stands for the users."""
+        return bool(self.cluster) and not (self.users and self.users.source in ("journeys", "entry"))
 
     @property
     def slower_for(self) -> str:

@@ -82,6 +82,7 @@ def _run_and_report(definition: Experiment, target: Target, arguments: Any) -> i
 def _print_findings(
     result: "Result", findings: Sequence["Finding"] = (), gaps: Sequence["NotMeasured"] = ()
 ) -> None:
+    from engine.judge._cluster import summary_lines
     from engine.judge._users import key_figures
     from engine.judge.journey_result import marks_title, wrong_marks
 
@@ -101,6 +102,7 @@ def _print_findings(
             for service in result.health_only
         ]
         + [f"{gap.reason}. {gap.remedy}".strip() for gap in gaps],
+        "Cluster": summary_lines(result),
         "Findings": [line for finding in findings for line in finding.lines],
         "Result": key_figures(result),
     }

@@ -14,7 +14,7 @@ from engine.registry import Registry
 from engine.text import count
 
 if TYPE_CHECKING:
-    from engine.history import History
+    from engine.history import History, Op
 
 Counts = dict[str, int | None]
 
@@ -99,6 +99,14 @@ class Workload(ABC):
             keys=self.objects(),
             given=self.initial_values(),
         )
+
+    def lost_writes(self, history: "History") -> "list[Op]":
+        """The writes that `counts` calls lost; empty where they are not known one by one."""
+        return []
+
+    def overwritten(self, history: "History") -> int:
+        """How many acknowledged writes the last reads can't show, since later writes replaced them."""
+        return 0
 
     @abstractmethod
     def counts(self, history: "History") -> Counts:

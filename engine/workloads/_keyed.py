@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar
 
-from engine.history import History, register_counts
+from engine.history import History, Op, register_counts
 from engine.parameters import param
 from engine.workloads import Counts, Workload
 
@@ -34,6 +34,15 @@ class Keyed(Workload):
             return lambda: names[int(dice.random() * len(names))]
         cumulative = list(itertools.accumulate(1 / (n + 1) for n in range(len(names))))
         return lambda: names[bisect.bisect(cumulative, dice.random() * cumulative[-1], hi=len(names) - 1)]
+
+    def lost_writes(self, history: History) -> list[Op]:
+        rows = register_counts.last_reads(history.columns, self.READ, self.WRITES)[1]
+        return [] if rows is None else history.at(rows)
+
+    def overwritten(self, history: History) -> int:
+        counts, lost = self.counts(history), self.lost_writes(history)
+        intact_keys = (counts["read_back"] or 0) - len({op.key for op in lost})
+        return (counts["acknowledged"] or 0) - len(lost) - intact_keys
 
     def counts(self, history: History) -> Counts:
         return register_counts.counts(history.columns, self.READ, self.WRITES)

@@ -5,7 +5,7 @@ from random import Random
 from typing import ClassVar
 
 from engine.calls import Call
-from engine.history import History, queue_messages, register_counts
+from engine.history import History, Op, queue_messages, register_counts
 from engine.parameters import param
 from engine.workloads import Counts, Workload
 
@@ -49,6 +49,9 @@ class Queue(Workload):
 
     def final_calls(self) -> list[Call]:
         return [Call("drain")]
+
+    def lost_writes(self, history: History) -> list[Op]:
+        return [op for ops in history.by_key().values() for op in queue_messages.messages(ops).lost]
 
     def counts(self, history: History) -> Counts:
         if self.delivery == AT_LEAST_ONCE:

@@ -5,7 +5,7 @@ from random import Random
 from typing import Any, ClassVar
 
 from engine.calls import Call
-from engine.history import History, set_elements
+from engine.history import History, Op, set_elements
 from engine.parameters import param
 from engine.workloads import Counts, Workload
 
@@ -35,6 +35,9 @@ class Set(Workload):
 
     def final_calls(self) -> list[Call]:
         return [Call("read")]
+
+    def lost_writes(self, history: History) -> list[Op]:
+        return [op for ops in history.by_key().values() for op in set_elements.elements(ops).lost]
 
     def counts(self, history: History) -> Counts:
         return set_elements.counts(history)

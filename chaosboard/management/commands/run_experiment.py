@@ -20,6 +20,7 @@ from chaosboard.management.verdicts import VerdictCommand
 from engine import document
 from engine.assessment._runs import findings_of
 from engine.errors import EngineError
+from engine.judge._cluster import summary_lines
 from engine.judge._users import key_figures
 from engine.judge.result import with_reason
 from engine.text import shown, verdict_line
@@ -145,7 +146,7 @@ class Command(VerdictCommand):
             Path(out).write_text(json.dumps(result, indent=1, ensure_ascii=False), "utf-8")
         for finding in findings_of(record) if (record := record_of(run)) else ():
             self.stdout.write("\n".join(finding.lines))
-        for line in key_figures(result_of(run)):
+        for line in (*summary_lines(result_of(run)), *key_figures(result_of(run))):
             self.stdout.write(line)
         reason = (run.result or {}).get("ending_reason") or ""
         self.stdout.write(verdict_line(run.verdict or "unknown", with_reason(run.headline, reason)))

@@ -43,7 +43,9 @@ BY_RANK = {  # the title and the harm of a missed limit
     "not recovered": ("Failed recovery", 65),
     "nodes recovered": ("Failed restart", 45),
     "crashes": ("Crash", 60),
+    "replicas": ("Replicas differ", INCONSISTENT),
     "new leader": ("Late failover", 40),
+    "failover": ("No failover", 60),
     **dict.fromkeys(("users p99", "p99 during faults", "p99"), SLOW),
 }
 BY_IMPACT = {"down": ("Recovery too slow", 45), "errors": ("Failed requests", 35), "slower": SLOW}

@@ -15,6 +15,7 @@ import numpy as np
 from engine.clock import NS
 from engine.faults import REGISTRY as FAULTS
 from engine.json_object import Json
+from engine.judge._client_calls import MIN_PAUSE
 from engine.judge._users.impact import merged
 from engine.judge.during_faults import Period, period_of
 from engine.judge.readings import Flags, Integers, Readings, readings
@@ -90,6 +91,27 @@ class BestCase(Assumed):
                 self._assumed(self.passes[self.passes["probe"] == i], state.every), i
             )
         return found
+
+    @cached_property
+    def client_calls(self) -> dict[str, Samples]:
+        every = self.usual_operations["writes"].spacing / NS
+        return {kind: self._assumed(calls, every) for kind, calls in super().client_calls.items()}
+
+    @cached_property
+    def write_pauses(self) -> list[Period]:
+        """Without their gaps. Under an overload, a pause in which no write got an error may be the host's."""
+        failed = self.operations["writes"].ended[~self.operations["writes"].good]
+        certain = []
+        for start, end in super().write_pauses:
+            is_overloaded = any(since < end and start < until for since, until in _periods(self.overloads))
+            follows_fault = any(0 <= start - injected <= ONSET for injected, _ in self.windows)
+            is_explained = (follows_fault and end - start >= MIN_SERIES) or (
+                (failed > start) & (failed < end)
+            ).any()
+            measured_from = start + self.gaps_in(start, end)
+            if end - measured_from > MIN_PAUSE and (is_explained or not is_overloaded):
+                certain.append((measured_from, end))
+        return certain
 
     def _assumed(self, checks: Samples, every: float) -> Samples:
         checks = np.sort(checks, order="scheduled")

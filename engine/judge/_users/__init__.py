@@ -14,8 +14,16 @@ from engine.judge._users.limits import IMPACT, LIMITS, RECOVER, judged
 from engine.judge._users.live import live_tiles
 from engine.judge._users.outage_end import with_outage_end
 from engine.judge._users.sources import from_events, from_recording
-from engine.judge._users.tiles import Tile, has_no_stale_read, key_figures, recovery_note, severity, tiles
-from engine.judge._users.words import sentences, waited, when
+from engine.judge._users.tile import Tile
+from engine.judge._users.tiles import (
+    has_no_stale_read,
+    key_figures,
+    recovery_note,
+    request_tiles,
+    severity,
+    tiles,
+)
+from engine.judge._users.words import fault_of, sentences, victims, waited, when, words_of
 
 __all__ = [
     "HEALTH_CHECKS",
@@ -26,6 +34,7 @@ __all__ = [
     "RECOVER",
     "TIMEOUTS",
     "Tile",
+    "fault_of",
     "fault_words",
     "from_events",
     "from_recording",
@@ -35,12 +44,15 @@ __all__ = [
     "key_figures",
     "live_tiles",
     "recovery_note",
+    "request_tiles",
     "sentences",
     "severity",
     "slow_above",
     "tiles",
     "user_probes",
+    "victims",
     "waited",
     "when",
     "with_outage_end",
+    "words_of",
 ]

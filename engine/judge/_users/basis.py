@@ -27,7 +27,7 @@ def basis_of(run: Recording, impact: str, users: Users) -> str:
     """Returns "" where the impact means what its name says."""
     if impact not in (ERRORS, DOWN):
         return ""
-    if users.source != "journeys" and not _users_would_fail(run, users.probes):
+    if users.source in ("entry", "target") and not _users_would_fail(run, users.probes):
         return HEALTH_CHECKS
     if not users.errors:
         return TIMEOUTS

@@ -10,6 +10,7 @@ from engine.json_object import Json
 from engine.judge import probe_recovery
 from engine.judge._users.audience import user_probes
 from engine.judge._users.basis import PROCESS_CHECKS, basis_of, checks_a_process
+from engine.judge._users.clients import with_clients
 from engine.judge._users.totals import measured
 from engine.judge._users.words import words_of
 from engine.judge.readings import Integers, Readings, timed_out
@@ -23,6 +24,7 @@ def from_recording(run: Recording, result: Result) -> Result:
     result = replace(result, nodes=tuple(probe_recovery.of_nodes(run, result.faults)))
     readings = {name: run.readings[name] for name in _of_requests(run, names)}
     result = _with_users(run, result, source, readings, {name: _timeouts(run, name) for name in readings})
+    result = with_clients(run, result)
     if result.users:
         return replace(result, impact_basis=basis_of(run, result.impact, result.users))
     return replace(result, impact_basis=PROCESS_CHECKS if result.faults and not readings else "")

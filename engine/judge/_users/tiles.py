@@ -1,37 +1,37 @@
 """The key figures of a run in words. Pages, messages, exports and the terminal all take them from here."""
 
-from collections.abc import Sequence
 from math import inf
-from typing import NamedTuple
 
 from engine import text
 from engine.judge import _alerting, _journey_words
+from engine.judge._users import cluster_tiles
 from engine.judge._users.basis import PROCESS_CHECKS, impact_label
 from engine.judge._users.impact import MIN_FOR_PERCENTILE, UNAFFECTED, slow_above
 from engine.judge._users.limits import AFTER_ROLLBACK, IMPACT, P99, RECOVER
+from engine.judge._users.tile import NOT_MEASURED, Tile, limit_in_words, limit_of, tone_of
 from engine.judge._users.words import waited
 from engine.judge.result import Recovery, Result, Users
-from engine.verdict import Judgement, Verdict
+from engine.verdict import Verdict
 
-NOT_MEASURED = "Not measured"
 RECOVERY, FAILED, LATENCY, LOST = "Recovery time", "Failed requests", "Latency, p99", "Lost writes"
+REQUESTS = {"journeys": "requests", "workload": "operations"}  # by the source of the users
 ABOVE_P99 = 0.01  # share of requests
-
-
-class Tile(NamedTuple):
-    """`tone` is ok, warn, bad, plain or unknown. Each of `notes` is a line."""
-
-    name: str
-    value: str
-    tone: str
-    notes: Sequence[str] = ()
-
-    def __str__(self) -> str:
-        return f"{self.name}: {self.value}" + (f" ({'; '.join(self.notes)})" if self.notes else "")
 
 
 def tiles(result: Result, last_recovery: str = "") -> dict[str, Tile]:
     """`last_recovery` is the recovery time of the previous run in words, or empty."""
+    if not (result.cluster and result.is_about_cluster):
+        return request_tiles(result, last_recovery)
+    return {
+        "lost": _lost(result),
+        "writes": cluster_tiles.writes(result, result.cluster, last_recovery),
+        "leader": cluster_tiles.leader(result, result.cluster),
+        "reads": cluster_tiles.reads(result, result.cluster),
+    }
+
+
+def request_tiles(result: Result, last_recovery: str = "") -> dict[str, Tile]:
+    """The tiles about requests, which every run has."""
     if (users := result.users) and users.requests:
         failed, latency = _failed(result, users), _latency(result, users)
         if result.doubt and not result.impact:
@@ -54,7 +54,7 @@ def key_figures(result: Result) -> list[str]:
         lines.append(f"Impact on users: {words or result.slower_for or result.impact}")
     elif result.impact_basis == PROCESS_CHECKS:
         lines.append(f"Impact on users: not measured ({_why_no_requests(result)})")
-    if result.faults:
+    if result.faults or result.is_about_cluster:
         lines += [str(tile) for tile in tiles(result).values() if tile.value != NOT_MEASURED]
     injected = _alerting.injected_at(result)
     if (alerting := result.alerting) and (alert := _alerting.deciding(alerting.alerts, injected)):
@@ -82,7 +82,7 @@ def has_no_stale_read(result: Result) -> bool:
 
 def failed_requests(users: Users, tone: str) -> Tile:
     """A request that chaosboard gave up on got no error. `tone` applies if any request went wrong."""
-    total = f"{users.requests:,} {'requests' if users.source == 'journeys' else 'health checks'}"
+    total = f"{users.requests:,} {REQUESTS.get(users.source, 'health checks')}"
     if users.timed_out and not users.errors:
         notes = [f"{users.timed_out:,} of {total} {waited(users)}", "none got an error"]
         return Tile("Unanswered requests", text.share(users.timed_out / users.requests), tone, notes)
@@ -118,28 +118,11 @@ def _why_missing(result: Result) -> str:
     return "the run ended too early" if result.started else "the run did not start"
 
 
-def _limit(result: Result, *names: str) -> Judgement | None:
-    """A missed one, or else the first."""
-    found = [judgement for name in names for judgement in result.expectations if judgement.name == name]
-    return min(found, key=lambda judgement: judgement.verdict is not Verdict.VIOLATED, default=None)
-
-
 def _of_users(result: Result, name: str) -> str:
     """The name of a limit of the journey or service that stands for users."""
     recovery = result.user_recovery
     subject = recovery.probe if recovery.journey else recovery.service
     return f"{subject}: {name}" if subject else name
-
-
-def _tone(limit: Judgement | None, *, affected: bool) -> str:
-    if limit and limit.verdict is Verdict.VIOLATED:
-        return "bad"
-    return "warn" if affected else "ok"
-
-
-def _in_words(limit: Judgement | None) -> str:
-    bound = text.bound(limit.expected).partition("≤ ")[2] if limit else ""
-    return bound and f"limit {bound}"
 
 
 def _line(*parts: str) -> str:
@@ -153,11 +136,11 @@ def _recovery(result: Result, last: str) -> Tile:
     if recovery.in_doubt:
         return Tile(RECOVERY, recovery.in_words, "unknown", [result.doubt])
     for_users = (RECOVER, AFTER_ROLLBACK) if result.users else ()
-    limit = _limit(result, *for_users, _of_users(result, "recovers"))
+    limit = limit_of(result, *for_users, _of_users(result, "recovers"))
     hit = {(fault.service, node) for fault in result.faults for node in fault.nodes}
     nodes = [node for node in result.nodes if node.broken and (node.service, node.node) in hit and node.node]
     slowest = max(nodes, key=severity, default=None)
-    bound = _in_words(limit)
+    bound = limit_in_words(limit)
     if limit and limit.name == AFTER_ROLLBACK:  # it applies to another figure than the large one
         took = text.seconds(recovery.time_to_recover_from_healed)
         bound = f"after the rollback: {took}, {bound}" if recovery.broken else ""
@@ -170,18 +153,18 @@ def _recovery(result: Result, last: str) -> Tile:
         f"without {text.seconds(recovery.own_wait)} that chaosboard waited" if recovery.own_wait else "",
         f"node {slowest.node} {recovery_note(slowest)}" if slowest else "",
     ]
-    return Tile(RECOVERY, recovery.in_words, _tone(limit, affected=recovery.broken), [*filter(None, notes)])
+    return Tile(RECOVERY, recovery.in_words, tone_of(limit, affected=recovery.broken), [*filter(None, notes)])
 
 
 def _failed(result: Result, users: Users) -> Tile:
     own = (_of_users(result, name) for name in ("recovers", "availability", "availability during faults"))
-    return failed_requests(users, _tone(_limit(result, IMPACT, RECOVER, *own), affected=True))
+    return failed_requests(users, tone_of(limit_of(result, IMPACT, RECOVER, *own), affected=True))
 
 
 def _latency(result: Result, users: Users) -> Tile:
-    limit = _limit(result, P99)
+    limit = limit_of(result, P99)
     usual = "" if users.usual_p99 is None else f"usually {text.seconds(users.usual_p99)}"
-    notes = [_line(usual, _in_words(limit))]
+    notes = [_line(usual, limit_in_words(limit))]
     if result.impact == "slower" and users.slowdown and (median := users.usual_p50):  # the headline's factor
         which = "the median" if users.slow_share >= 0.5 else "slow requests"
         notes.append(f"{which} rose from {text.seconds(median)} to {text.seconds(users.slowdown * median)}")
@@ -196,17 +179,22 @@ def _latency(result: Result, users: Users) -> Tile:
         is_slow = users.usual_p99 is not None and users.p99 > slow_above(users.usual_p99)
         notes.append("of those that succeeded" if users.failed and users.p99_wait else "")
     is_affected = (is_slow and result.impact != UNAFFECTED) or users.slowdown is not None
-    return Tile(LATENCY, value, _tone(limit, affected=is_affected), [*filter(None, notes)])
+    return Tile(LATENCY, value, tone_of(limit, affected=is_affected), [*filter(None, notes)])
 
 
 def _lost(result: Result) -> Tile:
     """Of the journey with the worst fate. The workload's test data leads only where no other loss is known."""
     writes, operations = _journey_words.worst(result.journeys), result.operations
     lost, total = (operations.lost, operations.acknowledged or 0) if operations else (None, 0)
-    stale = ["no stale reads"] if has_no_stale_read(result) else []
+    stale = ["no stale reads"] if has_no_stale_read(result) and not result.is_about_cluster else []
     if lost is not None and not (writes and (writes.lost or not lost)):
         notes = [
             f"of {total:,} acknowledged",
+            *(
+                [f"{operations.checked:,} checked, the others were overwritten"]
+                if operations and operations.overwritten
+                else []
+            ),
             *stale,
             *(map(text.uncapitalize, writes.clauses) if writes else ()),
         ]

@@ -18,12 +18,25 @@ def fault_of(run: Recording, fault: Fault) -> faults.Fault | None:
     return steps.get(fault.id.partition(".")[0])
 
 
+def victims(run: Recording, fault: Fault) -> tuple[str, ...]:
+    """The nodes of a fault. A partition lists both of its sides, and only the side without a majority counts."""
+    links, names = run.blocked_links(fault), [node.name for node in run.target.nodes]
+    if fault.service or not links:
+        return fault.nodes
+    views = (event for event in run.events if event.kind == "leader" and event.at < fault.injected_at)
+    sees = {view.data["node"]: view.data["sees"] for view in views}
+    if len(names) == len(fault.nodes) == 2:  # of a pair, the leader counts as cut off
+        return tuple(node for node in names if sees.get(node) == node) or fault.nodes
+    unreached = {a: sum((a, b) in links or (b, a) in links for b in names) for a in fault.nodes}
+    return tuple(node for node, count in unreached.items() if 2 * count >= len(names)) or fault.nodes
+
+
 def words_of(run: Recording, fault: Fault) -> FaultWords:
     planned = fault_of(run, fault)
     to = planned.destination if planned else None
     name = fault.service or run.target.name
     size = next((len(s.nodes) for s in (run.target, *run.watched) if s.name == name), 0)
-    return fault_words(fault.name, name, fault.nodes, size, to.name if to else "")
+    return fault_words(fault.name, name, victims(run, fault), size, to.name if to else "")
 
 
 def when(run: Recording, ids: Collection[str] = ()) -> str:
@@ -51,6 +64,9 @@ def sentences(run: Recording, result: Result) -> list[str]:
 def what_users_met(result: Result, users: Users) -> str:
     if result.impact == UNAFFECTED:
         return "Users noticed nothing"
+    if users.source == "workload" and users.recovery.broken:
+        took = users.recovery.worst_outage
+        return f"Writes stopped{_lasting(users, took)}" if took else "Writes stopped and did not resume"
     if result.impact == SLOWER:
         who = "Requests" if users.slow_share >= MOST else "Some requests"
         times = round(float(f"{users.slowdown:.2g}"))

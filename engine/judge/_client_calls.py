@@ -1,0 +1,48 @@
+"""The operations of a workload as the requests of users, and the pauses in its writes. Times are monotonic ns."""
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from engine.calls import INSUFFICIENT, MISMATCH
+from engine.clock import NS
+from engine.judge.readings import Flags
+from engine.judge.workload_flow import Flow, Usual
+from engine.samples import WRITE, Outcome, Samples, Status
+
+MIN_PAUSE = NS // 2
+MIN_MISSED = 10  # writes that were due in a pause; a shorter gap may be a run of reads
+
+
+def as_checks(ops: Samples, errors: Sequence[str], timeout: float, *, fails_over: bool) -> dict[str, Samples]:
+    """The writes and the reads of `ops.bin`, each in the form of one probe's checks.
+
+    An operation that waited behind others for longer than `timeout` seconds counts as timed out.
+    """
+    refusals = [number for number, error in enumerate(errors) if error in (MISMATCH, INSUFFICIENT)]
+    ops = ops[np.lexsort((ops["scheduled"], ops["node"] % WRITE))]
+    answered = (ops["status"] == Outcome.OK) | np.isin(ops["error"], refusals)
+    is_late = (ops["status"] == Outcome.INFO) | (ops["latency"] > timeout * NS)
+    checks = ops.copy()
+    checks["status"] = np.select([is_late, answered], [Status.TIMEOUT, Status.OK], Status.BAD)
+    checks["probe"] = checks["node"] = 0
+    counts = ~(_moved_on(ops, answered) & ~is_late & fails_over)
+    is_write = ops["node"] >= WRITE
+    return {"writes": checks[counts & is_write], "reads": checks[counts & ~is_write]}
+
+
+def _moved_on(ops: Samples, answered: Flags) -> Flags:
+    """The errors after which the client succeeded on another node. A client library hides these with a retry."""
+    client, node = ops["node"] % WRITE, ops["probe"]
+    moved = np.zeros(len(ops), bool)
+    moved[:-1] = ~answered[:-1] & answered[1:] & (client[:-1] == client[1:]) & (node[:-1] != node[1:])
+    return moved
+
+
+def pauses(writes: Flow, usual: Usual, zero: int, injected: int, end: int) -> list[tuple[int, int]]:
+    """The times after `injected` without an acknowledged write that are clearly longer than those before it."""
+    acknowledged = writes.ended[writes.good & (writes.ended >= zero) & (writes.ended < end)]
+    longest_before = int(np.diff(acknowledged[acknowledged <= injected]).max(initial=0))
+    shortest = max(MIN_PAUSE, MIN_MISSED * usual.spacing, 2 * longest_before)
+    times = np.concatenate(([injected], acknowledged[acknowledged > injected], [end]))
+    return [(int(times[i]), int(times[i + 1])) for i in np.flatnonzero(np.diff(times) > shortest)]

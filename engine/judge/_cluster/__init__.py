@@ -1,0 +1,7 @@
+"""A run with a workload on a replicated service: its facts, what a pass requires of them, and their words."""
+
+from engine.judge._cluster.facts import of_data, with_pause
+from engine.judge._cluster.requirements import REPLICAS, judged
+from engine.judge._cluster.words import claims, losses, sentences, summary_lines
+
+__all__ = ["REPLICAS", "claims", "judged", "losses", "of_data", "sentences", "summary_lines", "with_pause"]

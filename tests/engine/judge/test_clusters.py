@@ -1,0 +1,244 @@
+"""What a pass requires of a cluster, on recordings that are written here. Its health checks always succeed."""
+
+import json
+from unittest.mock import patch
+
+import pytest
+
+from engine.history import arrow_writer
+from engine.judge import judge
+from engine.judge._cluster import claims, summary_lines
+from engine.judge._users import key_figures, tiles
+from engine.samples import WRITE, Outcome, Status, Writer
+
+S, END, NODES = 10**9, 30, ("n1", "n2", "n3")
+KILL = {"kill": {"nodes": "leader"}}
+CUT = {"partition": {"topology": "leader-alone"}}
+
+
+def cut_from(*others):
+    return [link for other in others for link in (["n1", other], [other, "n1"])]
+
+
+def stopped_until(end, then="n2"):
+    return lambda at: "n1" if at < 5 else None if at < end else then
+
+
+def write_lines(file, rows):
+    file.write_text("".join(json.dumps(row) + "\n" for row in rows))
+
+
+def write_operations(folder, node_at, is_lost, workload, is_read):
+    ops = Writer(folder / "ops.bin", folder / "ops-strings.jsonl")
+    f, key = ("add", None) if workload == "set" else ("write", "k0")
+    with patch.object(arrow_writer, "now_ns", return_value=S) as clock:
+        history, kept = arrow_writer.Writer(folder / arrow_writer.FILE_NAME), []
+        for number in range(END * 20):
+            node, clock.return_value = node_at(number / 20), S + number * S // 20
+            outcome = Outcome.OK if node else Outcome.FAIL
+            ops.add(clock(), 1000, NODES.index(node or "n1") + 1, WRITE, outcome, "" if node else "refused")
+            index, _ = history.invoke(0, f, key, number, clock())
+            history.end(index, outcome, number, node=node or "n1")
+            kept += [number] if node and not is_lost(number / 20) else []
+        clock.return_value += S
+        if is_read:
+            index, _ = history.invoke(1, "read", key, None, clock())
+            history.end(index, Outcome.OK, kept if workload == "set" else kept[-1])
+        history.close()
+    ops.close()
+
+
+def judged(
+    folder, node_at=lambda at: "n1", fault=KILL, hit=("n1",), links=(), lasts=15, elected=None, timeout=8.0,
+    is_lost=lambda at: False, expect=None, workload="set", stall=None, ending="finished", **dataset,
+):  # fmt: skip
+    """n1 is the leader until a fault begins at 5 s. `node_at` gives the node that acknowledges a write, or None."""
+    nodes = [{"name": name, "address": f"127.0.0.1:{port}"} for port, name in enumerate(NODES, 1)]
+    target = {"name": "db", "kind": "etcd", "nodes": nodes}
+    experiment = {
+        "name": "written",
+        "targets": [target],
+        "steady_state": [{"probe": "tcp"}],
+        "workload": {workload: {"rate": "20/s"}},
+        "faults": [{"for": f"{lasts}s", **fault}],
+        "recovery": {"timeout": "20s", "stable": "2s"},
+        "expect": expect or {},
+    }
+    (name,) = fault
+    data = {
+        "id": "f0",
+        "fault": name,
+        "line": name,
+        "nodes": hit,
+        "links": links,
+        "text": "",
+        "effect": "hit",
+    }
+    states = ((5, "active"), (5 + lasts, "healing"), (5 + lasts, "clean"))
+    events = [
+        (0, "run", {"evidence": True}),
+        (0, "fact", {"name": "failover", "value": {"seconds": timeout, "setting": "election-timeout"}}),
+        (0, "phase", {"phase": "baseline", "ns": S}),
+        *((at, "fault", {**data, "state": state}) for at, state in states),
+        (END, "phase", {"phase": "judging"}),
+    ]
+    write_lines(
+        folder / "events.jsonl",
+        ({"n": n, "at": at, "kind": k, "data": d} for n, (at, k, d) in enumerate(events, 1)),
+    )
+    terms = [(0, "n1"), *([(elected, "n2")] if elected else [])]
+    views = (
+        {"time": S + int(at * S), "node": node, "sees": leader, "reachable": True, "term": term}
+        for term, (at, leader) in enumerate(terms)
+        for node in NODES
+    )
+    write_lines(folder / "leaders.jsonl", views)
+    write_lines(
+        folder / "stalls.jsonl", [{"from": S + stall[0] * S, "to": S + stall[1] * S}] if stall else []
+    )
+    dataset = {"removed": True, "serving": [], **dataset}
+    for file, content in (("experiment", experiment), ("target", target), ("dataset", dataset)):
+        (folder / f"{file}.json").write_text(json.dumps(content))
+    checks = Writer(folder / "samples.bin")
+    for tenth in range(END * 10):
+        for node in range(len(NODES)):
+            checks.add(S + tenth * S // 10, 1000, 0, node, Status.OK)
+    checks.close()
+    write_operations(folder, node_at, is_lost, workload, "gone" not in dataset)
+    return judge(folder, ending=ending)
+
+
+def replicas(state, **third):
+    return [
+        {"node": "n1", "state": "same"},
+        {"node": "n2", "state": "same"},
+        {"node": "n3", "state": state, **third},
+    ]
+
+
+def test_the_headline_and_the_tiles_are_about_writes_and_the_leader(tmp_path):
+    result = judged(tmp_path, stopped_until(6.5), elected=6.4, replicas=replicas("same"))
+    assert (result.verdict, result.headline) == (
+        "held",
+        "Writes stopped for 1.50 s when the leader n1 was killed. n2 took over, and nothing was lost",
+    )
+    assert [tile.value for tile in tiles(result).values()] == ["0", "1.50 s", "1.40 s", "Agree"]
+    assert result.user_recovery.in_words == "1.50 s"
+    assert "n2 replaced n1 at 6.40 s." in summary_lines(result)
+
+
+def test_a_pause_in_writes_is_an_outage_although_the_health_checks_succeed(tmp_path):
+    majority = {"kill": {"nodes": "majority"}}
+    result = judged(
+        tmp_path, stopped_until(21, "n1"), majority, ("n1", "n2"), expect={"impact": "unaffected"}
+    )
+    assert (result.verdict, result.impact, result.users.source) == ("violated", "down", "workload")
+    assert result.headline.startswith("Writes stopped for 16.0 s when n1 and n2 were killed")
+    assert result.user_recovery.time_to_recover_from_healed == pytest.approx(1, abs=0.01)
+    assert "No outage" not in str(key_figures(result))
+
+
+def test_a_client_that_moves_to_another_node_at_once_is_unaffected(tmp_path):
+    result = judged(tmp_path, stopped_until(5.05), {"kill": {"nodes": "n3"}}, ("n3",))
+    assert result.impact == "unaffected"
+    assert (
+        result.headline == "Writes continued with 1 failure when the follower n3 was killed. Nothing was lost"
+    )
+
+
+def test_a_pause_in_a_stall_of_this_host_is_in_doubt(tmp_path):
+    result = judged(
+        tmp_path, stopped_until(12), elected=6, stall=(6, 12), expect={"users_recover_within": "3s"}
+    )
+    assert result.verdict == "unknown"
+    assert result.cluster.pause.in_doubt
+
+
+@pytest.mark.parametrize(
+    ("scene", "verdict", "headline"),
+    [
+        ({}, "violated", "No failover within 15.0 s"),
+        ({"elected": 20.5}, "violated", "No failover within 15.0 s"),
+        ({"timeout": 35}, "unknown", "No failover within 15.0 s: the cluster may need 35.0 s"),
+        ({"timeout": None}, "unknown", "the cluster's timeout is unknown"),
+        ({"stall": (8, 16)}, "unknown", "this host was overloaded"),
+        ({"elected": 9}, "unknown", "the new leader n2 took no write during the fault"),
+        ({"hit": ("n2",)}, "unknown", "the fault hit n2, but n1 was the leader"),
+        ({"timeout": 0}, "held", "No other node took over"),
+        ({"lasts": 1}, "held", "No other node took over"),
+    ],
+)
+def test_a_killed_leader_must_be_replaced_during_the_fault(tmp_path, scene, verdict, headline):
+    result = judged(tmp_path, stopped_until(21, "n1"), **scene)
+    assert result.verdict == verdict
+    assert headline in result.headline
+
+
+@pytest.mark.parametrize(
+    ("links", "elected", "verdict", "headline"),
+    [
+        (cut_from("n2", "n3"), 7, "held", "while the leader n1 was cut off. n2 took over"),
+        (cut_from("n2", "n3"), None, "unknown", "No failover within 15.0 s"),
+        (cut_from("n2", "n3", "clients"), 7, "unknown", "no client could reach n1"),
+        (cut_from("clients"), None, "unknown", "n1 still reached its peers"),
+    ],
+)
+def test_a_leader_is_cut_off_from_its_peers_and_not_from_its_clients(
+    tmp_path, links, elected, verdict, headline
+):
+    hit = sorted({source for source, _ in links} - {"clients"})
+    result = judged(tmp_path, stopped_until(7), CUT, hit, links, elected=elected, timeout=35)
+    assert result.verdict == verdict
+    assert headline in result.headline
+
+
+def test_lost_writes_name_the_leader_that_acknowledged_them(tmp_path):
+    scene = {"links": cut_from("n2", "n3"), "elected": 9, "is_lost": lambda at: 5 <= at < 10}
+    result = judged(tmp_path, lambda at: "n1" if at < 10 else "n2", CUT, NODES, **scene)
+    assert result.headline == "100 of 600 acknowledged writes were lost while the leader n1 was cut off"
+    assert result.cluster.lost_on == ("n1",)
+    assert result.cluster.explanation.startswith("n1 kept accepting writes without its replicas")
+
+
+@pytest.mark.parametrize("expect", [{}, {"lost_writes": 0}])
+def test_all_writes_of_a_stream_that_is_gone_are_lost(tmp_path, expect):
+    result = judged(tmp_path, stopped_until(END), lasts=1, expect=expect, gone="stream", unread="not found")
+    assert (result.verdict, result.operations.lost) == ("violated", 100)
+    assert result.headline == "The stream is gone, and all 100 acknowledged writes were lost"
+
+
+def test_overwritten_writes_do_not_count_as_checked(tmp_path):
+    result = judged(tmp_path, lasts=1, workload="register", expect={"lost_writes": 0})
+    assert (result.operations.acknowledged, result.operations.checked) == (600, 1)
+    assert result.headline.endswith("each key kept its last write")
+    assert "0 of 1 checked write lost (599 more were overwritten)" in [
+        j.headline for j in result.expectations
+    ]
+
+
+@pytest.mark.parametrize(
+    ("fault", "third", "verdict", "words"),
+    [
+        ("kill", replicas("differs", missing=289), "violated", "Replica n3 lacks 289 acknowledged writes"),
+        ("kill", replicas("behind"), "held", "Replica n3 was still catching up"),
+        ("kill", replicas("unread", why="refused"), "held", "Replica n3 was not read: refused"),
+        ("corrupt-files", replicas("behind"), "unknown", "Replica n3 was still catching up"),
+        ("corrupt-files", replicas("same"), "held", "n1, n2 and n3 were each read"),
+    ],
+)
+def test_each_replica_is_compared_or_named(tmp_path, fault, third, verdict, words):
+    parameters = {"nodes": "n3"} if fault == "kill" else {"nodes": "n3", "directory": "/data/n3"}
+    result = judged(tmp_path, fault={fault: parameters}, hit=("n3",), replicas=third)
+    assert (result.verdict, result.operations.lost) == (verdict, 0)
+    assert words in " ".join(claims(result))
+
+
+def test_an_abort_keeps_a_different_replica_and_asks_for_no_failover(tmp_path):
+    result = judged(tmp_path, ending="aborted", replicas=replicas("differs", missing=2))
+    assert result.verdict == "violated"
+    assert [j.name for j in result.expectations if j.verdict == "violated"] == ["replicas"]
+
+
+def test_the_nodes_that_got_no_operation_are_named(tmp_path):
+    (line,) = claims(judged(tmp_path, lasts=1, serving=NODES))
+    assert line.startswith("Operations went only to n1. To test n2 and n3 too")
