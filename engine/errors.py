@@ -69,6 +69,10 @@ class Refused(EngineError):
     pass
 
 
+class _NotYet(Refused):
+    """What a fault needs is missing, but the service may still create it."""
+
+
 class Unreachable(EngineError):
     pass
 

@@ -345,7 +345,7 @@ class Fact(TypedDict):
 
     name: Annotated[
         str,
-        "versions, recovered, left_down, effect, alerts, or calls with the changed rows of `traced_calls`",
+        "versions, failover, recovered, left_down, effect, alerts, or calls with the changed rows of `traced_calls`",
     ]
     value: Any
     text: str

@@ -7,7 +7,7 @@ a rule that outlives everybody who could remove it does nothing from then on.
 import ipaddress
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from engine.host import nft
 from engine.host.packet_queue import CHAIN
@@ -34,6 +34,14 @@ class Place:
     forwarded: tuple[int, ...] = ()  # ports at which clients arrive on the loopback device of its own network
 
 
+class Flow(NamedTuple):
+    """Packets in one direction. An empty address matches any, and so does the port 0."""
+
+    protocol: str
+    source: tuple[str, int]
+    destination: tuple[str, int]
+
+
 @dataclass(frozen=True)
 class Shaper:
     """Where packets are sent to be shaped: a class for those that leave, a device for those that arrive."""
@@ -58,14 +66,20 @@ def rules(
     return tables | {"netdev": _forward(place, how, seconds, shaper)}
 
 
-def connection_rules(place: Place, how: PacketDisturbance, seconds: float) -> dict[str, str]:
-    """As `rules`, for the TCP connections that `_peer_connections` lists. New ones to `place.ports` go to its queue."""
+def connection_rules(
+    place: Place, how: PacketDisturbance, seconds: float, fixed: Sequence[Flow] = ()
+) -> dict[str, str]:
+    """As `rules`, for `fixed` and the TCP connections that `_peer_connections` lists.
+
+    New connections to `place.ports` go to its queue.
+    """
     lines, picked = [nft.lease(seconds)], _spared(place)
     for version, word in ((4, "ip"), (6, "ip6")):
         end = f"ipv{version}_addr . inet_service"
         lines.append(f" set blocked{version} {{ type {end} . {end}; }}")
         ends = f"{word} saddr . tcp sport . {word} daddr . tcp dport"
         picked.append(f"{nft.LEASED} {ends} @blocked{version} goto hurt;")
+    picked += [f"{nft.LEASED} {_matching(flow)} goto hurt;" for flow in fixed]
     opens = f"{nft.LEASED} tcp dport {_listed(place.ports)} tcp flags & (syn | ack) == syn goto {CHAIN};"
     lines += [
         f" chain {CHAIN} {{ }}",
@@ -77,6 +91,16 @@ def connection_rules(place: Place, how: PacketDisturbance, seconds: float) -> di
         " chain arrives { type filter hook input priority -300; goto listed; }",
     ]
     return {"inet": "\n".join(lines)}
+
+
+def _matching(flow: Flow) -> str:
+    matches = []
+    for end, (address, port) in (("s", flow.source), ("d", flow.destination)):
+        if address:
+            matches.append(f"{'ip' if _version(address) == 4 else 'ip6'} {end}addr {address}")
+        if port:
+            matches.append(f"{flow.protocol} {end}port {port}")
+    return " ".join(matches)
 
 
 def queue_rules(place: Place, between: str, direction: str, rank: int, peer_ports: Sequence[int]) -> str:

@@ -12,8 +12,9 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property, lru_cache
+from itertools import product
 
-from engine.drivers._kernel_rules import Place
+from engine.drivers._kernel_rules import Flow, Place
 from engine.drivers._local.node_pids import callers_of
 from engine.errors import EngineError
 from engine.host import actor, listening, nft, packet_queue, ports, segments
@@ -37,33 +38,58 @@ def member(node: Node, pids: list[int], addresses: Sequence[str]) -> Json:
     """Returns what the actor needs to know of a node. One that is down has no `pids`."""
     own_ports = {node.port, split_address(node.own_address)[1]}
     listeners = {(address, port) for address in addresses for port in own_ports}
-    for endpoint in ports.held_by(pids, ports.endpoints(pids[0], ports.TCP)) if pids else ():
-        host, port = split_address(listening.address_of(endpoint))
-        is_wildcard = not endpoint.split()[1].partition(":")[0].strip("0")
-        listeners.add((LOCAL if is_wildcard else host, port))
     return {
         "node": [node.name, node.own_address, node.control, node.control_params],
-        "listeners": sorted(listeners),
+        "listeners": sorted({*listeners, *_bound(pids, ports.TCP, LOCAL)}),
+        "datagrams": sorted(_bound(pids, ports.UDP, "")),
     }
 
 
+def _bound(pids: list[int], tables: dict[str, str], wildcard: str) -> Iterator[Listener]:
+    for endpoint in ports.held_by(pids, ports.endpoints(pids[0], tables)) if pids else ():
+        host, port = split_address(listening.address_of(endpoint.replace("udp", "tcp")))
+        is_wildcard = not endpoint.split()[1].partition(":")[0].strip("0")
+        yield wildcard if is_wildcard else host, port
+
+
+def fixed_flows(captured: Captured, how: PacketDisturbance) -> list[Flow]:
+    """What needs no actor: gossip between the UDP ports of the nodes, and calls of electors on other hosts."""
+    own, *peers = captured["members"]
+    hosts = [elector["host"] for elector in captured.get("electors", ()) if "host" in elector]
+    arriving = [Flow("tcp", (host, 0), ("", port)) for host in hosts for port in captured["ports"]]
+    senders = [sender for peer in peers for sender in peer["datagrams"]]
+    for sender, receiver in product(senders, own["datagrams"]):
+        versions = {ipaddress.ip_address(host).version for host, _ in (sender, receiver) if host}
+        is_meant = "ports" not in how or sender[1] in how["ports"] or receiver[1] in how["ports"]
+        if is_meant and len(versions) < 2:
+            arriving.append(Flow("udp", sender, receiver))
+    leaving = [Flow(flow.protocol, flow.destination, flow.source) for flow in arriving]
+    return {"to-node": arriving, "from-node": leaving, "both": arriving + leaving}[
+        how.get("direction", "both")
+    ]
+
+
 class _Route:
-    """The connections that one node opens to some listeners. `requests` is the direction in which it sends."""
+    """The connections that a node or an elector opens to some listeners. `requests` is the direction in which it sends."""
 
     def __init__(
         self, opener: Json, listeners: Sequence[Listener], requests: str, how: PacketDisturbance
     ) -> None:
         from engine.proxy.outgoing.caller import Caller  # its package loads the whole proxy
 
-        name, address, control, parameters = opener["node"]
-        self._node = Node(name, address, control=control, control_params=parameters)
+        self._opener = opener
         self.listeners = {(host, port) for host, port in listeners if port in how.get("ports", [port])}
         self._requests, self._direction = requests, how.get("direction", "both")
         self.caller = Caller([], whole=False)
 
     def find_processes(self) -> None:
+        if "pid" in self._opener:
+            self.caller.pids = [self._opener["pid"]]
+            return
+        name, address, control, parameters = self._opener["node"]
+        node = Node(name, address, control=control, control_params=parameters)
         try:
-            self.caller.pids = callers_of(self._node, [f"{host}:{port}" for host, port in self.listeners])
+            self.caller.pids = callers_of(node, [f"{host}:{port}" for host, port in self.listeners])
         except EngineError:  # the node is down
             self.caller.pids = []
 
@@ -82,10 +108,11 @@ class _Route:
 def _routes(captured: Captured, how: PacketDisturbance) -> list[_Route]:
     own, *peers = captured["members"]
     coordinators = [(ANYWHERE, split_address(address)[1]) for address in captured.get("coordinators", ())]
+    electors = [elector for elector in captured.get("electors", ()) if "pid" in elector]
     routes = [
         _Route(own, [listener for peer in peers for listener in peer["listeners"]], "from-node", how),
         _Route(own, coordinators, "from-node", {"direction": how.get("direction", "both")}),
-        *(_Route(peer, own["listeners"], "to-node", how) for peer in peers),
+        *(_Route(opener, own["listeners"], "to-node", how) for opener in (*peers, *electors)),
     ]
     return [route for route in routes if route.listeners]
 

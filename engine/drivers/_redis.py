@@ -101,9 +101,13 @@ class Servers(Connected):
         text = str(self.ask(address, "INFO", "server").get("redis_version", "0"))
         return tuple(int(part) for part in text.split(".")[:2] if part.isdecimal())
 
+    def count_sentinels(self, address: str) -> int:
+        (_, number), *_ = _pairs(self.ask(address, "PUBSUB", "NUMSUB", HELLO_CHANNEL))
+        return number
+
     def watching(self, address: str) -> Captured:
         """The Sentinels that watch the server, and their name for its service; empty where there are none."""
-        (_, number), *_ = _pairs(self.ask(address, "PUBSUB", "NUMSUB", HELLO_CHANNEL))
+        number = self.count_sentinels(address)
         if not number:
             return {}
         said = self._hellos(address, number)

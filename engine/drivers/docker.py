@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar
 
-from engine.drivers import Driver, Life, Selector, _backend_errors
+from engine.drivers import Driver, Life, Selector, _backend_errors, _rejoining
 from engine.drivers import _bare_databases as databases
 from engine.drivers._docker import (
     addresses,
@@ -27,6 +27,7 @@ from engine.drivers._docker.nodes import Containers
 from engine.drivers._docker.reach import Reach, within_networks
 from engine.drivers._logs.stream import LogStream
 from engine.drivers._processes import not_running, why_not_working
+from engine.drivers._rejoining import start_settings
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import cgroups, container_flags, group_limits, hierarchies
 from engine.host._footprints import Footprint
@@ -208,6 +209,7 @@ class Docker(Driver):
         if not peers or "id" not in captured:
             return {}
         with _there(captured) as (api, attrs):
+            _rejoining.check(node, peers, "container", lambda: start_settings.of_container(attrs["Config"]))
             return databases.capture(node, peers, containers.program(api, attrs))
 
     def capture_limits(self, node: Node) -> Captured:

@@ -8,6 +8,7 @@ from dataclasses import asdict, dataclass
 from typing import ClassVar
 
 from engine.drivers import _peer_connections, control
+from engine.drivers._electors import cutting
 from engine.drivers._kernel_rules import SHAPED, Place, Shaper, connection_rules, rules
 from engine.drivers._local.node_pids import pids_of
 from engine.drivers._queued_packets import QUEUED, QueuedPackets, resolved
@@ -77,6 +78,12 @@ class Kernel(QueuedPackets):
         captured = {
             "namespace": namespace,
             "pid": processes.identity(pids[0]),
+            "pids": pids,
+            "neighbors": {
+                name: family
+                for name, family in seen.items()
+                if _within(family, namespace) and {*family}.isdisjoint(pids)
+            },
             "name": node.name,
             "shared": shared,
             "mine": own,
@@ -123,10 +130,16 @@ class Kernel(QueuedPackets):
         return {**kept, "between": between, "place": asdict(place)}
 
     def with_coordinators(self, node: Node, captured: Captured) -> Captured:
-        """Their ports are cut at every address, since Patroni would turn to another member of etcd."""
+        """The ports of etcd are cut at every address, since Patroni would turn to another member."""
         found = patroni.coordinators(pids_of(node))
         spared = WEB_PORTS if captured["shared"] else ()
-        return {**captured, "coordinators": [a for a in found if split_address(a)[1] not in spared]}
+        blocked = [address for address in found if split_address(address)[1] not in spared]
+        if found and not blocked:
+            raise Refused(
+                f"Can't cut {node.name} off from the coordinator at {join(found)}: other programs call that port too.",
+                "Set `coordinator: keep`, and add a partition with `to`.",
+            )
+        return {**captured, "coordinators": blocked, "electors": cutting.capture(node, captured)}
 
     def tell_apart(self, captured: Captured, how: PacketDisturbance) -> None:
         asked = how.get("ports", [])
@@ -147,8 +160,11 @@ class Kernel(QueuedPackets):
         if not (entry := networks.path(captured["namespace"])):
             raise Unreachable(f"The network of {captured['name']} is gone.", "It may have ended.")
         if _by_connection(captured, how):
-            networks.inside(entry, lambda: nft.make(mark, connection_rules(place, how, until - time.time())))
-            actor.start(mark)
+            fixed = _peer_connections.fixed_flows(captured, how)
+            networks.inside(
+                entry, lambda: nft.make(mark, connection_rules(place, how, until - time.time(), fixed))
+            )
+            actor.start(mark, urgent=True)
             return
 
         def work() -> None:
@@ -346,7 +362,8 @@ def _client_ports(captured: Captured, how: PacketDisturbance) -> tuple[int, ...]
 
 def _place(captured: Captured, how: PacketDisturbance) -> Place:
     """Whose packets to disturb. Raises Refused where those of node, peers and clients look the same."""
-    theirs = sorted({a for addresses in captured["peers"].values() for a in addresses})
+    electors = {elector["host"] for elector in captured.get("electors", ()) if "host" in elector}
+    theirs = sorted(electors.union(*captured["peers"].values()))
     spared, asked = tuple(captured["spared"]), tuple(how.get("ports", ()))
     endpoints = tuple((a, p) for a, p in (*captured.get("endpoints", ()), *captured.get("names", ())))
     coordinators = tuple(sorted({split_address(a)[1] for a in captured.get("coordinators", ())}))

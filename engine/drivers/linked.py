@@ -8,13 +8,16 @@ from typing import ClassVar, cast
 
 from engine import proxy, state
 from engine.drivers import control
+from engine.drivers._local.node_pids import pids_of
 from engine.drivers.link import Link
 from engine.drivers.process import Process
 from engine.errors import EngineError, Refused, Unreachable
+from engine.host.managers import patroni
 from engine.parameters import param
 from engine.target import Node, split_address
 from engine.target.capabilities import Captured, Effect, ReadBack
 from engine.target.disturbances import LINK_PROXY, LinkDisturbance, PacketDisturbance
+from engine.text import join
 
 ARROW = "->"
 CLIENTS = ""  # the link proxy's name for everybody who is no member
@@ -109,6 +112,15 @@ class Linked(Process):
             captured["peers"][peer.name] = driver.listens()
             captured["members"][peer.name] = driver.members(peer)
         self._tell_apart(captured)
+        return captured
+
+    def with_coordinators(self, node: Node, captured: Captured) -> Captured:
+        """Sentinels are cut off as `companions` of the peers. Patroni's calls to etcd pass no door of a node."""
+        if found := patroni.coordinators(pids_of(node)):
+            raise Refused(
+                f"The driver linked can't cut {node.name} off from the coordinator at {join(found)}.",
+                "Use the driver process as root, or set `coordinator: keep`.",
+            )
         return captured
 
     def _tell_apart(self, captured: Captured) -> None:

@@ -15,13 +15,23 @@ import psutil
 
 from engine import state
 from engine.clock import now_ns
-from engine.drivers import Life, Selector, _former_leaders, _pid_files, _restarts, _starting, _supervised
+from engine.drivers import (
+    Life,
+    Selector,
+    _former_leaders,
+    _pid_files,
+    _rejoining,
+    _restarts,
+    _starting,
+    _supervised,
+)
 from engine.drivers import _systemd_dependents as dependents
 from engine.drivers._found_process import TRACE_ROOM as TRACE_ROOM
 from engine.drivers._found_process import FoundProcess
 from engine.drivers._host_nodes import Servers
 from engine.drivers._local import process_limits, systemctl
 from engine.drivers._processes import wait_until, why_not_node
+from engine.drivers._rejoining import start_settings
 from engine.drivers._started_output import keep_masked_end
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import (
@@ -222,7 +232,18 @@ class Process(FoundProcess):
         followers = _former_leaders.capture(node, peers, pid)
         if not self.restart_command and not captured["unit"][1]:  # else people have said who starts it
             _former_leaders.refuse_unseen_standbys(node, pid, followers)
-        return followers
+        return followers | self._capture_rejoining(node, peers, captured)
+
+    def _capture_rejoining(self, node: Node, peers: Sequence[Node], captured: Captured) -> Captured:
+        how = captured["how"]
+        if captured["unit"][1]:
+            _rejoining.check(node, peers, "unit", partial(start_settings.of_unit, *captured["unit"]))
+        elif how and (self.restart_command or supervisord.find(captured["family"][0]["pid"])):
+            starter = "restart_command" if self.restart_command else "program in supervisord"
+            _rejoining.check(node, peers, starter, partial(start_settings.of_launch, how))
+        elif how:
+            return _rejoining.capture(node, peers, how)
+        return {}
 
     def prepare_signal(self, captured: Captured, signal: str) -> None:
         supervisor = (
@@ -303,6 +324,7 @@ class Process(FoundProcess):
             argv = _former_leaders.command(
                 captured, how["argv"] if how and not (unit or self.restart_command) else None
             )
+            argv = argv and _rejoining.command(captured, argv)
         except Refused as refused:
             captured["left_down"] = str(refused)
             return
@@ -368,7 +390,7 @@ class Process(FoundProcess):
                 f"{node.name} is started by another program, which does not change its environment."
             )
         argv = _former_leaders.command(captured, None if self.restart_command else how["argv"])
-        how = {**how, "argv": argv or how["argv"]}
+        how = {**how, "argv": _rejoining.command(captured, argv or how["argv"])}
         changed = {**how["environ"], **environ}
         kept = {key: value for key, value in changed.items() if value is not None}
         if not before:
@@ -423,6 +445,7 @@ class Process(FoundProcess):
         if answer.gone and not answer.untouched:
             answer = process_limits.lost_scope((captured["how"] or {}).get("scope"), pid) or answer
         answer = _former_leaders.read_back(captured, answer)
+        answer = _rejoining.read_back(captured, answer)
         answer = dependents.read_back(captured.get("dependents"), answer)
         return replace(answer, own_wait=captured.get("own_wait", 0.0))
 

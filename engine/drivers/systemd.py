@@ -11,7 +11,7 @@ from typing import ClassVar
 import psutil
 
 from engine.clock import now_ns
-from engine.drivers import Driver, Life, Selector
+from engine.drivers import Driver, Life, Selector, _rejoining
 from engine.drivers import _bare_databases as databases
 from engine.drivers import _systemd_dependents as dependents
 from engine.drivers._host_nodes import Units
@@ -19,6 +19,7 @@ from engine.drivers._local import systemctl
 from engine.drivers._logs import journal
 from engine.drivers._logs.stream import LogStream
 from engine.drivers._processes import not_running, wait_until, why_not_node, why_not_working
+from engine.drivers._rejoining import start_settings
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import _footprints, group_limits, networks, processes
 from engine.host.processes import Identity, identity, status
@@ -161,6 +162,7 @@ class Systemd(Driver):
         return self.capture(node)
 
     def capture_followers(self, node: Node, peers: Sequence[Node], captured: Captured) -> Captured:
+        _rejoining.check(node, peers, "unit", lambda: start_settings.of_unit(self.user_manager, self.unit))
         with contextlib.suppress(LookupError, psutil.Error):  # it has no processes
             pid = captured["family"][0]["pid"]
             return databases.capture(node, peers, psutil.Process(pid).name(), pid)

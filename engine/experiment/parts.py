@@ -9,6 +9,7 @@ from engine import extras
 from engine._alerts import Scope, Subject
 from engine.drivers import called_at, driver_for, find
 from engine.errors import EngineError, Refused
+from engine.experiment import _comeback
 from engine.experiment.timing import Moments, Pulse
 from engine.experiment.tolerance import Comparison, Tolerance
 from engine.experiment.until import Until
@@ -177,6 +178,7 @@ class Step:
                 raise Refused(f"Can't target {node.name}: {why}")
             if isinstance(driver, Wrap) and any(Wrap in way for way in ways_of(self.fault.required())):
                 self.fault.capture(driver, node)  # some programs take no notice of what they run under
+        _comeback.rehearse(self.fault, target)
         (fault := self.addressed()).rehearse(target)
         if isinstance(fault, link_faults._LinkFault) and self.uses_tls:
             fault.refuse_encrypted(target)

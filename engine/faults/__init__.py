@@ -228,6 +228,13 @@ class Fault(ABC):
         restarted = now.gone and not now.untouched and ends_node(self.required(), driver)
         return Effect(not (now.gone or now.replaced), now.text, ended=now.replaced or restarted)
 
+    def why_bypassed(self, node: Node, captured: Captured, injected_at: float) -> str:
+        """What has got past the active fault since `injected_at` (epoch seconds); "" for nothing.
+
+        It is called with `effect`, also for a node on another host. An answer makes the run inconclusive.
+        """
+        return ""
+
     def mechanism_of(self, driver: Any, captured: Captured) -> str:
         """What injects the fault, where hosts differ in that: `packet queue`, `netem`. The report names it."""
         return ""

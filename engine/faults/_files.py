@@ -11,14 +11,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar
 
-from engine.errors import EngineError, Refused
+from engine.errors import EngineError, Refused, _NotYet
 from engine.faults import Fault, Part
 from engine.host.backups import Aside
 from engine.host.directories import check, in_words, writers
 from engine.host.processes import describe
 from engine.host.wrapping import MAX_GRACE
 from engine.parameters import param
-from engine.target import Node
+from engine.target import Node, Target
 from engine.target.capabilities import Captured, Effect, Needs, ReadBack
 from engine.target.capabilities import Host as IsHere
 from engine.target.capabilities import Restart as CanRestart
@@ -46,6 +46,11 @@ class OnData(Fault):
     breaks: ClassVar[Part] = "Disks and files"
     setup: ClassVar[float] = 60.0
     needs: ClassVar[Needs] = (CanRestart, IsHere)
+
+    def rehearse(self, target: Target) -> None:
+        """Checks what holds on any host. A run checks the directory itself when its workload has started."""
+        if not os.path.isabs(self.directory):
+            raise Refused(f"The directory {self.directory} is not an absolute path.", "Begin it with /.")
 
     def capture(self, driver: Any, node: Node) -> Captured:
         written = Path(self.directory.replace("{node}", node.name))
@@ -114,7 +119,9 @@ class OnFiles(OnData):
 
     files: list[str] = param(["*"], unit="paths", help="File patterns, for example *.wal or wal/*.")
     count: int = param(1, help="Number of files. 0: all.", least=0)
-    keep: bool = param(False, help="Keep the corrupted files at rollback, so that the node repairs them.")
+    keep: bool = param(
+        False, help="Keep the corrupted files at rollback, to see whether the node repairs them."
+    )
 
     measures: ClassVar[str] = "files that differ from the original in the node's directory"
 
@@ -128,7 +135,10 @@ class OnFiles(OnData):
 
     def consider(self, directory: Path, size: int) -> None:
         if not self.matching(directory):
-            raise Refused(f"No file with anything in it matches {' '.join(self.files)} in {directory}.")
+            raise _NotYet(
+                f"No file with anything in it matches {' '.join(self.files)} in {directory}.",
+                "Correct `files`, or write some data first.",
+            )
 
     def matching(self, directory: Path) -> list[Path]:
         """The files that match and are not empty; links are not followed."""
@@ -171,7 +181,7 @@ class OnFiles(OnData):
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
         aside, changed = self.aside(captured, mark), list[str]()
         if aside.left():
-            if not (self.keep and self._repaired(driver, node, captured, aside)):
+            if not (self.keep and self._stays_up(driver, node, captured, aside)):
                 changed = self._put_back(driver, node, captured, aside)
             aside.remove()
         driver.start(node, captured)
@@ -180,7 +190,7 @@ class OnFiles(OnData):
                 f"{aside.directory} was restored, but other changes were made during the fault: {in_words(changed)}."
             )
 
-    def _repaired(self, driver: Any, node: Node, captured: Captured, aside: Aside) -> bool:
+    def _stays_up(self, driver: Any, node: Node, captured: Captured, aside: Aside) -> bool:
         """Whether the node stays up on its damaged files, so that the old ones are not needed."""
         return aside.directory.exists() and not self.start(driver, node, captured)
 
@@ -223,7 +233,7 @@ class OnFiles(OnData):
             return answer
         if original:
             return ReadBack(True, f"{answer.text}, on the files that it had")
-        now = f"{answer.text}, on the damaged files, as it repaired them"
+        now = f"{answer.text}, on the damaged files"
         if self.keep:
             return ReadBack(True, now)
         # damage may be left in these files, so a person must check them

@@ -5,7 +5,7 @@ from typing import Any, ClassVar
 
 import psutil
 
-from engine.errors import EngineError, Refused
+from engine.errors import EngineError, Refused, _NotYet
 from engine.faults import Fault, FaultTrait
 from engine.host import processes
 from engine.host.processes import SIGNALS, Identity
@@ -44,7 +44,7 @@ class KillProcess(Fault):
         if not victims:
             if is_main:
                 raise Refused(f"“{self.process}” is the main process of {node.name}.", "Use the fault kill.")
-            raise Refused(
+            raise _NotYet(
                 f"No process “{self.process}” runs in {node.name}.", "Check them with `ps` in the container."
             )
         return {**captured, "victims": victims}

@@ -1,5 +1,6 @@
 import copy
 import random
+import time
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -9,7 +10,7 @@ from typing import Any, ClassVar
 from engine import kinds
 from engine.drivers import driver_for, why_not_supported
 from engine.errors import Refused
-from engine.faults import FaultTrait, NodeFault, Selection, Wording, others
+from engine.faults import FaultTrait, NodeFault, Selection, Wording, _leaks, others
 from engine.faults._links.link_faults import _PacketFault
 from engine.parameters import param
 from engine.target import Node, Target, sides
@@ -17,6 +18,7 @@ from engine.target.capabilities import (
     Calls,
     Captured,
     CutsCoordinator,
+    Delayed,
     Either,
     Filter,
     Needs,
@@ -48,7 +50,7 @@ class Partition(_PacketFault):
 
     Select links between nodes by topology, such as `topology: halves`, or by name. If nodes share the network
     of their host, traffic from a node's address counts as that node's, including probes of chaosboard.
-    If they share an address too, the TCP connections between their processes are blocked.
+    If they share an address too, the traffic between their processes is blocked.
     """
 
     wording = Wording(of_nodes="cut off", of_calls="cut off", verb="Cut off")
@@ -65,7 +67,7 @@ class Partition(_PacketFault):
     )
     coordinator: str = param(
         "auto",
-        help="Link from cut-off nodes to Patroni's etcd: cut, keep, or auto (cut, unless links or ports are set).",
+        help="Link from cut-off nodes to Sentinels or Patroni's etcd: cut, keep, or auto (cut, unless links or ports are set).",
         choices=("auto", "cut", "keep"),
     )
 
@@ -139,13 +141,47 @@ class Partition(_PacketFault):
         if self.filters and not self.to:
             driver.tell_apart(captured["packets"], {**self.packets(), "between": self.between})
         if self.coordinator == "cut" and "packets" in captured and isinstance(driver, CutsCoordinator):
-            return {"packets": driver.with_coordinators(node, captured["packets"])}
+            return {
+                "packets": driver.with_coordinators(node, {**captured["packets"], "between": self.between})
+            }
         return captured
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> str | None:
+        began = time.monotonic()
         note = super().inject(driver, node, captured, mark, until)
-        found = captured.get("packets", {}).get("coordinators")
-        return f"cut off from the coordinator at {join(found)}" if found else note
+        packets = captured.get("packets", {})
+        if found := packets.get("coordinators"):
+            note = f"cut off from the coordinator at {join(found)}"
+        if found := sorted({elector["name"] for elector in packets.get("electors", ())}):
+            note = f"cut off from the {kinds.of(node.kind).coordinator} at {join(found)}"
+        if "members" in packets and self.between == "peers":  # connections pass until its actor has started
+            return Delayed.by(time.monotonic() - began, note or "")
+        return note
+
+    def why_bypassed(self, node: Node, captured: Captured, injected_at: float) -> str:
+        """Keeps the first finding, since its evidence ends with the connection."""
+        if self.between != "peers" or self.direction == "from-node" or self.ports:
+            return ""
+        if "bypassed" not in captured:
+            callers = [_leaks.peers(captured.get("packets", {}), injected_at)]
+            try:
+                if self.coordinator == "cut":
+                    callers.append(_leaks.electors(node, captured, injected_at))
+            except Refused as refused:
+                return refused.message.rstrip(".")
+            if any(callers):
+                captured["bypassed"] = f"{', and '.join(filter(None, callers))} still reached {node.name}"
+        return str(captured.get("bypassed", ""))
+
+    def announced(self, target: Target) -> str:
+        return super().announced(target) + (
+            self._coordinator_clause(target) if self.between == "peers" else ""
+        )
+
+    def _coordinator_clause(self, target: Target) -> str:
+        """A plan asks no node, so it can't know whether the service has a coordinator."""
+        name = kinds.of(target.kind).coordinator
+        return f", also from any {name}" if name and self._cuts_coordinator(target) else ""
 
     def _cuts_coordinator(self, target: Target) -> bool:
         if self.coordinator == "auto":
@@ -204,10 +240,14 @@ class _TopologyPartition(Partition):
 
     def announced(self, target: Target) -> str:
         """With its sides, unless chance or the leader decides them."""
-        if not (self.needs_leader() or self._topology.drawn(target) or self._topology.kind == BY_HAND):
-            with suppress(Refused):
-                return self._sides(self._topology.example(target), target, random.Random(0))
-        return self.line([])
+        line = self.line([])
+        with suppress(Refused):
+            cuts = self._topology.example(target)
+            if not (self.needs_leader() or self._topology.drawn(target) or self._topology.kind == BY_HAND):
+                line = self._sides(cuts, target, random.Random(0))
+            if _without_majority(cuts, target, None):
+                line += self._coordinator_clause(target)
+        return line
 
     def _sides(self, cuts: Cuts, target: Target, dice: random.Random) -> str:
         return sides.line(self._topology, cuts, target, dice) + self.narrowed()

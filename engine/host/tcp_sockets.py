@@ -11,11 +11,13 @@ from engine.host.tcp_listeners import NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY
 
 ESTABLISHED, SYN_SENT, TIME_WAIT, CLOSE_WAIT, LISTEN = 1, 2, 6, 8, 10
 OPEN = (ESTABLISHED, SYN_SENT, CLOSE_WAIT)  # the states of a socket that its program has not closed
-_QUERY = struct.Struct("=BBxxI")  # family, protocol, states
+_QUERY = struct.Struct("=BBBxI")  # family, protocol, wanted attributes, states
 _ID = struct.Struct("!HH16s16sI8s")  # ports, addresses, device, cookie
 _INODE = 4 + _ID.size + 16  # its offset in an answer
 _WRITE_QUEUE, _USER = _INODE - 8, _INODE - 4
 _KEEPALIVE_TIMER = 2
+_INFO = 2  # INET_DIAG_INFO: the attribute with struct tcp_info
+_LAST_DATA_RECEIVED = 52  # its offset in that struct; milliseconds ago
 _ANY_COOKIE = b"\xff" * 8
 
 
@@ -56,7 +58,7 @@ class Sockets:
     def _ask(self, ends: Ends) -> bytes | None:
         own, other = ends.source.ljust(16, b"\0"), ends.destination.ljust(16, b"\0")
         id = _ID.pack(ends.source_port, ends.destination_port, own, other, 0, _ANY_COOKIE)
-        query = _QUERY.pack(ends.family, socket.IPPROTO_TCP, 0) + id
+        query = _QUERY.pack(ends.family, socket.IPPROTO_TCP, 0, 0) + id
         self._kernel.send(netlink.message(SOCK_DIAG_BY_FAMILY, 0, query))
         kind, answer = next(netlink.messages(self._kernel.recv(4096)))
         return None if kind != SOCK_DIAG_BY_FAMILY or answer[1] == LISTEN else answer
@@ -65,15 +67,27 @@ class Sockets:
         self, ports: Collection[int], states: Collection[int] = OPEN
     ) -> Iterator[tuple[Ends, Socket]]:
         """All open ones whose peer has one of these ports."""
+        return ((ends, _socket(answer)) for ends, answer in self._dump(states, ports))
+
+    def receiving(self, seconds: float) -> Iterator[tuple[Ends, Socket]]:
+        """All established ones that have connected or received data within the last seconds."""
+        for ends, answer in self._dump([ESTABLISHED], range(1 << 16), 1 << (_INFO - 1)):
+            info = netlink.attributes(answer[_INODE + 4 :]).get(_INFO)
+            if info and struct.unpack_from("=I", info, _LAST_DATA_RECEIVED)[0] < seconds * 1000:
+                yield ends, _socket(answer)
+
+    def _dump(
+        self, states: Collection[int], ports: Collection[int], attributes: int = 0
+    ) -> Iterator[tuple[Ends, bytes]]:
         mask = sum(1 << state for state in states)
         for family, size in ((socket.AF_INET, 4), (socket.AF_INET6, 16)):
-            query = _QUERY.pack(family, socket.IPPROTO_TCP, mask) + bytes(_ID.size)
+            query = _QUERY.pack(family, socket.IPPROTO_TCP, attributes, mask) + bytes(_ID.size)
             for answer in netlink.ask(
                 self._kernel, netlink.message(SOCK_DIAG_BY_FAMILY, netlink.DUMP, query)
             ):
                 own_port, port, own, other, _, _ = _ID.unpack_from(answer, 4)
                 if port in ports:
-                    yield Ends(plain(own[:size]), own_port, plain(other[:size]), port), _socket(answer)
+                    yield Ends(plain(own[:size]), own_port, plain(other[:size]), port), answer
 
     def close(self) -> None:
         self._kernel.close()

@@ -351,6 +351,18 @@ class Injector:
         """Whether every window that is not held was injected and healed."""
         return not self.unfinished() and not self._planned()
 
+    def preview(self, window: FaultWindow) -> Selection:
+        """The victims of a window, if nothing changes until it is due."""
+        return window.step.addressed().aim(
+            self._service(window), self._leader_at_start(window), self._dice(window), ()
+        )
+
+    def _leader_at_start(self, window: FaultWindow) -> str | None:
+        return self._first_leaders.get(window.step.service) if window.step.service else self.first_leader
+
+    def _dice(self, window: FaultWindow) -> random.Random:
+        return random.Random(f"{self.seed} {window.id}")  # not one for all: their order may differ
+
     def _aim(self, window: FaultWindow) -> tuple[Selection, str | None] | None:
         """The victims of a window that is due, and the leader; None if it must wait or is left out. Raises Refused."""
         fault = window.step.fault
@@ -366,12 +378,11 @@ class Injector:
         self.follow(service)
         if fault.needs_leader() and leader is None and time.monotonic() < self._election_ends():
             return None
-        dice = random.Random(f"{self.seed} {window.id}")  # not one for all: their order may differ
         beside = [other for other in others if other.step.service == window.step.service]
         may_share = self.together or window.step.during
         busy = {name for other in beside for name in other.nodes}
         avoided = self.failed_starts.nodes_of(service.name) | (set() if may_share else busy)
-        selection = window.step.addressed().aim(service, leader, dice, avoided)
+        selection = window.step.addressed().aim(service, leader, self._dice(window), avoided)
         down = {name for other in beside for name in other.selection.down}
         added = fault.at_once(len(set(selection.down) - down))
         if why := blast_radius.why_not_at_once(len(down) + added, service):
@@ -411,7 +422,7 @@ class Injector:
         if not window.records:
             self._prepare(window)
         self._prepare_inner(window)
-        first = self._first_leaders.get(window.step.service) if window.step.service else self.first_leader
+        first = self._leader_at_start(window)
         moved = leader not in (None, first)
         text = f"leader changed from {first or 'none'} to {leader}" if moved else ""
         self._change(window, "injecting", text)

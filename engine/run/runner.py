@@ -18,10 +18,11 @@ from engine.events import Emit, Log
 from engine.experiment import Experiment, destinations, journeys
 from engine.experiment.plan import plan, plug_ins
 from engine.host import reserves
+from engine.inspection._dependencies import failover
 from engine.inspection.checks import TIMEOUT, NodeSeen, unreachable
 from engine.judge.result import Result
 from engine.probes import Probe
-from engine.run import _exited_nodes, _host_watch, _own_resets, refusals, unused_addresses
+from engine.run import _exited_nodes, _host_watch, _own_resets, _rehearsal, refusals, unused_addresses
 from engine.run._alert_watch import AlertWatch
 from engine.run._call_sweep.conducting import Conductor
 from engine.run._idle import Idle
@@ -329,6 +330,7 @@ class _Run:
         known = versions(self.target)
         self.report.emit("fact", name="versions", value=known.to_dict(), text=in_words(known))
         self.refuse_victims()
+        self.report_failover()
         warden.ensure(self.state)
         for step in self.experiment.faults:
             foreign.require(self.state, step.kind)
@@ -353,6 +355,19 @@ class _Run:
         self.wait_until_steady()
         self.injector.leader_options = self.observers.leader_options
         self.injector.note_leaders(self.tick)
+        if not self.experiment.exited:  # an assessment has checked its faults while it planned them
+            _rehearsal.rehearse(self.injector, self.experiment.baseline, self.tick)
+
+    def report_failover(self) -> None:
+        """The verdict needs it to tell a missing failover from a fault that was too short."""
+        tests_cluster = self.experiment.workload and self.experiment.faults and len(self.target.nodes) > 1
+        if tests_cluster and (known := failover.known_failover(self.target)):
+            text = (
+                f"a failover may take {seconds(known.seconds)}"
+                if known.seconds
+                else "no automatic failover found"
+            )
+            self.report.emit("fact", name="failover", value=known._asdict(), text=text)
 
     def lock_target(self) -> None:
         """Locks in the order of the names, so that one of two competing runs gets all its services."""

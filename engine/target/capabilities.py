@@ -61,13 +61,13 @@ class ReadBack:
 
 
 class Delayed(str):
-    """The empty note of an injection that spent its first `seconds` on preparing, and harmed nothing meanwhile."""
+    """The note of an injection that spent its first `seconds` on preparing, and harmed nothing meanwhile."""
 
     seconds = 0.0
 
     @classmethod
-    def by(cls, seconds: float) -> "Delayed":
-        note = cls()
+    def by(cls, seconds: float, text: str = "") -> "Delayed":
+        note = cls(text)
         note.seconds = seconds
         return note
 
@@ -258,6 +258,7 @@ class CutsCoordinator(Protocol):
     """With Packets: also disturb the link of a node to the store that holds the leader's lock, as Patroni's etcd.
 
     Returns what `capture_packets` gave, and under `coordinators` the addresses that it has found.
+    Under `electors`, it may add the programs that call the node, such as Sentinels. Raises Refused.
     """
 
     def with_coordinators(self, node: Node, captured: Captured) -> Captured: ...

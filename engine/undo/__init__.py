@@ -13,7 +13,7 @@ from pathlib import Path
 
 from engine import clock
 from engine import state as files
-from engine.drivers import RemoteDriver, control, driver_for
+from engine.drivers import Driver, RemoteDriver, control, driver_for
 from engine.errors import EngineError, Refused
 from engine.faults import REGISTRY as FAULTS
 from engine.faults import Fault, ends_node
@@ -21,6 +21,7 @@ from engine.host import reserves
 from engine.installation import ENGINE
 from engine.parameters import dump
 from engine.target import Node
+from engine.target.capabilities import Captured
 from engine.undo import foreign, revival, store
 from engine.undo.recorded_fault import (
     STANDING,
@@ -54,6 +55,7 @@ __all__ = [
     "Healed",
     "UndoRecord",
     "acknowledge",
+    "capture",
     "effect",
     "excludes",
     "exists",
@@ -141,12 +143,8 @@ def prepare(
     else:
         foreign.require(state, kind)
         others = [(other.state, other.captured) for other in records(state) if other.fault == kind]
-        captured = fault.capture_beside(driver, node, peers, others)
-        if ends_node(fault.required(), driver):
-            if lost := captured.get("why_not_restart"):
-                raise Refused(lost)
-            captured |= driver.capture_followers(node, peers, captured)
-        elif "life" not in captured:
+        captured = capture(fault, driver, node, peers, others)
+        if not ends_node(fault.required(), driver) and "life" not in captured:
             captured = {**captured, **revival.capture(node, peers)}
     now = time.time()  # only now: the capture may have taken long
     record = UndoRecord(
@@ -168,6 +166,22 @@ def prepare(
     if isinstance(driver, RemoteDriver):
         return _prepare_remote(state, record, driver, together, peers, lease=lease)
     return record
+
+
+def capture(
+    fault: Fault,
+    driver: Driver,
+    node: Node,
+    peers: Sequence[Node],
+    others: Sequence[tuple[str, Captured]] = (),
+) -> Captured:
+    """What the rollback of the fault needs; `others` as in `Fault.capture_beside`. Raises Refused or Unreachable."""
+    captured = fault.capture_beside(driver, node, peers, others)
+    if ends_node(fault.required(), driver):
+        if why := captured.get("why_not_restart"):
+            raise Refused(why)
+        captured |= driver.capture_followers(node, peers, captured)
+    return captured
 
 
 def _create(state: Path, record: UndoRecord, lease: float) -> None:

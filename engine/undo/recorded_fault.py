@@ -97,12 +97,17 @@ def effect(record: UndoRecord) -> Effect:
     """Measures the active fault at its target; `holds` is None where that is impossible."""
     try:
         fault, driver, node = parts(record)
+        bypassed = fault.why_bypassed(node, record.captured, record.injected_at)
         if isinstance(driver, RemoteDriver):
-            return driver.effect_remote(record)
-        if not fault.measures_effect(driver, node):
+            measured = driver.effect_remote(record)
+        elif fault.measures_effect(driver, node):
+            measured = fault.effect(driver, node, record.captured, record.id)
+            measured = replace(measured, mechanism=fault.mechanism_of(driver, record.captured))
+        else:
             return Effect(None)
-        measured = fault.effect(driver, node, record.captured, record.id)
-        return replace(measured, mechanism=fault.mechanism_of(driver, record.captured))
+        if bypassed and measured.holds:
+            return replace(measured, text=bypassed, enough=False, hits=None)
+        return measured
     except Exception as error:
         return Effect(None, _in_words(error))
 

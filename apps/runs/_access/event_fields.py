@@ -38,6 +38,11 @@ class AlertSource(TypedDict):
     has_unrelated: bool
 
 
+class Failover(TypedDict):
+    seconds: float
+    setting: str
+
+
 class Effect(EffectResult):
     journey: str
     service: str
@@ -46,6 +51,7 @@ class Effect(EffectResult):
 # The type of each fact's value. Other facts lose their value and their text.
 FACTS: dict[str, Any] = {
     "versions": Versions,
+    "failover": Failover,
     "effect": Effect,
     "alerts": AlertSource,
     "calls": list[traced_calls.TracedCall],
@@ -90,6 +96,7 @@ TABLE: Table = {
     events.Extension: Fields("what seconds by text"),
     events.Verdict: Fields("verdict headline impact details ending availability operations"),
     AlertChange: Fields("name state expected", signed_in="labels"),
+    Failover: Fields("seconds setting"),
     Delivery: Fields("state earliest", signed_in="labels receivers detail"),
     AlertSource: Fields("source heard gaps truncated has_unrelated", signed_in="error"),
     Effect: Fields(" ".join(["journey", "service", *result_fields.TABLE[EffectResult].anyone])),

@@ -10,6 +10,7 @@ from engine.target import Node, Target
 from engine.wire import reach
 
 TIMEOUT = 0.5  # seconds for the nodes to tell their settings
+PATIENCE = 5.0  # the same for a run
 TURNS = 10  # in which that time is spent, so that an import or a stall of this process costs only one
 
 
@@ -21,13 +22,19 @@ def failover_of(service: Target, *, live: bool = True) -> Failover:
     default = kinds.of(service.kind).failover
     if not (live and default.seconds and service.nodes):
         return default
-    return max(answered(_read_all(service)), default=default)
+    return max(answered(_read_all(service, TIMEOUT)), default=default)
 
 
-async def _read_all(service: Target) -> list[Failover]:
+def known_failover(service: Target) -> Failover | None:
+    """As `failover_of`, for a verdict: it waits longer, and returns None if neither the nodes nor the kind tell."""
+    default = kinds.of(service.kind).failover
+    return max(answered(_read_all(service, PATIENCE)), default=default if default.seconds else None)
+
+
+async def _read_all(service: Target, timeout: float) -> list[Failover]:
     tasks = [asyncio.create_task(_read(node)) for node in service.nodes]
     for _ in range(TURNS):
-        await asyncio.wait(tasks, timeout=TIMEOUT / TURNS)
+        await asyncio.wait(tasks, timeout=timeout / TURNS)
     for task in tasks:
         task.cancel()
     results = await asyncio.gather(*tasks, return_exceptions=True)

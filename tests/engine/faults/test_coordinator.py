@@ -24,7 +24,8 @@ from engine.target import Target
         ("postgres", 3, {"topology": "one-way leader"}, set()),
         ("postgres", 5, {"topology": "majorities-ring"}, set()),
         ("postgres", 3, {"nodes": "leader"}, set()),
-        ("redis", 3, {"topology": "leader-alone"}, set()),
+        ("redis", 3, {"topology": "leader-alone"}, {"n2"}),
+        ("etcd", 3, {"topology": "leader-alone"}, set()),
     ],
 )
 def test_only_nodes_without_a_majority_lose_it(

@@ -186,7 +186,7 @@ def test_what_is_to_be_kept_stays_where_the_node_lives_on_it(store: Store, state
     record = begin(state, store, fault, "truncate-files")
     healed = undo.heal(state, record.id)
     assert healed.state == "clean"
-    assert "as it repaired them" in healed.text
+    assert healed.text.endswith("on the damaged files")
     assert (store.directory / "wal" / "0.wal").stat().st_size == 5000 - 512
     whole(store)
 

@@ -1,0 +1,65 @@
+"""Decides how kernel rules can block each elector of a node: by its process, by its address, or not at all."""
+
+import ipaddress
+from collections.abc import Sequence
+from contextlib import closing
+
+import psutil
+
+from engine import kinds
+from engine.drivers import _electors
+from engine.drivers._electors import Elector
+from engine.errors import Refused
+from engine.host import listening, networks, ports, segments
+from engine.host.tcp_sockets import Sockets
+from engine.json_object import Json
+from engine.target import Node
+from engine.target.capabilities import Captured
+from engine.text import join
+
+
+def capture(node: Node, packets: Captured) -> list[Json]:
+    """The electors to block, each with its `id`, its `name`, and its `pid` or `host`.
+
+    One that shares its host with the node, or with a node on the same side, stays on that side.
+    Raises Refused if that leaves most of them in touch with the node.
+    """
+    if packets.get("between") == "all":  # that blocks every caller
+        return []
+    electors = _electors.of(node)
+    pids = _processes(electors, packets) if electors and "members" in packets else {}
+    blocked: list[Json] = []
+    spared = []
+    for elector in electors:
+        if pid := pids.get(elector.id):
+            name = next(iter(listening.addresses([pid])), elector.host)
+            blocked.append({"id": elector.id, "name": name, "pid": pid})
+        elif _has_own_address(elector, packets):
+            blocked.append({"id": elector.id, "name": elector.host, "host": elector.host})
+        else:
+            spared.append(elector.host)
+    if len(spared) > len(blocked):
+        raise Refused(
+            f"Can't cut {node.name} off from the {kinds.of(node.kind).coordinator} "
+            f"at {join(sorted(set(spared)))}: clients or nodes use the same address.",
+            "Give them addresses of their own, or set `coordinator: keep`.",
+        )
+    return blocked
+
+
+def _has_own_address(elector: Elector, packets: Captured) -> bool:
+    """Whether a block of its address hits only what the partition is meant to hit."""
+    if elector.host in packets["mine"] or ipaddress.ip_address(elector.host).is_loopback:
+        return False
+    is_with_peer = any(elector.host in addresses for addresses in packets["peers"].values())
+    return is_with_peer or not (elector.with_clients or elector.with_node)
+
+
+def _processes(electors: Sequence[Elector], packets: Captured) -> dict[str, int]:
+    """By id, the pids of the electors in the node's network. A proxy that carries their calls is not one."""
+    ids = {(segments.packed(elector.host), elector.port): elector.id for elector in electors}
+    with closing(networks.inside(networks.path(packets["namespace"]), Sockets)) as sockets:
+        calls = list(sockets.open_to(packets["ports"]))
+    links = {f"socket:[{socket.inode}]": ids[ends[:2]] for ends, socket in calls if ends[:2] in ids}
+    held = {pid: ports.held_by([pid], links) for pid in psutil.pids()}
+    return {own[0]: pid for pid, own in held.items() if len(own) == 1}

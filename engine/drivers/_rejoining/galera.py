@@ -1,0 +1,126 @@
+"""Starts the processes of a Galera cluster again, also when none of them is left.
+
+Each rollback decides for its own node, from the files and processes of all members. So they need no lock, and the
+warden decides as the run would.
+
+- While a peer may be serving, the node joins it.
+- If all members crashed together, they restore their primary component themselves once all are started.
+- Otherwise the member with the latest transaction bootstraps, and the others wait until it serves.
+"""
+
+import socket
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+import psutil
+
+from engine import kinds
+from engine.drivers._local.node_pids import pids_of
+from engine.drivers._rejoining import galera_files
+from engine.errors import EngineError, Refused
+from engine.host import listening, networks, processes, wrapping
+from engine.host.respawn import Launch
+from engine.json_object import Json
+from engine.target import Node, split_address
+from engine.target.capabilities import Captured, ReadBack
+from engine.text import join
+
+NEW_CLUSTER = "--wsrep-new-cluster"
+TURN_TIMEOUT = 20.0  # seconds for which one attempt waits for the other members
+POLL_INTERVAL = 0.2  # seconds
+CONNECT_TIMEOUT = 1.0  # seconds
+
+
+def is_member(launch: Launch) -> bool:
+    """The server works in its data directory, and has loaded the provider. A backup has only the files."""
+    if not galera_files.state(launch["cwd"]).cluster:
+        return False
+    return any(wrapping.mapped(pid, "libgalera") for pid in _servers(launch["cwd"]))
+
+
+def has_peers(launch: Launch) -> bool:
+    return len(galera_files.view(launch["cwd"])) > 1
+
+
+def capture(node: Node, peers: Sequence[Node], launch: Launch) -> Json:
+    """`members` has the data directories by node name. It is empty unless this host sees the whole cluster."""
+    members, view = {node.name: launch["cwd"]}, galera_files.view(launch["cwd"])
+    for peer in peers:
+        with suppress(EngineError):
+            data = processes.link(f"/proc/{pids_of(peer)[0]}/cwd")
+            if data not in members.values() and galera_files.view(data) == view:
+                members[peer.name] = data
+    return {
+        "name": node.name,
+        "port": split_address(node.own_address)[1],
+        "peers": [peer.own_address for peer in peers],
+        "members": members if len(members) == len(view) else {},
+    }
+
+
+def command(captured: Captured, argv: list[str]) -> list[str]:
+    cluster, data = captured["galera"], captured["how"]["cwd"]
+    if _servers(data):
+        raise Refused("a server is still working in its data directory.")
+    if galera_files.state(data).seqno < 0 and not any(map(_may_serve, cluster["peers"])):
+        galera_files.recover_position(captured["how"])
+    end = time.monotonic() + TURN_TIMEOUT
+    while not _may_join(cluster):
+        if not (why := _why_not_first(cluster)):
+            galera_files.change(data, "safe_to_bootstrap", 1)
+            cluster["bootstrapped"] = True
+            return [*argv, NEW_CLUSTER]
+        if time.monotonic() > end:
+            raise Refused(why)
+        time.sleep(POLL_INTERVAL)
+    return argv
+
+
+def _may_join(cluster: Json) -> bool:
+    views = [galera_files.view(data) for data in cluster["members"].values()]
+    crashed_together = all(len(view) > 1 and view == views[0] for view in views)
+    return not views or crashed_together or any(map(_may_serve, cluster["peers"]))
+
+
+def _why_not_first(cluster: Json) -> str:
+    """Reads the states before the processes, since a member that starts changes its state."""
+    states = {name: galera_files.state(data) for name, data in cluster["members"].items()}
+    if running := [name for name, data in cluster["members"].items() if _servers(data)]:
+        return f"it waits for {join(running)} to start or stop."
+    if unknown := [name for name, state in states.items() if state.seqno < 0]:
+        return (
+            f"the last transaction of {join(unknown)} is unknown. Bootstrap the most advanced node by hand."
+        )
+    first = max(sorted(states), key=lambda name: (states[name].seqno, states[name].left_last))
+    return "" if first == cluster["name"] else f"{first} has the latest transaction, and must start first."
+
+
+def _may_serve(address: str) -> bool:
+    """A server opens its port only after it has joined. Silence proves nothing."""
+    try:
+        socket.create_connection(split_address(address), CONNECT_TIMEOUT).close()
+    except OSError as error:
+        return not isinstance(error, ConnectionRefusedError)
+    return True
+
+
+def _servers(data: str) -> list[int]:
+    programs = (*kinds.of("mariadb").programs, *kinds.of("mysql").programs)
+    inside = (pid for pid in psutil.pids() if processes.link(f"/proc/{pid}/cwd") == data)
+    return [pid for pid in inside if listening.of_process(pid).program in programs]
+
+
+def read_back(captured: Captured, process: ReadBack) -> ReadBack:
+    cluster = captured["galera"]
+    if not process.gone or process.untouched:
+        return replace(process, returning=process.returning or "left_down" in captured)
+    pids = _servers(captured["how"]["cwd"])
+    if not pids or cluster["port"] not in networks.listening(pids, pids[0]):
+        return ReadBack(False, f"{process.text}, but has not joined its cluster yet", returning=True)
+    if cluster.get("bootstrapped"):
+        return replace(
+            process, text=f"{process.text}, and has restarted the cluster as its most advanced node"
+        )
+    return process

@@ -1,0 +1,69 @@
+"""The options, variables and lines of configuration of a node's next start, each as `name` or `name=value`."""
+
+import re
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from engine.drivers._local import systemctl
+from engine.host.respawn import Launch
+from engine.json_object import Json
+
+CONFIG_FILE = re.compile(r"(?i)(?:defaults|defaults-extra|config)[-_]file[= ](\S+)")
+_QUOTES = re.compile("[\"']")
+
+
+def matching(pattern: str, settings: Iterable[str]) -> list[str]:
+    """Also finds an option that is the value of a variable, as in `EXTRA_ARGS=--option`."""
+    candidates = (text for setting in settings for text in (setting, setting.partition("=")[2]))
+    return [text for text in candidates if re.fullmatch(pattern, text)]
+
+
+def without(pattern: str, launch: Launch) -> Launch:
+    argv = [word for word in launch["argv"] if not re.fullmatch(pattern, word)]
+    environ = {
+        name: value
+        for name, value in launch["environ"].items()
+        if not matching(pattern, _words([f"{name}={value}"]))
+    }
+    return {**launch, "argv": argv, "environ": environ}
+
+
+def of_launch(launch: Launch) -> list[str]:
+    variables = [f"{name}={value}" for name, value in launch["environ"].items()]
+    return _with_files(_words([*variables, *launch["argv"]]), launch.get("started_in") or launch["cwd"])
+
+
+def of_unit(user: bool, name: str) -> list[str]:
+    """Not the command line of its process: `galera_new_cluster` passes its option to a single start."""
+    properties = "--property=ExecStart,Environment,EnvironmentFiles"
+    lines = systemctl.order(user, "show-environment").splitlines()
+    for line in systemctl.order(user, "show", properties, "--", name).splitlines():
+        key, _, value = line.partition("=")
+        lines += _lines(Path(value.partition(" (")[0])) if key == "EnvironmentFiles" else [value]
+    return _with_files(_words(lines), "/")
+
+
+def of_container(config: Json) -> list[str]:
+    """Leaves out a script with conditions, which may pass an option only to the first start."""
+    texts = [text for key in ("Env", "Entrypoint", "Cmd") for text in config.get(key) or ()]
+    return _words(text for text in texts if not re.search(r"\b(if|case)\s|\|\|", text))
+
+
+def _words(texts: Iterable[str]) -> list[str]:
+    return _QUOTES.sub("", " ".join(texts)).split()
+
+
+def _with_files(words: Sequence[str], folder: str) -> list[str]:
+    """The lines of the files come first, since options override them."""
+    files = CONFIG_FILE.findall(" ".join(words))
+    return [*(line for file in files for line in _lines(Path(folder, file))), *words]
+
+
+def _lines(file: Path) -> list[str]:
+    """Of an INI, YAML or environment file, without comments."""
+    text = ""
+    with suppress(OSError):
+        if file.is_file():
+            text = _QUOTES.sub("", file.read_text(errors="replace"))
+    return [re.sub(r"\s*[=:]\s*", "=", line.partition("#")[0].strip(), count=1) for line in text.splitlines()]

@@ -1,0 +1,28 @@
+"""Refuses a fault from which a cluster would not come back."""
+
+from engine import kinds
+from engine.drivers import RemoteDriver, _rejoining, driver_for
+from engine.faults import Fault, ends_node, others
+from engine.target import Target
+from engine.target.capabilities import Captured, Evict, Kill, Restart, ways_of
+
+
+def rehearse(fault: Fault, service: Target) -> None:
+    """Raises Refused. Pods are left to their operator."""
+    if len(service.nodes) < 2 or not kinds.of(service.kind).bootstrap:
+        return
+    captures: list[Captured] = []
+    for node in fault.candidates(service):
+        _, driver = driver_for(node, fault.required())
+        if not ends_node(fault.required(), driver) or driver.offers(Evict):
+            return
+        if isinstance(driver, Restart) and not isinstance(driver, RemoteDriver):
+            captures.append(
+                driver.capture_followers(node, others(service, [node.name]), driver.capture(node))
+            )
+        else:
+            captures.append({})
+    if rejoin := _rejoining.rejoin_of(service.kind):
+        kills = any(Kill in way for way in ways_of(fault.required()))
+        is_crash = kills and getattr(fault, "signal", "KILL") == "KILL"
+        rejoin.refuse_outage(service, fault.max_nodes(service), captures, is_crash=is_crash)
