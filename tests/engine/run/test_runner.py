@@ -438,3 +438,10 @@ def test_an_error_that_nothing_expects_leaves_the_service_free(
         errors.append(error)  # its traceback keeps the run, as that of a worker does
         (folder / "run" / "events.jsonl").unlink()
     assert not state.is_locked(runner.lock_file(folder, "sim"))
+
+
+def test_a_leader_that_cannot_be_found_is_refused_before_the_baseline(folder):
+    heard = Heard()
+    result = perform(folder, heard, faults=[{"for": "1s", "kill": {"nodes": "leader"}}])
+    assert "Name a node in the fault, such as n1." in result.ending_reason
+    assert "baseline" not in [event.data["phase"] for event in heard if event.kind == "phase"]
