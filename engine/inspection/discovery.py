@@ -291,9 +291,6 @@ def _service(
     first, spoken = group[0]
     told = {endpoint.key: own.membership for endpoint, own in group if own.membership}
     roles = _replication.roles(group) | {key: own.role for key, own in told.items() if own.role}
-    advice = [e.advice for e, own in group if not (own.well or own.missing)] + [
-        own.note for own in told.values()
-    ]
     own_names = len({endpoint.node for endpoint, _ in group} - {""}) == len(group)
     numbered = f"{name}{'-' if name[-1:].isdigit() else ''}"
     nodes = [
@@ -330,9 +327,18 @@ def _service(
         calls=tuple(sorted({call for e, _ in group if not e.address for call in e.calls if ":" in call})),
         elsewhere=first.elsewhere,
         roles={node.name: roles[e.key] for node, (e, _) in zip(nodes, group, strict=True) if e.key in roles},
-        advice=next(filter(None, advice), ""),
+        advice=next(filter(None, _advice(group)), ""),
         election=next((own.election for own in told.values() if own.election), ""),
     )
+
+
+def _advice(group: Group) -> Iterator[str]:
+    """The most urgent first."""
+    yield from (endpoint.advice for endpoint, spoken in group if not (spoken.well or spoken.missing))
+    for membership in filter(None, (spoken.membership for _, spoken in group)):
+        if membership.size > len(group):
+            yield f"Found only {len(group)} of the cluster's {membership.size} nodes. Add the others by hand."
+        yield membership.note
 
 
 def _selector(endpoints: Sequence[Endpoint]) -> dict[str, Json]:

@@ -9,7 +9,7 @@ from dataclasses import replace
 from engine import kinds
 from engine.inspection import discovery
 from engine.inspection._members import asking
-from engine.inspection._members.local import Local, is_cluster_software
+from engine.inspection._members.local import Local, is_cluster_software, serves
 from engine.inspection._members.walk import Found, Walk, ips_of, matched
 from engine.inspection.admin_pages import Auxiliary
 from engine.inspection.discovery import Discovered, Discovery
@@ -74,9 +74,10 @@ async def _first(given: Endpoint, walk: Walk) -> Found | None:
         return None
     spoken = answers[0][1]
     endpoint = matched(replace(given, service=given.service or spoken.kind), local, spoken)
-    if endpoint.driver and not spoken.heard:
-        connection = spoken.connection
-        if found := await walk.at_client_port(endpoint, endpoint.own_port, spoken.kind, connection):
+    is_unrecognized = not spoken.heard or spoken.kind == "tcp"
+    if is_unrecognized and local and serves(local, kind or "http"):
+        found = await walk.at_client_port(local, local.own_port, kind or "http", spoken.connection)
+        if found:
             return found
     return Found(*await asking.with_membership(endpoint, spoken, any_software=True), ips)
 

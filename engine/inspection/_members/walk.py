@@ -37,6 +37,8 @@ class Found:
         return self.endpoint.port == port and bool(self.ips & ips)
 
     def is_same(self, other: "Found") -> bool:
+        if self.told.is_helper != other.told.is_helper:  # one container may run both
+            return False
         if self.endpoint.driver and other.endpoint.driver:
             return self.endpoint.member == other.endpoint.member
         has_id = bool(self.told.node_id) and self.told.node_id == other.told.node_id
@@ -53,7 +55,7 @@ def matched(plain: Endpoint, local: Endpoint | None, spoken: Spoken) -> Endpoint
     """The local process or container, if it is the server. With TLS, it keeps the name that its certificate has."""
     if not (local and serves(local, spoken.kind)):
         return plain
-    if spoken.connection.get("tls") or not is_local(split_address(plain.address)[0]):
+    if spoken.connection.get("tls"):
         return replace(local, address=plain.address, known_at=(local.address, *local.known_at))
     return local
 
@@ -84,6 +86,8 @@ class Walk:
         followed: set[Found] = set()
         while node := next((node for node in self.nodes if node not in followed), None):
             followed.add(node)
+            if node.spoken.membership and not node.told.role:  # it is in no cluster
+                continue
             await self.follow_names(node)
             known = {other.endpoint.member for other in self.nodes}
             neighbors = [e for e in self.local.neighbors(node.endpoint) if e.member not in known]

@@ -18,6 +18,7 @@ class Membership:
     members: tuple[str, ...] = ()  # may include the node itself
     election: str = ""  # a sentence that says what elects the leader
     cluster: str = ""  # nodes with different values belong to different services
+    size: int = 0  # the number of members, if the node may be unable to name them all
     node_id: str = ""  # the same at every address of the node
     own_addresses: tuple[str, ...] = ()  # by which the other members may name it
     connection: Json = field(default_factory=dict)  # fields that its service needs

@@ -1,7 +1,7 @@
 """Consul is an HTTP service. Its servers get the requests that find the leader and use the key-value store."""
 
 from engine.json_object import Json
-from engine.probes._membership import Membership, address_of, pages
+from engine.probes._membership import Membership, pages
 from engine.target import Node
 
 CONNECTION: Json = {
@@ -36,6 +36,6 @@ async def read(node: Node) -> Membership:
         "The nodes elect the leader with Raft.",
         cluster=" ".join(peers),
         node_id=str(agent["Config"]["NodeID"]),
-        own_addresses=(address_of(agent["Member"]["Addr"]),),
+        size=len(peers),
         connection=CONNECTION,
     )

@@ -46,9 +46,7 @@ async def _in_galera(member: Member) -> Membership | None:
         NO_LEADER.format("Galera"),
         cluster=status["wsrep_cluster_state_uuid"],
         node_id=status.get("wsrep_gcomm_uuid", ""),
-        note="Nodes on other hosts may be missing. Set wsrep_node_incoming_address."
-        if "AUTO" in listed
-        else "",
+        size=len(list(filter(None, listed))),
     )
 
 

@@ -26,7 +26,12 @@ async def read(node: Node) -> Membership:
     members = (
         address_of(host.strip("[]"), port) for host, port in SERVER.findall(config) if host != "0.0.0.0"
     )
-    return Membership(mode[1], tuple(members), "The servers of the ensemble elect the leader.")
+    return Membership(
+        mode[1],
+        tuple(members),
+        "The servers of the ensemble elect the leader.",
+        size=len(SERVER.findall(config)),
+    )
 
 
 async def _ask(node: Node, request: bytes) -> str:

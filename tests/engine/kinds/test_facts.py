@@ -100,7 +100,8 @@ def test_what_a_kind_names_exists(kind: str) -> None:
     assert set(facts.advice) <= set(get_args(kinds.Finding))
     assert facts.workload in workloads.REGISTRY
     assert not facts.roles or issubclass(pkgutil.resolve_name(facts.roles), Roles)
-    assert all(callable(pkgutil.resolve_name(reader)) for reader in facts.stores.values())
+    readers = filter(None, (*facts.stores.values(), *facts.membership.values(), facts.members_at_api))
+    assert all(callable(pkgutil.resolve_name(reader)) for reader in readers)
     assert not re.search("PASS|SECRET", " ".join(name for names in facts.logins.values() for name in names))
     for pattern in (facts.greeting, facts.front_page, facts.admin_page, facts.knock and facts.knock.answer):
         assert not pattern or not re.match(pattern, b"")

@@ -148,7 +148,8 @@ def test_an_existing_file_stays(capsys: pytest.CaptureFixture[str]) -> None:
     ("address", "source", "message"),
     [
         ("127.0.0.1:1", "", "Can't reach"),
-        ("redis://127.0.0.1:1", "", "address of a web application"),
+        ("redis://127.0.0.1:1", "", "Can't ask the server for its members"),
+        ("redis://127.0.0.1:1", "curl http://127.0.0.1:1/", "address of a web application"),
         (
             "127.0.0.1:1",
             json.dumps({"info": {}, "item": [{"request": "/{{Shop}}"}]}),
