@@ -443,14 +443,14 @@ def list_(arguments: Any) -> int:
     for family in [arguments.family] if arguments.family else catalogue.FAMILIES:
         print(f"{family}:")
         for entry in catalogue.entries(family):
-            print(f"  {entry.name:<16}{entry.about}")
+            print(f"  {entry.name:<15} {entry.about}")
             if entry.package:
                 print(f"      package: {entry.package}")
             if entry.carried_by:
                 print(f"      drivers: {words.join(entry.carried_by)}")
             for parameter in entry.parameters:
                 default = catalogue.shown(parameter) or "empty"
-                print(f"      {parameter.name:<12}{parameter.help} ({parameter.kind}, {default})")
+                print(f"      {parameter.name:<11} {parameter.help} ({parameter.kind}, {default})")
     return 0
 
 

@@ -1,5 +1,6 @@
 """The exit statuses of a crash and of wrong arguments. Python's own are 1 and 2, which mean failed and inconclusive."""
 
+import os
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -7,6 +8,7 @@ from types import TracebackType
 
 CRASHED = 2  # inconclusive
 BAD_INPUT = 3
+STRICT = "CHAOSBOARD_STRICT_WORDING"  # set by chaosboard's own tests
 
 
 def exit_inconclusive() -> None:
@@ -18,6 +20,20 @@ def exit_inconclusive() -> None:
             sys.exit(CRASHED)
 
     sys.excepthook = report
+
+
+@contextmanager
+def wording(what: str) -> Iterator[None]:
+    """Around code that only describes a result. An error in it is logged, and does not cost the verdict."""
+    try:
+        yield
+    except Exception:
+        if os.environ.get(STRICT):
+            raise
+        import logging  # commands load this module before all others
+
+        message = "Can't describe %s, but the verdict is valid. Report this with the lines below."
+        logging.getLogger(__name__).exception(message, what)
 
 
 @contextmanager

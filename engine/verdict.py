@@ -48,6 +48,7 @@ class ShownOperation(TypedDict):
     error: NotRequired[str]
     maybe: Annotated[NotRequired[bool], "whether it may have had no part in the finding"]
     version: Annotated[NotRequired[int], "of the value, as the store counts them"]
+    node: Annotated[NotRequired[str], "that was asked"]
 
 
 # `from` is a keyword, which no class body can name
@@ -120,6 +121,7 @@ class StoryOperation(JsonObject):
     steps: Annotated[tuple[str, ...], "of a transaction"]
     start: float
     end: Annotated[float | None, "null where no answer came"]
+    node: Annotated[str, "that was asked; empty if unknown"] = ""
 
 
 @dataclass(frozen=True)
@@ -138,6 +140,7 @@ class Story(JsonObject):
     rules_out: Annotated[tuple[str, ...], "isolation levels"] = ()
     key: Any = None
     more: Annotated[int, "findings of the same kind without a story"] = 0
+    example: Annotated[str, "which client wrote what on which node, and what was read"] = ""
 
 
 @dataclass(frozen=True)

@@ -10,10 +10,13 @@ from typing import Any
 import pytest
 from _pytest import runner
 
+from engine import crash
 from engine.garbage import collect_seldom, on_large_stack
 from tests.promises.releases import RELEASES
 from tests.support.dashboard.board import tables
 from tests.support.harness.root import needs_root
+
+os.environ[crash.STRICT] = "1"  # also for the processes that tests start
 
 pytest_plugins = [
     "tests.support.harness.costs",

@@ -7,6 +7,7 @@ from apps.reports import figures
 from apps.reports.templatetags.evidence import evidence_rows
 from apps.reports.templatetags.figures import Judged, judged
 from apps.runs.models import Run
+from engine.crash import wording
 from engine.judge._users import key_figures
 from engine.judge.journey_result import wrong_marks
 from engine.judge.result import Result, with_reason
@@ -39,7 +40,8 @@ def as_xml(run: Run, result: Result) -> str:
     for row in rows:
         _case(suite, f"{result.target}.{result.name}", row)
     lines = [with_reason(result.headline, result.ending_reason), *map(str, result.causes)]
-    lines += [*wrong_marks(result.journeys), *key_figures(result)]
+    with wording("the key figures"):
+        lines += [*wrong_marks(result.journeys), *key_figures(result)]
     xml.SubElement(suite, "system-out").text = _text("\n".join(lines))
     xml.indent(suites, " ")
     return '<?xml version="1.0" encoding="UTF-8"?>\n' + xml.tostring(suites, "unicode") + "\n"

@@ -8,6 +8,7 @@ from apps.notifications.services import notify
 from apps.runs import _changes
 from apps.runs.models import ASSESSMENT, Run
 from apps.targets.hidden import as_team_of
+from engine.crash import wording
 from engine.json_object import Json
 from engine.judge._users import key_figures
 from engine.judge.headline import reasons
@@ -29,7 +30,9 @@ def ended(run: Run, result: Json, *, schedule_only: bool = False) -> None:
     with as_team_of(run.target):
         visible = Result.from_dict(run.veil.result(result))
         headline = run.veil.headline(result.get("headline", ""))
-    lines = list(dict.fromkeys([headline, *reasons(visible)[:1], *key_figures(visible)]))
+    lines = [headline]
+    with wording("the key figures"):
+        lines = list(dict.fromkeys([headline, *reasons(visible)[:1], *key_figures(visible)]))
     if change := _change(run):
         direction = "worse" if change["worse"] else "better"
         since = f" with version {change['version']}" if change["version"] else ""

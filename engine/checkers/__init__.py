@@ -41,6 +41,8 @@ def shown(op: Op, *, maybe: bool | None = None, version: int | None = None) -> S
         operation["key"] = op.key
     if op.error:
         operation["error"] = op.error
+    if op.node:
+        operation["node"] = op.node
     if maybe is not None:
         operation["maybe"] = maybe
     if version is not None:

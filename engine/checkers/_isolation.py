@@ -3,15 +3,14 @@
 import math
 import time
 from abc import abstractmethod
-from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
 import numpy as np
 
-from engine._causes import Reason
 from engine.checkers import Checker, shown
+from engine.checkers._anomalies import summary
 from engine.checkers._cycles import NamedCycle, cycles
 from engine.checkers._graph import KINDS, TIME, Edge, Graph
 from engine.checkers._replay import MAX_BRUTE_FORCE, Step, brute_force_order, replay_error, steps
@@ -145,11 +144,8 @@ class Transactional(Checker):
 
     def _violated(self, history: History, forbidden: list[Anomaly], besides: str) -> Judgement:
         findings = [self._finding(history, anomaly) for anomaly in forbidden]
-        kinds = Counter(anomaly.kind for anomaly in forbidden)
-        listed = ", ".join(
-            f"{kind} ({number} shown)" if number > 1 else kind for kind, number in kinds.items()
-        )
-        return self._judgement(Verdict.VIOLATED, f"not {self.level}: {listed}{besides}", findings)
+        headline = summary((anomaly.kind for anomaly in forbidden), self.level)
+        return self._judgement(Verdict.VIOLATED, headline + besides, findings)
 
     def _finding(self, history: History, anomaly: Anomaly) -> Finding:
         finding: Finding = {
@@ -249,7 +245,7 @@ class Transactional(Checker):
 
     def _judgement(self, verdict: Verdict, headline: str, findings: list[Finding]) -> Judgement:
         measured = count(len(findings), "contradiction") if findings else verdict.word
-        expected = Reason(f"the transactions are {self.level}", subject=self.level)
+        expected = f"the transactions are {self.level}"
         return Judgement(self.NAME, verdict, headline, expected, measured, findings)
 
 

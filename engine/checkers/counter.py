@@ -42,7 +42,7 @@ class Counter(Checker):
             headline = f"{number}, each a sum that there may have been"
             return Judgement(NAME, Verdict.HELD, headline, EXPECTED, "0 wrong")
         wrong = len(findings)
-        headline = f"{wrong:,} of {number} {'is' if wrong == 1 else 'are'} no sum that there was"
+        headline = f"{wrong:,} of {number} returned an impossible total"
         shown_findings = findings[:MAX_FINDINGS]
         return Judgement(NAME, Verdict.VIOLATED, headline, EXPECTED, f"{wrong:,} wrong", shown_findings)
 

@@ -6,6 +6,7 @@ from typing import Any, ClassVar
 import numpy as np
 
 from engine.checkers import Checker, of_key, shown
+from engine.checkers._anomalies import summary
 from engine.checkers._live_counts import Values
 from engine.checkers._replay import MAX_BRUTE_FORCE, brute_force_order, replay_error, steps
 from engine.checkers._search import search
@@ -107,8 +108,7 @@ def _by_key(c: Columns) -> Iterator[tuple[Any, Ints]]:
 
 
 def _headline(findings: list[_WithRows]) -> str:
-    kinds = [finding["kind"] for finding in findings]
-    return ", ".join(f"{count(kinds.count(kind), 'time')} {kind}" for kind in dict.fromkeys(kinds))
+    return summary(finding["kind"] for finding in findings)
 
 
 class _Sweep:

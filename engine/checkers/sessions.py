@@ -4,6 +4,7 @@ from typing import ClassVar
 import numpy as np
 
 from engine.checkers import Checker, of_key, shown
+from engine.checkers._anomalies import summary
 from engine.checkers._live_counts import SessionOrder
 from engine.checkers._registers import WORDS
 from engine.history import History
@@ -61,8 +62,7 @@ class Sessions(Checker):
             for finding in sessions.findings(kind, violations)
         ]
         if findings:
-            kinds = [finding["kind"] for finding in findings]
-            headline = ", ".join(f"{kinds.count(kind)} against {kind}" for kind in dict.fromkeys(kinds))
+            headline = summary(finding["kind"] for finding in findings)
             measured = count(len(findings), "contradiction")
             return Judgement(NAME, Verdict.VIOLATED, headline, EXPECTED, measured, findings)
         headline = f"{count(len(np.unique(c.process)), 'session')}, none of which went back in time"

@@ -12,6 +12,7 @@ import numpy as np
 
 from engine.calls import MISMATCH
 from engine.checkers import Checker, of_key, shown
+from engine.checkers._anomalies import summary
 from engine.checkers._registers import WORDS, Words
 from engine.checkers._replay import replay_error, steps
 from engine.history import History
@@ -51,8 +52,7 @@ class Versions(Checker):
         versions = VersionOrder(history, WORDS[self.spec])
         findings = versions.findings()
         if findings:
-            kinds = [finding["kind"] for finding in findings]
-            headline = ", ".join(f"{kinds.count(kind)} {kind}" for kind in dict.fromkeys(kinds))
+            headline = summary(finding["kind"] for finding in findings)
             return _judgement(Verdict.VIOLATED, headline, findings)
         if versions.unsure.any():
             unsure = count(int(versions.unsure.sum()), "key")

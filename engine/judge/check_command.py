@@ -12,13 +12,14 @@ from xml.etree import ElementTree as xml
 import numpy as np
 
 from engine.checkers import REGISTRY as CHECKERS
+from engine.crash import wording
 from engine.errors import BadInput, EngineError, Problem
 from engine.history import FORMATS, History, events, jsonl
 from engine.history.columns import NEVER
 from engine.history.detect_spec import AUTO
 from engine.json_object import Json
 from engine.judge.stored_history import Checked, Options, judge
-from engine.judge.story import stories
+from engine.judge.story import example_lines, stories
 from engine.samples import Outcome
 from engine.specs import REGISTRY as SPECS
 from engine.text import printable, seconds, shorten, shown, verdict_line
@@ -226,9 +227,12 @@ def _stories(history: History, judgement: Judgement) -> Json:
 
 def _in_words(given: Any, history: History, judgement: Judgement) -> str:
     lines = [verdict_line(judgement.verdict, judgement.headline)]
-    lines += [f"  {_line(finding)}" for finding in judgement.findings[:MAX_FINDINGS]]
-    for story in stories(history, judgement.findings) if given.story else ():
-        lines += ["", story.title, *(f"  {sentence}" for sentence in story.sentences)]
+    with wording("the findings"):
+        told = stories(history, judgement.findings)
+        lines += [f"  {line}" for line in example_lines(told)]
+        lines += [f"  {_line(finding)}" for finding in judgement.findings[:MAX_FINDINGS]]
+        for story in told if given.story else ():
+            lines += ["", story.title, *(f"  {sentence}" for sentence in story.sentences)]
     return "\n".join(lines)
 
 

@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 
 from engine import _alerts, text
-from engine._causes import Cause, aborts, cause_of, subject_of
+from engine._causes import Cause, aborts, cause_of
 from engine.judge import _alerting, _cluster, _journey_words, _users
 from engine.judge._passed_headline import passed
-from engine.judge.anomalies import short_name
+from engine.judge.anomalies import plain_headline
 from engine.judge.expectations import NOT_RECOVERED, lost_writes
 from engine.judge.journey_effects import is_of_effect
 from engine.judge.recording import Recording
@@ -70,7 +70,7 @@ CHECKED = {  # what each checker tests
     "queue": "Queue order",
     "at-least-once": "Lost writes",
 }
-LEVELS = {"linearizable": "linearizable", "sequential": "sequentially consistent"}
+LEVELS = {"linearizable": "linearizable", "sequential": "sequentially consistent"}  # unused, but released
 Reason = tuple[str, str]  # one of RANKS, and its text
 
 
@@ -263,10 +263,7 @@ def _anomaly(run: Recording, check: Judgement) -> Reason:
     if check.name == "staleness" and limit is not None:
         stale = text.seconds(max(finding["stale_for"] for finding in findings))
         return "staleness", f"Reads up to {stale} stale (limit {text.limit(limit, 'duration')})"
-    level = subject_of(check.expected) or LEVELS.get(check.name)  # a checker of transactions names its level
-    key = findings[0].get("key")
-    name = short_name(findings[0]) + ("" if key is None else f" on key {key}")
-    return "consistency", f"Not {level}: {name}" if level else text.capitalize(name)
+    return "consistency", plain_headline(findings[0])
 
 
 def _stopped(run: Recording, ending: str) -> str:

@@ -37,6 +37,18 @@ def client(op: ShownOperation) -> str:
     return f"client {op['process']}"
 
 
+def on_node(op: ShownOperation) -> str:
+    return f" on {op['node']}" if op.get("node") else ""
+
+
+def value_after(op: ShownOperation) -> Any:
+    """The value after the operation, as far as the operation shows it."""
+    if is_read(op):
+        return op["result"]
+    given = op["value"]
+    return given[1] if op["f"] == "cas" and isinstance(given, list | tuple) and len(given) == 2 else given
+
+
 def value(data: Any) -> str:
     """Short enough for a sentence."""
     if data is None:

@@ -3,13 +3,15 @@
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from typing import Any, cast
+from typing import cast
 
+from engine.crash import wording
 from engine.history import History
 from engine.judge import _stored_sentences, operation_text
+from engine.judge._example import example
 from engine.judge.anomalies import anomaly
 from engine.judge.counterexample import Counterexample, witness
-from engine.judge.operation_text import clause, client, ended_at, is_read, value, what_was_told
+from engine.judge.operation_text import clause, client, ended_at, is_read, value, value_after, what_was_told
 from engine.text import capitalize, count, join
 from engine.verdict import CycleEdge, Finding, ShownOperation, Story, StoryOperation
 
@@ -19,6 +21,23 @@ Moment = Callable[[int | None], str]
 
 def stories(history: History, findings: Sequence[Finding], zero: int | None = None) -> tuple[Story, ...]:
     """Of the first finding of each kind, then of others. `zero` is second 0 in ns; without it the first call."""
+    with wording("the anomalies"):
+        return _stories(history, findings, zero)
+    return ()
+
+
+def example_lines(told: Iterable[Story]) -> list[str]:
+    """For a terminal: one example for each kind of anomaly, with the technical names after it."""
+    first: dict[str, str] = {}
+    for story in told:
+        first.setdefault(story.title, story.example)
+    return [
+        f"{words} [{', '.join(title for title in first if first[title] == words)}]"
+        for words in dict.fromkeys(filter(None, first.values()))
+    ]
+
+
+def _stories(history: History, findings: Sequence[Finding], zero: int | None) -> tuple[Story, ...]:
     if zero is None:
         zero = int(history.columns.invoked.min()) if len(history) else 0
     # No chart shows the time before second 0, so a later write is the better example, if it can be proved.
@@ -42,13 +61,17 @@ def _chosen(findings: Sequence[Finding]) -> list[Finding]:
 def tell(history: History, finding: Finding, zero: int, more: int = 0) -> Story:
     """Never raises: where the finding has an unknown shape, only its operations are told."""
     try:
-        return _story(finding, witness(history, finding), zero, more)
+        proof = witness(history, finding)
+        story = _story(finding, proof, zero, more)
     except (KeyError, TypeError, ValueError, IndexError, AttributeError):
         names = ("operations", "why", "rules_out")
         known = cast("Finding", {name: value for name, value in finding.items() if name in names})
         plain = _story(known, witness(history, known), zero, more)
         name = anomaly(finding.get("kind", ""))
         return replace(plain, kind=finding.get("kind", ""), title=name.title, means=name.means)
+    with wording("the example of an anomaly"):
+        story = replace(story, example=example(history, finding, proof))
+    return story
 
 
 def _story(finding: Finding, seen: Counterexample, zero: int, more: int) -> Story:
@@ -100,6 +123,7 @@ def _operation(op: ShownOperation, finding: Finding, zero: int) -> StoryOperatio
         key=op.get("key"),
         error=op.get("error", ""),
         steps=tuple(steps),
+        node=op.get("node", ""),
         start=(op["invoked"] - zero) / 1e9,
         end=None if end is None else (end - zero) / 1e9,
     )
@@ -230,7 +254,7 @@ def _against(
         and op["completed"] is not None
         and op["completed"] < last["invoked"]
         and op["type"] == "ok"
-        and _leaves(op) != _leaves(last)
+        and value_after(op) != value_after(last)
     ]
     if earlier:
         newest = max(earlier, key=ended_at)
@@ -246,21 +270,15 @@ def _older(last: ShownOperation, sure: list[ShownOperation]) -> ShownOperation |
     """The operation that wrote what `last` read, if it ended before another one changed the value."""
     if not is_read(last):
         return None
-    wrote = [op for op in sure if not is_read(op) and _leaves(op) == last["result"] and op["type"] == "ok"]
-    others = [op for op in sure if not is_read(op) and _leaves(op) != last["result"]]
+    wrote = [
+        op for op in sure if not is_read(op) and value_after(op) == last["result"] and op["type"] == "ok"
+    ]
+    others = [op for op in sure if not is_read(op) and value_after(op) != last["result"]]
     return next((w for w in wrote if any(ended_at(w) < op["invoked"] for op in others)), None)
 
 
 def _writing(op: ShownOperation, moment: Moment) -> str:
     return f"{client(op)} {clause(op)} at {moment(op['completed'])}, before the other began"
-
-
-def _leaves(op: ShownOperation) -> Any:
-    """The value after the operation, as far as the operation shows it."""
-    if is_read(op):
-        return op["result"]
-    asked = op["value"]
-    return asked[1] if op["f"] == "cas" and isinstance(asked, list | tuple) and len(asked) == 2 else asked
 
 
 def _element(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:

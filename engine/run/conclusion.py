@@ -6,6 +6,7 @@ from pathlib import Path
 
 from engine import state as files
 from engine import text, undo
+from engine.crash import wording
 from engine.ending import last_events
 from engine.events import Emit, Event, Log, Verdict, read
 from engine.judge import judge
@@ -52,6 +53,12 @@ def _healed_at(records: list[undo.UndoRecord], past: list[Event], default: float
     return max(healed) - started if started and healed else default
 
 
+def _details(result: Result) -> str:
+    with wording("the reasons for the verdict"):
+        return details(result)
+    return ""
+
+
 def judged(log: Log, directory: Path, at: float, ending: str, reason: str) -> Result:
     """The result, which is also written to `directory`. Where the judge itself fails, the verdict is unknown."""
     log.flush()
@@ -77,7 +84,7 @@ def judged(log: Log, directory: Path, at: float, ending: str, reason: str) -> Re
         "verdict": result.verdict.value,
         "headline": result.headline,
         "impact": result.impact,
-        "details": details(result),
+        "details": _details(result),
         "ending": result.ending,
         "availability": {probe.probe: probe.availability for probe in result.probes},
         "operations": result.operations.to_dict() if result.operations else None,

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from engine import _terminal, document, drivers, experiment, inspection, units
 from engine import state as files
 from engine._traces import tracing
+from engine.crash import wording
 from engine.drivers import _backends
 from engine.ending import StopReason
 from engine.errors import BadInput, EngineError, Problem, Refused
@@ -62,21 +63,30 @@ def run(arguments: Any) -> int:
 
 
 def _run_and_report(definition: Experiment, target: Target, arguments: Any) -> int:
-    from engine.assessment._runs import RunRecord, findings_of, not_measured
     from engine.judge.result import with_reason
 
     result, directory = perform(definition, target, arguments.state.absolute(), print_events)
     if result.started:
-        watched = map(Target.from_dict, files.read(directory / "watched.json") or ())
-        services = list({each.name: each for each in (*definition.targets, *watched, target)}.values())
-        record = RunRecord(directory.name, result, definition, services, definition.name)
-        gaps = not_measured(record) if result.verdict is Verdict.VIOLATED else []
-        _print_findings(result, findings_of(record), gaps)
+        with wording("the result"):
+            _print_findings(result, *_findings_and_gaps(definition, target, result, directory))
     print(verdict_line(result.verdict, with_reason(result.headline, result.ending_reason)))
     print(f"Files: {directory}")
     if arguments.json:
         arguments.json.write_text(json.dumps(result.to_dict(), indent=1, ensure_ascii=False), "utf-8")
     return result.verdict.exit_status
+
+
+def _findings_and_gaps(
+    definition: Experiment, target: Target, result: "Result", directory: Path
+) -> tuple[Sequence["Finding"], Sequence["NotMeasured"]]:
+    from engine.assessment._runs import RunRecord, findings_of, not_measured
+
+    with wording("the findings"):
+        watched = map(Target.from_dict, files.read(directory / "watched.json") or ())
+        services = list({each.name: each for each in (*definition.targets, *watched, target)}.values())
+        record = RunRecord(directory.name, result, definition, services, definition.name)
+        return findings_of(record), not_measured(record) if result.verdict is Verdict.VIOLATED else []
+    return [], []
 
 
 def _print_findings(
@@ -85,10 +95,11 @@ def _print_findings(
     from engine.judge._cluster import summary_lines
     from engine.judge._users import key_figures
     from engine.judge.journey_result import marks_title, wrong_marks
+    from engine.judge.story import example_lines
 
     causes = result.causes if result.verdict is not Verdict.HELD else ()
     parts = {
-        "Expectations": [_row(judgement) for judgement in (*result.expectations, *result.checks)],
+        "Expectations": _expectations(result),
         "Evidence": [_row(judgement) for judgement in result.evidence],
         "First errors": list(map(str, causes)),
         "First failed requests": _failed_requests(result) if result.verdict is not Verdict.HELD else [],
@@ -103,6 +114,7 @@ def _print_findings(
         ]
         + [f"{gap.reason}. {gap.remedy}".strip() for gap in gaps],
         "Cluster": summary_lines(result),
+        "Anomalies": example_lines(story for check in result.checks for story in check.stories),
         "Findings": [line for finding in findings for line in finding.lines],
         "Result": key_figures(result),
     }
@@ -130,10 +142,22 @@ def _failed_requests(result: "Result") -> list[str]:
     return [line for lines in shown.values() for line in lines]
 
 
-def _row(judgement: Judgement) -> str:
+def _expectations(result: "Result") -> list[str]:
+    """A check that an expectation repeats is left out. One that does not count neither passes nor fails."""
+    repeated = {judgement.headline for judgement in result.expectations}
+    rows = [_row(judgement) for judgement in result.expectations]
+    for check in (check for check in result.checks if check.headline not in repeated):
+        is_measurement = not check.counted and (
+            check.name == "staleness" or check.verdict is Verdict.VIOLATED
+        )
+        rows.append(_row(check, "Measured" if is_measurement else ""))
+    return rows
+
+
+def _row(judgement: Judgement, word: str = "") -> str:
     service = judgement.name.rpartition(": ")[0]
     headline = judgement.headline.removeprefix(f"{service}: ")
-    return f"{shown(judgement.verdict):<14}{expectation(judgement.name)}: {headline}"
+    return f"{word or shown(judgement.verdict):<14}{expectation(judgement.name)}: {headline}"
 
 
 def service_of(definition: Experiment) -> Target:
@@ -239,7 +263,9 @@ def _show_plan(planned: plan.Plan) -> int:
 
 def print_events(events: list[Event]) -> None:
     for event in events:
-        line = _in_words(event)
+        line = ""
+        with wording("an event"):
+            line = _in_words(event)
         if line:
             print(f"{event.at:>8.2f} s  {line}", flush=True)
 
@@ -257,7 +283,9 @@ def _in_words(event: Event) -> str:
         sees = f"leader is {data['sees']}" if data["sees"] else "no leader"
         return f"{data['node']}: {sees if data['reachable'] else 'not responding'}"
     if event.kind == "violation":
-        return f"{data['kind']}: {data['why']}"
+        from engine.judge.anomalies import plain_headline
+
+        return plain_headline(data)
     if event.kind == "fact" and data["name"] in ("effect", "calls"):
         return ""  # the expectations follow
     return str(data["text"]) if event.kind in ("note", "fact") else ""

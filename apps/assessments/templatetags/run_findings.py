@@ -15,6 +15,7 @@ from apps.runs.models import Run
 from engine import text
 from engine.assessment._runs import findings_of
 from engine.assessment.result import Finding
+from engine.crash import wording
 
 register = template.Library()
 
@@ -57,6 +58,12 @@ def assessed(context: template.Context, run: Run) -> Assessed | None:
 @register.simple_tag
 def findings_in(run: Run) -> list[Finding]:
     """Those of an ordinary run, as the present reader may see them. Stored findings have only their latest run."""
+    with wording("the findings"):
+        return _findings_in(run)
+    return []
+
+
+def _findings_in(run: Run) -> list[Finding]:
     if run.assessment_id or not (record := record_of(run)):
         return []
     seen = {service.name for service in record.services} - run.veil.names.keys()

@@ -19,10 +19,12 @@ from apps.runs.models import Figures, Run
 from chaosboard.management.verdicts import VerdictCommand
 from engine import document
 from engine.assessment._runs import findings_of
+from engine.crash import wording
 from engine.errors import EngineError
 from engine.judge._cluster import summary_lines
 from engine.judge._users import key_figures
 from engine.judge.result import with_reason
+from engine.judge.story import example_lines
 from engine.text import shown, verdict_line
 from engine.verdict import Verdict
 
@@ -144,10 +146,14 @@ class Command(VerdictCommand):
                 "name": run.name,
             }
             Path(out).write_text(json.dumps(result, indent=1, ensure_ascii=False), "utf-8")
-        for finding in findings_of(record) if (record := record_of(run)) else ():
-            self.stdout.write("\n".join(finding.lines))
-        for line in (*summary_lines(result_of(run)), *key_figures(result_of(run))):
-            self.stdout.write(line)
+        with wording("the findings"):
+            for finding in findings_of(record) if (record := record_of(run)) else ():
+                self.stdout.write("\n".join(finding.lines))
+        with wording("the result"):
+            judged = result_of(run)
+            examples = example_lines(story for check in judged.checks for story in check.stories)
+            for line in (*examples, *summary_lines(judged), *key_figures(judged)):
+                self.stdout.write(line)
         reason = (run.result or {}).get("ending_reason") or ""
         self.stdout.write(verdict_line(run.verdict or "unknown", with_reason(run.headline, reason)))
         status = Verdict.of(run.verdict or "unknown").exit_status

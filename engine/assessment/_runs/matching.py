@@ -32,11 +32,12 @@ def question_of(planned: Step, fault: Fault, service: Target, result: Result, *,
 
 def _by_parameters(planned: Step) -> str:
     given, question = vars(planned.fault), planned.fault.question(planned.duration)
-    is_partial = any(map(given.get, NARROWING)) or given.get("share", 1) < 1
+    share = given.get("share")
+    is_partial = any(map(given.get, NARROWING)) or (share is not None and share < 1)
     if given.get("between") == "peers" or (is_partial and question not in (SLOW, LOST_RESPONSE)):
         return ""
     # A pool trusts a connection that it has just used.
-    return "" if question == "idle-reset" and given.get("idle", 0) < IDLE else question
+    return "" if question == "idle-reset" and (given.get("idle") or 0) < IDLE else question
 
 
 def _hits_leader(planned: Step, fault: Fault, result: Result) -> bool:

@@ -85,7 +85,7 @@ def test_another_checker_may_judge(check: Check) -> None:
     status, out, _ = check(
         "register/old-value-again.violated.jsonl", "--spec", "register", "--checker", "sessions"
     )
-    assert (status, out.startswith("FAILED (violated): 1 against monotonic reads")) == (1, True)
+    assert (status, out.startswith("FAILED (violated): a client saw an older value")) == (1, True)
 
 
 @pytest.mark.parametrize(

@@ -98,11 +98,17 @@ def test_a_failed_run_begins_with_the_worst_reason() -> None:
 
 def test_wrong_data_is_named_by_its_anomaly() -> None:
     check = Judgement("linearizable", VIOLATED, "", findings=[STALE])
-    assert line(recorded(), VIOLATED, checks=[check]) == "Not linearizable: stale read on key 4"
+    assert (
+        line(recorded(), VIOLATED, checks=[check])
+        == "A read returned an outdated value of key 4 (not linearizable)"
+    )
     skew = replace(
         RwRegister(level="serializable").check(History([])), verdict=VIOLATED, findings=[{"kind": "G2-item"}]
     )
-    assert line(recorded(), VIOLATED, checks=[skew]) == "Not serializable: write skew (G2-item)"
+    assert (
+        line(recorded(), VIOLATED, checks=[skew])
+        == "Transactions missed each other's writes, and all committed (write skew)"
+    )
     old = Judgement("staleness", VIOLATED, "", findings=[{"kind": "stale read", "stale_for": 3.2}])
     assert (
         line(recorded(max_staleness="2s"), VIOLATED, checks=[old]) == "Reads up to 3.20 s stale (limit 2 s)"

@@ -1,0 +1,94 @@
+"""The name of each kind of finding, and what it means for the users of a system."""
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+
+class Anomaly(NamedTuple):
+    title: str
+    means: str
+
+
+TIMED = " in real time"
+NAMES = {
+    "not linearizable": Anomaly(
+        "Not linearizable", "No single copy of the data could have given these answers."
+    ),
+    "not sequentially consistent": Anomaly(
+        "Not sequentially consistent", "No single order of operations explains what all clients saw."
+    ),
+    "lost": Anomaly("Lost write", "The write was acknowledged, then missing."),
+    "unexpected": Anomaly("Unexpected value", "A read returned a value that was never written successfully."),
+    "duplicated": Anomaly("Duplicate value", "A value written once came back more than once."),
+    "stale": Anomaly("Stale read", "A read missed a write that was already acknowledged."),
+    "stale read": Anomaly("Stale read", "The read came from a copy further behind than allowed."),
+    "resurrected": Anomaly(
+        "Value vanished and came back", "One copy was missing data that others had returned."
+    ),
+    "vanished": Anomaly("Vanished value", "A value that was read before is missing from a later read."),
+    "read your writes": Anomaly("Read-your-writes violation", "A client did not see its own write."),
+    "monotonic reads": Anomaly("Non-monotonic read", "A client saw an older value after a newer one."),
+    "monotonic writes": Anomaly(
+        "Non-monotonic writes", "A later write of a client was visible before an earlier one."
+    ),
+    "writes follow reads": Anomaly(
+        "Writes-follow-reads violation", "A write was visible before the write it was based on."
+    ),
+    "out of bounds": Anomaly("Impossible count", "A counter had a total that its additions can't explain."),
+    "fallen": Anomaly("Decreased counter", "Clients only added, but a later read was lower."),
+    "wrong total": Anomaly(
+        "Wrong total balance", "The total of all accounts changed, although money was only moved."
+    ),
+    "wrong accounts": Anomaly("Wrong accounts", "Not every read returned the same accounts."),
+    "overdrawn": Anomaly("Negative balance", "A transfer took more than the account had."),
+    "out of order": Anomaly(
+        "Queue out of order", "An item left the queue before one that was added earlier."
+    ),
+    "not empty": Anomaly("False empty queue", "The queue reported empty while it had items."),
+    "backwards": Anomaly("Version order violation", "A key went back to an older version."),
+    "one version twice": Anomaly("Duplicate version", "Two writes got the same version number."),
+    "one version, two values": Anomaly("Diverged version", "One version of a key had two different values."),
+    "cas of another value": Anomaly(
+        "Wrong compare-and-set", "An update succeeded, although the key lacked the expected value."
+    ),
+    "G0": Anomaly("Dirty write (G0)", "Writes of two transactions are interleaved."),
+    "G1a": Anomaly("Aborted read (G1a)", "A transaction read a write that was rolled back."),
+    "G1b": Anomaly("Intermediate read (G1b)", "A transaction read an unfinished write of another one."),
+    "G1c": Anomaly(
+        "Circular information flow (G1c)", "Transactions saw each other's writes, so none came first."
+    ),
+    "G-single": Anomaly("Read skew (G-single)", "A transaction missed a write of one that came before it."),
+    "G-nonadjacent": Anomaly(
+        "Inconsistent snapshots (G-nonadjacent)", "Transactions saw the same writes in different orders."
+    ),
+    "G2-item": Anomaly("Write skew (G2-item)", "Transactions missed each other's writes, and all committed."),
+    "lost update": Anomaly(
+        "Lost update", "Two transactions changed the same value, each unaware of the other."
+    ),
+    "internal": Anomaly("Own write not visible", "A transaction did not see its own write."),
+    "non-repeatable read": Anomaly(
+        "Non-repeatable read", "A transaction read the same data twice, with different values."
+    ),
+    "unwritten": Anomaly("Value never written", "A read returned a value that no client wrote."),
+    "duplicate": Anomaly("Duplicate append", "An element appended once is in the list twice."),
+    "incompatible order": Anomaly("Incompatible orders", "Two reads returned the list in different orders."),
+    "no serial order": Anomaly("Not serializable", "No order of the transactions explains the results."),
+}
+
+
+def anomaly(kind: str) -> Anomaly:
+    """One that is not known by name is called by its kind."""
+    if kind in NAMES:
+        return NAMES[kind]
+    base = NAMES.get(kind.removesuffix(TIMED))
+    if base and kind.endswith(TIMED):
+        return Anomaly(f"{base.title} (real time)", f"{base.means} Only the times of the operations show it.")
+    return Anomaly(kind[:1].upper() + kind[1:], "")
+
+
+def summary(kinds: Iterable[str], level: str = "") -> str:
+    """A checker's headline: its first anomaly in plain words, then the technical names of all."""
+    names = list(dict.fromkeys(kinds))
+    plain = anomaly(names[0].removesuffix(TIMED)).means.removesuffix(".")
+    violated = f"not {level}: " if level else ""
+    return f"{plain[:1].lower()}{plain[1:]} ({violated}{', '.join(names)})"
