@@ -52,6 +52,11 @@ class Staleness(Checker):
         findings = [_finding(history, ages, int(i)) for i in oldest_first[:MAX_FINDINGS]]
         return Judgement(NAME, verdict, headline, self._expected(), _measured(ages), findings)
 
+    def stale_reads(self, history: History) -> list[int]:
+        """The rows of all stale reads, also of those within the limits."""
+        ages = ages_of(history, self.spec)
+        return ages.rows[ages.age > 0].tolist() if ages else []
+
     def _expected(self) -> str:
         bounds = [] if self.within is None else [f"at most {text.seconds(self.within)} old"]
         bounds += [] if self.versions is None else [f"at most {text.count(self.versions, 'version')} behind"]

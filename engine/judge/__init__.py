@@ -17,6 +17,7 @@ from engine.judge import (
     _ended_by_restart,
     _stopped,
     _team_alerts,
+    _timeline,
     _users,
     journeys,
     load_command,
@@ -71,8 +72,8 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     doubts = Doubts.of(run, lambda best: judged(best, Doubts()))
     seen = judged(run, doubts)
     if seen.verdict is Verdict.HELD and (gap := hidden_failure(run, lambda worst: judged(worst, Doubts()))):
-        return replace(judged(run, doubts, gap), doubt=doubts.reason)
-    return seen
+        seen = replace(judged(run, doubts, gap), doubt=doubts.reason)
+    return replace(seen, timeline=_timeline.from_recording(run, cluster, operations))
 
 
 def _judged(

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol, runtime_checkable
 
 from engine.checkers import REGISTRY as CHECKERS
 from engine.checkers import Checker
@@ -20,6 +20,11 @@ ORDERED = ("linearizable", "sessions", "versions")  # checkers that reads of rep
 TRANSACTIONS = ("list-append", "rw-register")
 TIMES = ("invoked", "completed", "acknowledged_at", "from", "to", "at", "since", "until")
 DATA = ("value", "result", "element")  # parts of a finding that the workload wrote or read
+
+
+@runtime_checkable
+class _MeasuresStaleness(Protocol):
+    def stale_reads(self, history: History) -> list[int]: ...
 
 
 def checked(
@@ -53,6 +58,15 @@ def counting(experiment: Experiment) -> dict[str, Checker]:
         for name in workload.checkers
         if _counts(name, workload, expect, Verdict.VIOLATED)
     }
+
+
+def stale_reads(experiment: Experiment, history: History) -> list[int]:
+    """The rows of all reads that a checker of the workload knows to be stale."""
+    assert experiment.workload
+    _, workload = experiment.workload
+    checkers = (_built(name, workload, experiment.expect) for name in workload.checkers)
+    measuring = (checker for checker in checkers if isinstance(checker, _MeasuresStaleness))
+    return [row for checker in measuring for row in checker.stale_reads(history)]
 
 
 def _checked(name: str, workload: Workload, expect: Expect, history: History) -> Judgement:

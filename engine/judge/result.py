@@ -14,6 +14,7 @@ from engine.judge._call_table.traced_calls import CallArrow, TracedCall
 from engine.judge.call_result import CallsUnderFault
 from engine.judge.cluster_result import Cluster
 from engine.judge.journey_result import JourneyResult, OwnLoad
+from engine.judge.timeline_result import WorkloadTimeline
 from engine.verdict import Judgement, Verdict
 
 HEADLINE_LENGTH = 90  # characters at most
@@ -516,6 +517,7 @@ class Result(JsonObject):
     outage_end_text: Annotated[str, "who ended the outage and when, in words; may be empty"] = ""
     alerting: Annotated[Alerting | None, "null if no alert arrived and none was expected"] = None
     cluster: Cluster | None = None
+    timeline: WorkloadTimeline | None = None
 
     @property
     def user_recovery(self) -> Recovery:

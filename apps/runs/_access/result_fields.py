@@ -3,7 +3,7 @@
 from apps.targets._fields import Fields, Table
 from engine import target, verdict
 from engine.journeys import recorded
-from engine.judge import call_result, cluster_result, journey_result, result
+from engine.judge import call_result, cluster_result, journey_result, result, timeline_result
 from engine.judge._call_table import traced_calls
 
 # Collectors may record any text. Shared links get the numbers of each row, and these texts.
@@ -17,7 +17,7 @@ TABLE: Table = {
         "split_brain convergence load versions operations checks expectations clean clean_text "
         "evidence probes causes started journeys health_only calls measurements own_load impact "
         "users nodes traced_arrows failed_starts stopped doubt impact_basis outage_ended_by "
-        "service_recovery_time outage_end_text alerting cluster",
+        "service_recovery_time outage_end_text alerting cluster timeline",
         signed_in="load_output traced_calls",
     ),
     result.Phase: Fields("name start end"),
@@ -54,6 +54,9 @@ TABLE: Table = {
     cluster_result.WritePause: Fields("start duration resumed in_doubt"),
     cluster_result.Takeover: Fields("fault from fault_lasted to after took_writes"),
     cluster_result.Replica: Fields("node state missing why"),
+    timeline_result.WorkloadTimeline: Fields("writes reads writable samples"),
+    timeline_result.Period: Fields("state start end nodes"),
+    timeline_result.WriteSample: Fields("outcome at latency thinned"),
     verdict.Judgement: Fields("name verdict headline expected measured findings counted stories"),
     verdict.Finding: Fields(
         "kind from to why origin key operations cycle rules_out needed certified element value "

@@ -12,6 +12,7 @@ from engine.judge._users.fault_words import fault_words
 from engine.judge._users.impact import slow_above
 from engine.judge._users.limits import IMPACT, LIMITS, RECOVER, judged
 from engine.judge._users.live import live_tiles
+from engine.judge._users.live_cluster import live_cluster_tiles
 from engine.judge._users.outage_end import with_outage_end
 from engine.judge._users.sources import from_events, from_recording
 from engine.judge._users.tile import Tile
@@ -42,6 +43,7 @@ __all__ = [
     "impact_label",
     "judged",
     "key_figures",
+    "live_cluster_tiles",
     "live_tiles",
     "recovery_note",
     "request_tiles",
