@@ -37,6 +37,7 @@ class DataSpec:
     read_from: str = "leader"
     keys: tuple[str, ...] = ()
     given: dict[str, int] = field(default_factory=dict)
+    clients: int = 0  # how many use it; 0 if unknown
 
 
 class Place:

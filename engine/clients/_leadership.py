@@ -15,6 +15,7 @@ class Claim(NamedTuple):
     term: int = 0  # grows with each promotion; 0 if the system counts none
     followed: bool = False  # replicas are connected to it
     store: str = ""  # equal for addresses that reach the same data, such as a server and its pooler
+    all_write: bool = False  # it belongs to a group whose members all take writes, which is then its store
 
 
 class Silence(NamedTuple):
@@ -78,6 +79,15 @@ def claimants(answers: Answers) -> dict[str, Claim]:
         if isinstance(claim, Claim) and claim.leads:
             stores.setdefault(claim.store or name, (name, claim))
     return dict(stores.values())
+
+
+def successor(answers: Answers, name: str) -> str | None:
+    """The node that was promoted after `name`, while both say that they are the leader."""
+    claims = claimants(answers)
+    if name not in claims:
+        return None
+    newest = max(claims, key=lambda other: claims[other].term)
+    return newest if claims[newest].term > claims[name].term else None
 
 
 def _strength(claim: Claim) -> tuple[int, bool]:

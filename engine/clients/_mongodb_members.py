@@ -8,8 +8,10 @@ import asyncio
 from typing import Any
 
 from engine.calls import Place
-from engine.clients import Failed
+from engine.clients import Behind, Failed
+from engine.clients._following import Goals
 from engine.clients._mongodb_operations import listener
+from engine.json_object import Json
 from engine.target import Node, Target
 from engine.wire import Options, WireError
 from engine.wire.mongodb import Hello, Mongodb
@@ -36,8 +38,10 @@ class Members:
         self._questions: dict[int, asyncio.Task[Hello | str]] = {}
         self._asked_at = 0.0
         self._users = 0
+        self._last_heard: dict[int, Hello] = {}
+        self._goals = Goals[Any]()
 
-    async def pick(self, preference: str, place: Place) -> tuple[int, Hello]:
+    async def pick(self, preference: str, place: Place, *, looks_out: bool = False) -> tuple[int, Hello]:
         """A node that fits the read preference; `primary` for a write. Raises Failed."""
         roles = self.roles or await asyncio.shield(self._ask())
         hellos = {i: role for i, role in roles.items() if isinstance(role, Hello)}
@@ -46,13 +50,52 @@ class Members:
             self.forget()
             raise Failed(self._why_none(roles, preference))
         spreads = preference != "primary" or hellos[fitting[0]].role == "mongos"
-        if spreads and asyncio.get_running_loop().time() - self._asked_at > MAX_AGE:
-            self._ask()  # finds the nodes that have come back
+        if (spreads or looks_out) and asyncio.get_running_loop().time() - self._asked_at > MAX_AGE:
+            self._ask()  # finds the nodes that have come back, and a new primary
         at = place.next()
         if spreads and place.placement == "pinned" and isinstance(roles[at], str):
             raise Failed(str(roles[at]))
         number = min(fitting, key=lambda i: (i - at) % len(self.nodes))
         return number, hellos[number]
+
+    async def serving(self, preference: str) -> list[str]:
+        await self._primary()
+        numbers = {*_fitting(self._last_heard, "primary"), *_fitting(self._last_heard, preference)}
+        return [self.nodes[number].name for number in sorted(numbers)]
+
+    async def holders(self) -> list[str]:
+        """The members of the primary's replica set, without arbiters. Routers and a standalone have no replicas."""
+        _, primary = await self._primary()
+        outsiders = {
+            number
+            for number, hello in self._last_heard.items()
+            if hello.role == "arbiter"
+            or (hello.role != "unready" and hello.replica_set != primary.replica_set)
+        }
+        names = [node.name for number, node in enumerate(self.nodes) if number not in outsiders]
+        return names if primary.replica_set else []
+
+    async def caught_up(self, name: str) -> tuple[int, Hello]:
+        """As `pick`, for a member that has applied the primary's oplog. Raises Behind or Failed."""
+        number = [node.name for node in self.nodes].index(name)
+        primary, _ = await self._primary()
+        try:  # all versions know isMaster, and it needs no privilege
+            source, own = [await self._wires[each].ask({"isMaster": 1}) for each in (primary, number)]
+        except WireError as error:
+            raise Failed(str(error)) from None
+        hello = Hello.of(own)
+        if hello.role not in ("primary", "secondary"):
+            raise Behind(hello.why_not_writable)
+        if not Hello.of(source).writable:
+            raise Failed("the primary has stepped down")
+        if _applied(own) < self._goals.keep(name, primary, _applied(source)):
+            raise Behind("it has not applied the primary's oplog")
+        self._goals.reached(name)
+        return number, hello
+
+    async def _primary(self) -> tuple[int, Hello]:
+        self.forget()
+        return await self.pick("primary", Place(len(self.nodes), 0, "failover"))
 
     def forget(self) -> None:
         """The next operation asks all nodes for their roles."""
@@ -101,6 +144,7 @@ class Members:
                 end = min(end, loop.time() + RIVAL_TIMEOUT)
         answered = {number: questions.pop(number) for number in list(questions) if questions[number].done()}
         self.roles = {i: answered[i].result() if i in answered else SILENT for i in range(len(self.nodes))}
+        self._last_heard |= {i: role for i, role in self.roles.items() if isinstance(role, Hello)}
         self._asked_at = loop.time()
         return self.roles
 
@@ -123,6 +167,12 @@ async def _role(wire: Mongodb) -> Hello | str:
             return await wire.hello()
     except (WireError, TimeoutError) as error:
         return str(error) or SILENT
+
+
+def _applied(hello: Json) -> tuple[int, Any]:
+    """The term comes first, since a member that must still roll back may have later timestamps."""
+    optime = hello["lastWrite"]["opTime"]
+    return optime["t"], optime["ts"]
 
 
 def _fitting(hellos: dict[int, Hello], preference: str) -> list[int]:

@@ -152,6 +152,33 @@ class Operation:
             with pymongo.timeout(ABORT_TIMEOUT):
                 await session.end_session()
 
+    async def collection_id(self) -> object:
+        """Its UUID, which changes when a write creates it again. None if it does not exist, "" if that is not told."""
+        from pymongo.errors import OperationFailure
+
+        collection = await self.at_primary()
+        try:
+            found = await (
+                await collection.database.list_collections(filter={"name": collection.name})
+            ).to_list()
+        except OperationFailure as error:
+            if error.code not in MILD:
+                raise
+            return ""
+        return found[0].get("info", {}).get("uuid", "") if found else None
+
+    async def peek(self, call: Call) -> Answer:
+        """Answers a final call with plain reads, since a secondary runs neither transactions nor writes."""
+        if call.f == "drain":
+            return Answer((await self._values({"_id": QUEUE})).get(QUEUE) or [])
+        if call.f == "txn":
+            values = await self._values({"_id": {"$in": [key for _, key, _ in call.value]}})
+            return Answer([[f, key, values.get(key)] for f, key, _ in call.value])
+        return Answer(await self._values({})) if self.documents.what == "bank" else await self.read(call)
+
+    async def _values(self, query: Json) -> Json:
+        return {document["_id"]: document.get("v") for document in await self.find(query)}
+
     # Registers and texts
 
     async def read(self, call: Call) -> Answer:

@@ -1,48 +1,84 @@
 """Asks Redis nodes which one is the primary: the servers themselves, their Sentinels, or the members of a cluster."""
 
 import asyncio
+import itertools
 import re
 from collections import Counter
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from engine.clients import Failed
-from engine.clients._leadership import Answers, Claim, Silence
+from engine.clients._leadership import Answers, Claim, Silence, claimants
+from engine.clients._redis_shard import Shard, shard_of
 from engine.wire import WireError
 from engine.wire.redis import Redis, ServerError
-from engine.wire.redis_role import role
+from engine.wire.redis_role import info, role
 
 FIND_TIMEOUT = 0.5  # seconds for a node to tell whether it is the primary
-Slots = frozenset[tuple[int, int, bytes]]  # first slot, last slot and the id of their primary
+SENTINEL_IDLE = re.compile(rb" name=sentinel-\w+-cmd .*?idle=(\d+)")
+MAX_SENTINEL_IDLE = 2  # seconds; a Sentinel pings each server at least once a second
+Info = dict[str, str]
 
 
 class Poll(NamedTuple):
     answers: Answers
-    slots: dict[str, Slots]  # as each node of a Redis Cluster sees them; empty without a cluster
+    infos: dict[str, Info]  # empty for a node that did not answer INFO
+    shards: dict[str, Shard]  # as each node of a Redis Cluster sees the slot; empty without a cluster
 
 
-async def poll(nodes: Mapping[str, Redis]) -> Poll:
+async def poll(nodes: Mapping[str, Redis], slot: int) -> Poll:
     """Asks all nodes at once. Raises Failed if it is canceled."""
+    answers: dict[str, Claim | Silence] = {}
+    infos: dict[str, Info] = {}
+    shards: dict[str, Shard] = {}
     try:
-        asked = dict(zip(nodes, await asyncio.gather(*map(_ask, nodes.values())), strict=True))
+        replies = await asyncio.gather(*(_ask(node, slot) for node in nodes.values()))
+        for name, (answer, its_info, shard) in zip(nodes, replies, strict=True):
+            answers[name], infos[name] = answer, its_info
+            if shard:
+                shards[name] = shard
+        claims = {} if shards else claimants(answers)
+        for old, new in itertools.permutations(claims, 2):
+            was_promoted = infos[new].get("master_replid2", "") == infos[old].get("master_replid")
+            if was_promoted and (claims[new].followed or await _has_the_sentinels(nodes[new], nodes[old])):
+                answers[new] = claims[new]._replace(term=1)
     except asyncio.CancelledError:
         raise Failed("no primary found in time") from None
-    answers = {name: answer for name, (answer, _) in asked.items()}
-    return Poll(answers, {name: slots for name, (_, slots) in asked.items() if slots})
+    return Poll(answers, infos, shards)
 
 
-async def _ask(node: Redis) -> tuple[Claim | Silence, Slots]:
+async def _ask(node: Redis, slot: int) -> tuple[Claim | Silence, Info, Shard | None]:
     try:
         async with asyncio.timeout(FIND_TIMEOUT):
-            its, info, ranges = await asyncio.gather(
-                role(node), _if_allowed(node, "INFO", "server"), _if_allowed(node, "CLUSTER", "SLOTS")
+            its, fields, members = await asyncio.gather(
+                role(node), _info_if_allowed(node), _if_allowed(node, "CLUSTER", "NODES")
             )
     except (WireError, ServerError, TimeoutError) as error:
-        return Silence(str(error) or "no answer in time"), frozenset()
-    run_id = re.search(rb"run_id:(\w+)", info or b"")
-    store = run_id[1].decode() if run_id else node.primary
+        return Silence(str(error) or "no answer in time"), {}, None
+    store = fields.get("run_id", node.primary)
     claim = Claim(its.name == "master", f"the role is {its.name}", followed=its.replicas > 0, store=store)
-    return claim, frozenset((first, last, owner[2]) for first, last, owner, *_ in ranges or ())
+    return claim, fields, shard_of(slot, (members or b"").decode(), node.host)
+
+
+async def _has_the_sentinels(new: Redis, old: Redis) -> bool:
+    """Whether most Sentinels reach only the promoted node. If they reach both, they will undo the promotion."""
+    try:
+        async with asyncio.timeout(FIND_TIMEOUT):
+            return await _active_sentinels(new) > 2 * await _active_sentinels(old)
+    except (WireError, ServerError, TimeoutError):
+        return False
+
+
+async def _active_sentinels(node: Redis) -> int:
+    idle_times = SENTINEL_IDLE.findall(await node.call("CLIENT", "LIST", "TYPE", "normal"))
+    return sum(int(idle) <= MAX_SENTINEL_IDLE for idle in idle_times)
+
+
+async def _info_if_allowed(node: Redis) -> Info:
+    try:
+        return await info(node, "default")
+    except ServerError:
+        return {}
 
 
 async def _if_allowed(node: Redis, *command: str) -> Any:
@@ -63,11 +99,3 @@ def named_by_sentinels(answers: Answers) -> str:
             return name
     most = max(votes.values(), default=0)
     raise Failed(f"only {most} of {len(answers)} Sentinels name the same primary")
-
-
-def require_agreement(slots: dict[str, Slots]) -> None:
-    """Raises Failed while a deposed member of a cluster still claims its slots."""
-    (first, seen), *others = slots.items()
-    for name, other in others:
-        if other != seen:
-            raise Failed(f"{first} and {name} name different primaries for the slots of the cluster")

@@ -23,6 +23,8 @@ Command = tuple[Argument, ...]
 class Commands(Protocol):
     """A session that sends commands to the right node."""
 
+    from_replicas: bool
+
     async def read(self, *command: Argument) -> Any: ...
 
     async def change(self, *command: Argument) -> Any: ...
@@ -102,11 +104,15 @@ class Operations:
         return None if value is None else int(value)
 
     async def drain(self, call: Call) -> Any:
+        if self.session.from_replicas:  # see `Dataset.replica`
+            return [int(value) for value in await self.session.read("LRANGE", self.key(call), 0, -1)]
         return [int(value) for value in await self.session.change("EVAL", DRAIN, 1, self.key(call))]
 
     async def txn(self, call: Call) -> Any:
         script, names, arguments = _script(call.value, self.key_of, lists=self.what == "list-append")
-        replies = await self.session.change("EVAL", script, len(names), *names, *arguments)
+        at_replica = self.session.from_replicas and all(f == "r" for f, _, _ in call.value)
+        send = self.session.read if at_replica else self.session.change
+        replies = await send("EVAL", script, len(names), *names, *arguments)
         return [
             [f, key, _parse(reply) if f == "r" else value]
             for (f, key, value), reply in zip(call.value, replies, strict=True)

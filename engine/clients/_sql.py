@@ -8,24 +8,27 @@ import asyncio
 import re
 import time
 from abc import abstractmethod
-from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from collections.abc import Callable
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, ClassVar
 
 from engine.calls import Answer, Call, DataSpec
-from engine.clients import EVERYTHING, LIFETIME, Client, Dataset, Failed, Session, Unknown
-from engine.clients._leadership import Claim, Leadership, claimants
+from engine.clients import EVERYTHING, LIFETIME, Client, Dataset, Failed, Session
+from engine.clients._following import looks_for_successor
+from engine.clients._leadership import Answers, Claim, Leadership, claimants
 from engine.clients._sql_connections import (
     Connection,
-    ConnectionLost,
     Connections,
+    GroupPlace,
     PrimaryFinder,
+    Replication,
     Server,
-    SqlError,
+    at_node,
     close_after,
 )
 from engine.clients._sql_operations import GUARD, Dialect, Operation, Tables
+from engine.clients._sql_replicas import Replicas
 from engine.parameters import param
 from engine.target import Node, Target
 
@@ -51,6 +54,9 @@ class SqlClient(Client):
     def dialect(self) -> Dialect: ...
 
     @abstractmethod
+    def _replication(self) -> Replication[Any]: ...
+
+    @abstractmethod
     async def connect(self, node: Node, only_reads: bool) -> Connection:
         """Raises SqlError or ConnectionLost."""
 
@@ -66,7 +72,7 @@ class SqlClient(Client):
         return claim.term if claim.leads else -1
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
-        return SqlDataset(target, use, self.dialect(), self.servers, lock=self.lock)
+        return SqlDataset(target, use, self.dialect(), self.servers, self._replication(), lock=self.lock)
 
     def servers(self, target: Target) -> list[Server]:
         return [Server(node.name, partial(self.connect, node), self.claim) for node in target.nodes]
@@ -79,34 +85,84 @@ class SqlDataset(Dataset):
         use: DataSpec,
         dialect: Dialect,
         servers: Callable[[Target], list[Server]],
+        replication: Replication[Any],
         *,
         lock: bool,
     ) -> None:
         super().__init__(target, use)
         self.servers = servers
-        self.finder = PrimaryFinder(servers(target), Leadership())
+        self.finder = PrimaryFinder(servers(target), Leadership(), replication)
         name = f"chaosboard_{int(time.time()):x}_{re.sub('[^a-z0-9]', '', use.prefix.lower())[-8:]}"
         self.tables = Tables(name, use.what, dialect, lock)
+        self.replicas = Replicas(self.tables)
+        self.group: list[str] = []  # the nodes that took writes at the start, if there were several
+        self._has_terms = False  # whether a new primary can be told from the old one
+        self._final_primary = ""
 
     def follow(self, target: Target) -> None:
         super().follow(target)
-        self.finder = PrimaryFinder(self.servers(target), self.finder.leadership)
+        self.finder = PrimaryFinder(self.servers(target), self.finder.leadership, self.finder.replication)
 
     def session(self, number: int, *, last: bool = False) -> "SqlSession":
         connections = Connections(self.finder, self.place(number), last=last)
+        if self.group and not last:
+            members = [index for index, node in enumerate(self.target.nodes) if node.name in self.group]
+            connections.group = GroupPlace(members, number, self.use) if members else None
+        connections.looks_out = self._has_terms and not last and looks_for_successor(number, self.use)
         return SqlSession(self.tables, connections, from_replicas=self.from_replicas(last))
+
+    async def serving(self) -> list[str]:
+        if self.use.read_from == "replicas":
+            return self._copies()
+        return self.group or [self.finder.leadership.likely(await self.finder.answers())]
+
+    async def holders(self) -> list[str]:
+        self._final_primary = self.finder.leadership.certain(await self.finder.answers())
+        return self._copies()
+
+    def _copies(self) -> list[str]:
+        return [node.name for node in self.target.nodes if node.name not in self.replicas.outsiders]
+
+    async def replica(self, node: str) -> Session:
+        """Asks for the primary only once, since each search waits for the nodes that hang."""
+        if not self._final_primary:
+            await self.holders()
+        if node != self._final_primary:
+            await self.replicas.require_caught_up(self.finder, node, self._final_primary)
+        connections = Connections(self.finder, self.finder.place_at(node), last=True)
+        return SqlSession(self.tables, connections, from_replicas=True)
 
     async def prepare(self) -> None:
         """Writes nothing while two nodes claim to lead: one may be a replica, which would diverge."""
         answers = await self.finder.answers()
         if len(names := list(claimants(answers))) > 1:
             raise Failed(f"{names[0]} and {names[1]} both say that they are the primary; make one read-only")
-        await self._at_primary(self._create_tables, self.finder.leadership.likely(answers))
+        primary = self.finder.leadership.likely(answers)
+        claim = claimants(answers)[primary]
+        self.tables = replace(self.tables, all_write=claim.all_write)
+        await at_node(self.finder, primary, self._create_tables)
+        if len(answers) == 1:
+            return
+        self._has_terms = claim.term > 0
+        await self.replicas.find_outsiders(self.finder, answers, primary)
+        if claim.all_write:
+            await self._form_group(answers)
+
+    async def _form_group(self, answers: Answers) -> None:
+        """Waits until each writable member has the tables. A node that does not answer may be one of them."""
+        writable = []
+        for name, claim in answers.items():
+            if not isinstance(claim, Claim):
+                raise Failed(f"{name} does not answer: {claim.why_not}")
+            if claim.leads:
+                await at_node(self.finder, name, self.replicas.await_backlog, current=True)
+                writable.append(name)
+        self.group = writable if len(writable) > 1 else []
 
     async def remove(self) -> None:
         """Drops the tables at every primary, since a deposed one has them too."""
         answers = await self.finder.answers()
-        drops = [self._at_primary(self._drop_tables, name) for name in claimants(answers)]
+        drops = [at_node(self.finder, name, self._drop_tables) for name in claimants(answers)]
         for error in await asyncio.gather(*drops, return_exceptions=True):
             if error:
                 raise error
@@ -128,22 +184,6 @@ class SqlDataset(Dataset):
     async def _drop_tables(self, connection: Connection) -> None:
         await connection.ask(self.tables.sql("DROP TABLE IF EXISTS {t}"))
         await connection.ask(self.tables.sql("DROP TABLE IF EXISTS {t}_q"))
-
-    async def _at_primary(self, act: Callable[[Connection], Awaitable[None]], name: str = "") -> None:
-        """Runs `act`, which may be repeated, with a connection of its own. Raises Failed or Unknown."""
-        connections = Connections(self.finder, self.place(0))
-        connections.primary = self.finder.number(name) if name else None
-
-        async def run() -> None:
-            await act(await connections.to_primary())
-
-        task = asyncio.get_running_loop().create_task(run())
-        try:
-            await asyncio.shield(task)
-        except (SqlError, ConnectionLost) as error:
-            raise Unknown(str(error)) from None
-        finally:
-            close_after(task, connections)
 
 
 def _age(table: str) -> float:

@@ -2,15 +2,18 @@
 
 import asyncio
 from abc import ABC, abstractmethod
+from collections import deque
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Generic, TypeVar
 
-from engine.calls import Place
-from engine.clients import Failed
-from engine.clients._leadership import Answers, Claim, Leadership, Silence
+from engine.calls import DataSpec, Place
+from engine.clients import Failed, Unknown
+from engine.clients._following import Lookout
+from engine.clients._leadership import Answers, Claim, Leadership, Silence, successor
 
 FIND_TIMEOUT = 1.0  # seconds to connect to a node, and as many for its answer whether it is the primary
+T = TypeVar("T")
 Rows = list[tuple[Any, ...]]
 Key = tuple[int, bool]  # the number of a node, and whether the connection is only for reads
 
@@ -20,12 +23,14 @@ class SqlError(Exception):
 
     `sure`: the statement, and its transaction, certainly did not happen.
     `mild`: only the transaction lost against another one; server and connection are fine.
+    `no_table`: the statement's table does not exist.
     """
 
-    def __init__(self, message: str, *, sure: bool, mild: bool = False) -> None:
+    def __init__(self, message: str, *, sure: bool, mild: bool = False, no_table: bool = False) -> None:
         super().__init__(message)
         self.sure = sure
         self.mild = mild
+        self.no_table = no_table
 
 
 class ConnectionLost(Exception):
@@ -52,6 +57,47 @@ class Connection(ABC):
         """Closes it without a goodbye. No call may be pending."""
 
 
+class Replication(ABC, Generic[T]):
+    """How one kind of server reports its progress. All methods raise SqlError or ConnectionLost."""
+
+    @abstractmethod
+    async def lineage(self, connection: Connection) -> str:
+        """Differs between servers that are known not to be copies of each other."""
+
+    async def make_current(self, connection: Connection) -> None:
+        """In a group, makes the connection's reads wait for what other members have committed."""
+
+    @abstractmethod
+    async def position(self, primary: Connection) -> T:
+        """A position after all its commits. Raises Unsupported."""
+
+    @abstractmethod
+    async def require(self, replica: Connection, goal: T) -> None:
+        """Raises Behind, Unsupported or Failed unless the replica has applied everything up to `goal`."""
+
+
+class GroupPlace(Place):
+    """A client's place among the `members` of a group that all take writes.
+
+    With failover and fewer clients than members, a client alternates between several until its first error.
+    """
+
+    def __init__(self, members: list[int], number: int, use: DataSpec) -> None:
+        super().__init__(len(members), number, use.placement)
+        self.members = members
+        self.share = deque(range(number, len(members), use.clients or len(members)))
+
+    def next(self) -> int:
+        if self.share and self.placement == "failover":
+            self.at = self.share[0]
+            self.share.rotate()
+        return self.members[super().next()]
+
+    def failed(self) -> None:
+        self.share.clear()
+        super().failed()
+
+
 @dataclass(eq=False)
 class Server:
     """One node."""
@@ -64,9 +110,11 @@ class Server:
 class PrimaryFinder:
     """Asks all nodes at once which one is the primary; clients that ask meanwhile share the answer."""
 
-    def __init__(self, servers: list[Server], leadership: Leadership) -> None:
+    def __init__(self, servers: list[Server], leadership: Leadership, replication: Replication[Any]) -> None:
         self.servers = servers
         self.leadership = leadership
+        self.replication = replication
+        self.lookout = Lookout(self.answers)
         self.asking: asyncio.Task[Answers] | None = None
 
     async def find(self, *, certain: bool = False) -> int:
@@ -74,8 +122,16 @@ class PrimaryFinder:
         decide = self.leadership.certain if certain else self.leadership.likely
         return self.number(decide(await self.answers()))
 
+    def successor_of(self, primary: int) -> int:
+        """The node that has replaced this primary, as far as is known without waiting; or else the primary."""
+        name = successor(self.lookout.latest() or {}, self.servers[primary].name)
+        return primary if name is None else self.number(name)
+
     def number(self, name: str) -> int:
         return [server.name for server in self.servers].index(name)
+
+    def place_at(self, name: str) -> Place:
+        return Place(len(self.servers), self.number(name), "pinned")
 
     async def answers(self) -> Answers:
         if self.asking is None or self.asking.done():
@@ -117,23 +173,33 @@ class Connections:
         connections: dict[Key, Connection] | None = None,
         *,
         last: bool = False,
+        group: GroupPlace | None = None,
+        looks_out: bool = False,
     ) -> None:
         self.finder = finder
-        self.last = last  # for the final read, which needs a primary that is beyond doubt
+        self.last = last  # for the final read, which needs a primary that is beyond doubt and up to date
+        self.group = group  # takes the place of the primary
+        self.looks_out = looks_out  # moves to a new primary while the old one still answers
         self.place = place
         self.connections = connections or {}
         self.primary: int | None = None
         self.current: Connection | None = None  # the one in use
         self.current_key: Key | None = None  # set already while it is being made
         self.asked = ""  # the name of the node
+        self._has_moved = False  # in this operation
 
     def begin(self) -> None:
         """To be called before each operation."""
         self.current = self.current_key = None
+        self._has_moved = False
 
     async def to_primary(self) -> Connection:
+        if self.group:
+            return await self._connect(self.group.next())
         if self.primary is None:
             self.primary = await self.finder.find(certain=self.last)
+        elif self.looks_out:
+            self.primary = self.finder.successor_of(self.primary)
         return await self._connect(self.primary)
 
     async def to_any_node(self) -> Connection:
@@ -147,6 +213,9 @@ class Connections:
         if key not in self.connections:
             try:
                 self.connections[key] = await self.finder.servers[node].connect(only_reads)
+                if self.last:
+                    self.current = self.connections[key]
+                    await self.finder.replication.make_current(self.current)
             except (SqlError, ConnectionLost) as error:
                 self.forget()
                 raise Failed(str(error)) from None
@@ -156,7 +225,7 @@ class Connections:
     def forget(self) -> None:
         """Closes the connection in use, and asks again which node is the primary."""
         self.primary = self.current = None
-        self.place.failed()
+        self._move_on()
         if self.current_key is not None and (connection := self.connections.pop(self.current_key, None)):
             connection.drop()
 
@@ -166,13 +235,47 @@ class Connections:
         self.connections = {
             key: connection for key, connection in self.connections.items() if key == self.current_key
         }
+        self._move_on()
+        return Connections(
+            self.finder, self.place, idle, last=self.last, group=self.group, looks_out=self.looks_out
+        )
+
+    def _move_on(self) -> None:
+        if self._has_moved:  # an abandoned operation fails a second time when its connection is cut
+            return
+        self._has_moved = True
         self.place.failed()
-        return Connections(self.finder, self.place, idle, last=self.last)
+        if self.group:
+            self.group.failed()
 
     def close(self) -> None:
         for connection in self.connections.values():
             connection.drop()
         self.connections.clear()
+
+
+async def at_node(
+    finder: PrimaryFinder,
+    name: str,
+    act: Callable[[Connection], Awaitable[T]],
+    *,
+    only_reads: bool = False,
+    current: bool = False,
+) -> T:
+    """Runs `act` with a connection of its own; see `Replication.make_current`. Raises Failed or Unknown."""
+    connections = Connections(finder, finder.place_at(name), last=current)
+    connections.primary = finder.number(name)
+
+    async def run() -> T:
+        return await act(await (connections.to_any_node() if only_reads else connections.to_primary()))
+
+    task = asyncio.get_running_loop().create_task(run())
+    try:
+        return await asyncio.shield(task)
+    except (SqlError, ConnectionLost) as error:
+        raise Unknown(str(error)) from None
+    finally:
+        close_after(task, connections)
 
 
 def close_after(task: "asyncio.Task[Any]", connections: Connections) -> None:

@@ -7,7 +7,7 @@ from typing import Any
 import orjson
 
 from engine.calls import INSUFFICIENT, MISMATCH, Answer, Call
-from engine.clients import Failed, Unknown
+from engine.clients import Failed, Gone, Unknown
 from engine.clients._sql_connections import Connection, ConnectionLost, Connections, Rows, SqlError
 
 GUARD = "guard"  # the key of the row that every operation on a queue locks
@@ -35,6 +35,7 @@ class Tables:
     what: str
     dialect: Dialect
     lock: bool  # transactions lock what they read
+    all_write: bool = False  # they are in a group whose members all take writes
 
     def sql(self, statement: str) -> str:
         return statement.replace("{t}", self.name)
@@ -56,6 +57,8 @@ class Operation:
             return await OPERATIONS[call.f](self, call)
         except SqlError as error:
             await self._roll_back(error)
+            if error.no_table and self.connections.last:
+                raise Gone("table") from None
             raise (Failed if error.sure or not self.committing else Unknown)(str(error)) from None
         except ConnectionLost as error:
             self.connections.forget()
@@ -178,6 +181,9 @@ class Operation:
         return Answer(await self.transact(steps))
 
     async def drain(self, call: Call) -> Answer:
+        if self.from_replicas:  # see `Dataset.replica`
+            return Answer([int(v) for (v,) in await self.select("SELECT v FROM {t}_q ORDER BY id")])
+
         async def steps(connection: Connection) -> Any:
             await self._lock_queue(connection)
             rows = await connection.ask(self.sql("SELECT v FROM {t}_q ORDER BY id FOR UPDATE"))
@@ -189,6 +195,8 @@ class Operation:
     async def _lock_queue(self, connection: Connection) -> None:
         """Lets in one transaction at a time, so that ids are in the order of the commits."""
         await connection.ask(self.sql("SELECT c FROM {t} WHERE k = %s FOR UPDATE"), GUARD)
+        if self.tables.all_write:  # a lock holds on one member only, but two updates conflict
+            await connection.ask(self.sql("UPDATE {t} SET n = n + 1 WHERE k = %s"), GUARD)
 
     async def transfer(self, call: Call) -> Answer:
         """Reads both balances and writes both: only the isolation of transactions keeps others out."""

@@ -7,8 +7,18 @@ from typing import Any, ClassVar
 
 import orjson
 
-from engine.calls import INSUFFICIENT, MISMATCH, Answer, Call, DataSpec
-from engine.clients import EVERYTHING, LIFETIME, Client, Dataset, Failed, Unknown
+from engine.calls import INSUFFICIENT, MISMATCH, Answer, Call, DataSpec, Place
+from engine.clients import (
+    EVERYTHING,
+    LIFETIME,
+    Behind,
+    Client,
+    Dataset,
+    Failed,
+    Session,
+    Unknown,
+    Unsupported,
+)
 from engine.clients._over_http import HttpSession
 from engine.json_object import Json
 from engine.target import Target
@@ -25,6 +35,7 @@ REFUSALS = (
     "user name is empty",
     "permission denied",
 )
+CATCH_UP_WAIT = 1.5  # seconds for a linearizable read, before its member counts as behind
 CONFLICT = "another client changed it at the same time"
 
 
@@ -55,6 +66,29 @@ class _Dataset(Dataset):
     def session(self, number: int, *, last: bool = False) -> "_Session":
         members = [etcd_client(node, connections=2) for node in self.target.nodes]
         return _Session(self.target, members, self.place(number), self, self.from_replicas(last))
+
+    async def serving(self) -> list[str]:
+        return await self.holders()
+
+    async def replica(self, node: str) -> Session:
+        """A member answers a linearizable read only after it has applied all that the leader had committed."""
+        request = {"key": self.key("")}
+        async with self._session_at(node) as session:
+            await session.post("/v3/kv/range", {**request, "serializable": True})
+            try:
+                async with asyncio.timeout(CATCH_UP_WAIT):
+                    await session.post("/v3/kv/range", request)
+            except (Failed, Unknown, TimeoutError) as error:
+                if "not supported for learner" in str(error):
+                    raise Unsupported("it is a learner. Promote it to have it compared") from None
+                raise Behind("it has not caught up with the leader") from None
+        return self._session_at(node)
+
+    def _session_at(self, node: str) -> "_Session":
+        names = [each.name for each in self.target.nodes]
+        session = self.session(0)
+        session.place, session.from_replicas = Place(len(names), names.index(node), "pinned"), True
+        return session
 
     async def prepare(self) -> None:
         self.lease = str((await self._ask_any("/v3/lease/grant", {"TTL": LIFETIME}))["ID"])
@@ -148,7 +182,7 @@ class _Session(HttpSession):
 
     async def _transfer(self, call: Call) -> Answer:
         source, to, amount = (call.value[name] for name in ("from", "to", "amount"))
-        accounts = await self._get_all([source, to])
+        accounts = await self._get_all([source, to], latest=True)
         source_balance, to_balance = accounts[source][0], accounts[to][0]
         if source_balance < amount:
             raise Failed(INSUFFICIENT)
@@ -171,8 +205,11 @@ class _Session(HttpSession):
 
     async def _drain(self, call: Call) -> Answer:
         """Reads and deletes all elements in one transaction."""
+        in_order = {"sort_order": "ASCEND", "sort_target": "CREATE"}
+        if self.from_replicas:  # see `Dataset.replica`
+            return Answer([_value(kv) for kv in await self._all(in_order, latest=False)])
         every = self.dataset.all_keys()
-        read = {"request_range": {**every, "sort_order": "ASCEND", "sort_target": "CREATE"}}
+        read = {"request_range": {**every, **in_order}}
         answer = await self.post("/v3/kv/txn", {"success": [read, {"request_delete_range": every}]})
         return Answer([_value(kv) for kv in answer["responses"][0]["response_range"].get("kvs", ())])
 
@@ -180,7 +217,8 @@ class _Session(HttpSession):
 
     async def _txn(self, call: Call) -> Answer:
         """Reads all its keys at one revision, and writes only if none of them has changed since."""
-        current = await self._get_all(list(dict.fromkeys(key for _, key, _ in call.value)))
+        writes = any(f != "r" for f, _, _ in call.value)
+        current = await self._get_all(list(dict.fromkeys(key for _, key, _ in call.value)), latest=writes)
         values: Json = {key: value for key, (value, _) in current.items()}
         done, changed = [], Json()
         for f, key, value in call.value:
@@ -205,9 +243,12 @@ class _Session(HttpSession):
         serializable = self.from_replicas and not latest
         return await self._post_read("/v3/kv/range", {**request, "serializable": serializable})
 
-    async def _get_all(self, names: list[str]) -> dict[str, tuple[Any, int]]:
+    async def _get_all(self, names: list[str], *, latest: bool) -> dict[str, tuple[Any, int]]:
         """Value and revision by name, all at one moment."""
-        reads = [{"request_range": {"key": self.dataset.key(name)}} for name in names]
+        serializable = self.from_replicas and not latest
+        reads = [
+            {"request_range": {"key": self.dataset.key(name), "serializable": serializable}} for name in names
+        ]
         answer = await self._post_read("/v3/kv/txn", {"success": reads})
         return {
             name: _first(response["response_range"])

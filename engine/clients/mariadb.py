@@ -1,11 +1,12 @@
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from engine.clients._leadership import Claim
+from engine.clients._mysql_replication import MysqlReplication
 from engine.clients._sql import LEVELS, SqlClient, isolation_param
-from engine.clients._sql_connections import Connection, ConnectionLost, Rows, SqlError
+from engine.clients._sql_connections import Connection, ConnectionLost, Replication, Rows, SqlError
 from engine.clients._sql_operations import Dialect
 from engine.parameters import param
 from engine.target import Node
@@ -18,7 +19,8 @@ from engine.wire.mysql_role import Member
 MILD = (1020, 1205, 1213)  # lost against another transaction, or did not get a lock
 DENIED = (1044, 1142, 1143, 1226, 1227, 1820)  # the user lacks a privilege, a quota or a valid password
 READ_ONLY = (1036, 1047, 1290, 1792, 1836, 1874, 3989)  # 1047 is of a Galera member that is not ready
-INVALID = (1054, 1062, 1064, 1146)  # unknown column, duplicate key, syntax, unknown table
+NO_TABLE = 1146
+INVALID = (1054, 1062, 1064, NO_TABLE)  # unknown column, duplicate key, syntax
 UNFIT = (3098,)  # for Group Replication, as serializable transactions are with several primaries
 # After any other error the transaction may be committed.
 ABORTED = MILD + DENIED + READ_ONLY + INVALID + UNFIT
@@ -38,7 +40,7 @@ TABLES = (
 
 @dataclass(frozen=True)
 class Mariadb(SqlClient):
-    """Rows in a table of their own in MariaDB, written to the primary."""
+    """Rows in a table of their own in MariaDB, written to the primary, or to all nodes of a Galera cluster."""
 
     isolation: str = isolation_param("read-uncommitted", *LEVELS)
     user: str = param("", help="User name. Default: that of the service's connection.")
@@ -61,6 +63,9 @@ class Mariadb(SqlClient):
             update_returns=False,
         )
 
+    def _replication(self) -> Replication[Any]:
+        return MysqlReplication(_member_at)
+
     async def connect(self, node: Node, only_reads: bool) -> Connection:
         login = self.user, self.password, self.database
         options = mariadb_options(node.connection, node.host, node.port, *login)
@@ -78,10 +83,18 @@ class Mariadb(SqlClient):
 
     @staticmethod
     async def claim(connection: Connection) -> Claim:
-        assert isinstance(connection, _Connection)
-        with _as_sql_errors():
-            its = await (await Member.of(connection.server)).role()
-        return Claim(not its.why_not, its.why_not, followed=its.followed, store=its.store)
+        async with _member_at(connection) as member:
+            its = await member.role()
+        return Claim(
+            not its.why_not, its.why_not, followed=its.followed, store=its.store, all_write=member.all_write
+        )
+
+
+@asynccontextmanager
+async def _member_at(connection: Connection) -> AsyncIterator[Member]:
+    assert isinstance(connection, _Connection)
+    with _as_sql_errors():
+        yield await Member.of(connection.server)
 
 
 async def _use_default_database(server: Mysql) -> None:
@@ -125,6 +138,8 @@ def _as_sql_errors() -> Iterator[None]:
     try:
         yield
     except ServerError as error:
-        raise SqlError(str(error), sure=error.code in ABORTED, mild=error.code in MILD) from None
+        raise SqlError(
+            str(error), sure=error.code in ABORTED, mild=error.code in MILD, no_table=error.code == NO_TABLE
+        ) from None
     except Lost as error:
         raise ConnectionLost(str(error)) from None

@@ -2,7 +2,7 @@ import asyncio
 from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
-from engine.calls import INSUFFICIENT, MISMATCH, Answer, Call, DataSpec
+from engine.calls import INSUFFICIENT, MISMATCH, Answer, Call, DataSpec, Place
 from engine.clients import EVERYTHING, Client, Dataset, Failed, Session
 from engine.host.simulated import wrong
 from engine.target import Target
@@ -26,7 +26,11 @@ class _Dataset(Dataset):
     objects: dict[str | None, Any] = field(default_factory=dict)
 
     def session(self, number: int, *, last: bool = False) -> Session:
-        return _Session(self)
+        return _Session(self, None if last or self.use.placement == "failover" else self.place(number))
+
+    async def holders(self) -> list[str]:
+        """Simulated nodes share their objects, so there are no copies to compare."""
+        return []
 
     async def prepare(self) -> None:
         self.objects.clear()
@@ -39,9 +43,12 @@ class _Dataset(Dataset):
 @dataclass(eq=False)
 class _Session(Session):
     dataset: _Dataset
+    place: Place | None  # without one, the first node that is up answers
 
     async def call(self, call: Call) -> Answer:
-        node = next((node for node in self.dataset.target.nodes if not wrong(node).get("down")), None)
+        nodes = self.dataset.target.nodes
+        candidates = [nodes[self.place.next()]] if self.place else nodes
+        node = next((node for node in candidates if not wrong(node).get("down")), None)
         if node is None:
             raise Failed("connection refused")
         self.asked = node.name

@@ -3,11 +3,12 @@ import re
 import time
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
 from engine.calls import Answer, Call, DataSpec, Place
-from engine.clients import EVERYTHING, LIFETIME, Client, Dataset, Failed, Session
+from engine.clients import EVERYTHING, LIFETIME, Client, Dataset, Failed, Gone, Session
+from engine.clients._following import looks_for_successor
 from engine.clients._mongodb_members import Members
 from engine.clients._mongodb_operations import OPERATIONS, Documents, Operation
 from engine.errors import BadInput, Refused
@@ -70,7 +71,9 @@ class Mongodb(Client):
         spreads = use.read_from == "replicas" or self.read_preference not in (None, "primary")
         if spreads and self.read_concern == "linearizable":
             return "Only the primary serves linearizable reads. Read from it, or use read_concern: majority."
-        return ""
+        if use.read_from == "replicas" and self.read_preference == "primary":
+            return "read_preference: primary contradicts read_from: replicas. Remove one of them."
+        return super().why_not_supported(use)
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
         return _Dataset(target, use, self._as_in(target.connection.options)._documents(target, use))
@@ -103,6 +106,7 @@ class _Dataset(Dataset):
         super().__init__(target, use)
         self.documents = documents
         self._held: list[Members] = []  # until `remove`, so that the first sessions find connections
+        self._collection_id: object = ""
         self.follow(target)
 
     def follow(self, target: Target) -> None:
@@ -112,7 +116,22 @@ class _Dataset(Dataset):
         self._held.append(self.members)
 
     def session(self, number: int, *, last: bool = False) -> "_Session":
-        return _Session(self.documents, self.members, self.place(number), last=last)
+        if last:
+            return _LastSession(self.documents, self.members, self.place(number), self._collection_id)
+        looks_out = len(self.target.nodes) > 1 and looks_for_successor(number, self.use)
+        return _Session(self.documents, self.members, self.place(number), looks_out=looks_out)
+
+    async def serving(self) -> list[str]:
+        only_primary = self.use.what in (*IN_TRANSACTIONS, "queue")
+        return await self.members.serving("primary" if only_primary else self.documents.read_preference)
+
+    async def holders(self) -> list[str]:
+        return await self.members.holders()
+
+    async def replica(self, node: str) -> Session:
+        member = await self.members.caught_up(node)
+        local = replace(self.documents, read_concern="local", read_preference="nearest")
+        return _ReplicaSession(local, self.members, member)
 
     async def prepare(self) -> None:
         async with self.session(next(self.attempts)) as session:
@@ -147,6 +166,7 @@ class _Dataset(Dataset):
                 raise
         for key, value in self.use.given.items():
             await operation.change(key, {"$set": {"v": value}})
+        self._collection_id = await operation.collection_id()
         return Answer(None)
 
 
@@ -156,11 +176,16 @@ async def _drop(operation: Operation) -> Answer:
 
 
 class _Session(Session):
-    def __init__(self, documents: Documents, members: Members, place: Place, *, last: bool) -> None:
+    last = False
+
+    def __init__(
+        self, documents: Documents, members: Members, place: Place, *, looks_out: bool = False
+    ) -> None:
         self.documents = documents
         self.members = members
         self.place = place
-        self.last = last
+        self.looks_out = looks_out  # moves to a new primary while the old one still answers
+        self._primary: tuple[int, Hello] | None = None  # with which it stays otherwise
         self._tasks: set[asyncio.Task[Answer]] = set()
         self._open = True
         members.enter()
@@ -184,6 +209,7 @@ class _Session(Session):
             raise
         finally:
             if operation.node_failed:
+                self._primary = None
                 self.members.forget()
                 self.place.failed()
 
@@ -193,12 +219,57 @@ class _Session(Session):
             task.exception()  # marks it as seen, or asyncio logs it
 
     async def _reach(self, preference: str) -> tuple[Any, Hello]:
-        number, hello = await self.members.pick(preference, self.place)
+        number, hello = await self._pick(preference)
         self.asked = self.members.nodes[number].name
         return self.members.client(number), hello
+
+    async def _pick(self, preference: str) -> tuple[int, Hello]:
+        if preference == "primary" and self._primary:
+            return self._primary
+        number, hello = await self.members.pick(preference, self.place, looks_out=self.looks_out)
+        if hello.role == "primary" and not self.looks_out:
+            self._primary = number, hello
+        return number, hello
 
     async def close(self) -> None:
         if self._open:
             self._open = False
             await asyncio.gather(*self._tasks, return_exceptions=True)
             await self.members.leave()
+
+
+class _LastSession(_Session):
+    """MongoDB reads a missing collection as an empty one, and any write creates it again. Only its UUID tells."""
+
+    last = True
+
+    def __init__(self, documents: Documents, members: Members, place: Place, collection_id: object) -> None:
+        super().__init__(documents, members, place)
+        self._unconfirmed = collection_id
+
+    async def call(self, call: Call) -> Answer:
+        if self._unconfirmed:
+            await self.perform(self._confirm)
+        return await super().call(call)
+
+    async def _confirm(self, operation: Operation) -> Answer:
+        """A set that was created again is read, since that shows exactly which elements were lost."""
+        found = await operation.collection_id()
+        is_replaced = found not in ("", self._unconfirmed)
+        if found is None or (is_replaced and self.documents.what != "set"):
+            await operation.find({"_id": None})  # fails unless the node is the primary
+            raise Gone("collection")
+        self._unconfirmed = ""
+        return Answer(None)
+
+
+class _ReplicaSession(_Session):
+    def __init__(self, documents: Documents, members: Members, member: tuple[int, Hello]) -> None:
+        super().__init__(documents, members, Place(1, 0, "pinned"))
+        self._member = member
+
+    async def call(self, call: Call) -> Answer:
+        return await self.perform(lambda operation: operation.peek(call))
+
+    async def _pick(self, preference: str) -> tuple[int, Hello]:
+        return self._member

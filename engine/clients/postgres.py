@@ -6,8 +6,9 @@ from functools import partial
 from typing import Any, ClassVar
 
 from engine.clients._leadership import Claim
+from engine.clients._postgres_replication import PostgresReplication
 from engine.clients._sql import SqlClient
-from engine.clients._sql_connections import Connection, ConnectionLost, Rows, SqlError
+from engine.clients._sql_connections import Connection, ConnectionLost, Replication, Rows, SqlError
 from engine.clients._sql_operations import Dialect
 from engine.parameters import param
 from engine.target import Node
@@ -18,6 +19,7 @@ from engine.wire.postgres import first_line, why_not_connected
 ABORTED = ("0A", "22", "23", "25", "3F", "40", "42", "55P03")
 UNSURE = ("08", "57P", "58", "XX", "40003")  # known to follow a commit at times
 MILD = ("40001", "40P01", "55P03")  # lost against another transaction, or did not get a lock
+NO_TABLE = "42P01"
 UPSERT = "INSERT INTO {t} (k, %s, n) VALUES (%%s, %%s, 1) ON CONFLICT (k) DO UPDATE SET %s, n = {t}.n + 1 RETURNING n"
 # Lets the server see within 100 ms that its client is gone, also while it waits for a lock.
 CHECK_CLIENT = (
@@ -59,6 +61,9 @@ class Postgres(SqlClient):
             old_tables="SELECT tablename FROM pg_tables WHERE tablename LIKE 'chaosboard\\_%%' AND schemaname = 'public'",
             update_returns=True,
         )
+
+    def _replication(self) -> Replication[Any]:
+        return PostgresReplication()
 
     async def connect(self, node: Node, only_reads: bool) -> Connection:
         import psycopg
@@ -120,7 +125,9 @@ class _Connection(Connection):
             state = error.diag.sqlstate
             if state:
                 sure, mild = state.startswith(ABORTED) and not state.startswith(UNSURE), state in MILD
-                raise SqlError(first_line(str(error)), sure=sure, mild=mild) from None
+                raise SqlError(
+                    first_line(str(error)), sure=sure, mild=mild, no_table=state == NO_TABLE
+                ) from None
             raise ConnectionLost(first_line(str(error))) from None
 
     def cut(self) -> None:

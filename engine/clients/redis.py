@@ -1,12 +1,16 @@
 import asyncio
+import time
 from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
 from engine.calls import Answer, Call, DataSpec, Place
 from engine.clients import EVERYTHING, LIFETIME, Client, Dataset, Failed, Session, Unknown, outcome
-from engine.clients._leadership import Leadership, claimants
-from engine.clients._redis_claims import FIND_TIMEOUT, named_by_sentinels, poll, require_agreement
+from engine.clients._following import Goals, Lookout, looks_for_successor
+from engine.clients._leadership import Leadership, claimants, successor
+from engine.clients._redis_claims import FIND_TIMEOUT, Poll, named_by_sentinels, poll
 from engine.clients._redis_operations import CAS, DRAIN, TRANSFER, Command, Operations
+from engine.clients._redis_replicas import outsiders, replica_addresses, require_caught_up
+from engine.clients._redis_shard import members, require_agreement
 from engine.parameters import param
 from engine.target import Target, identity
 from engine.target.clients import redis_client
@@ -43,63 +47,144 @@ class _Dataset(Dataset):
     used_keys: set[str] = field(default_factory=set)
     leadership: Leadership = field(default_factory=Leadership)
     named: set[str] = field(default_factory=set)  # addresses of the primaries that Sentinels named
+    members: list[str] = field(default_factory=list)  # the servers with the keys, by name or else by address
+    in_cluster: bool = False
+    goals: Goals[int] = field(default_factory=Goals)
+
+    def __post_init__(self) -> None:
+        self.slot = slot_of(self.use.prefix)
+        self.lookout = Lookout(self._look_out)
+        self._outsiders: set[str] | None = None
 
     def session(self, number: int, *, last: bool = False) -> "_Session":
-        nodes = [redis_client(node) for node in self.target.nodes]
-        return _Session(self, nodes, self.place(number), from_replicas=self.from_replicas(last), last=last)
+        readers = self.members or [node.name for node in self.target.nodes]
+        place = Place(len(readers), number, self.use.placement)
+        session = _Session(self, readers, place, from_replicas=self.from_replicas(last), last=last)
+        can_fail_over = len(self.target.nodes) > 1 or bool(self.target.connection.sentinel)
+        session.looks_out = can_fail_over and not last and looks_for_successor(number, self.use)
+        return session
 
     def key(self, name: object = None) -> str:
-        key = self.use.prefix if name is None else f"{self.use.prefix}/{name}"
-        if self.use.what in ("list-append", "rw-register"):  # a transaction needs its keys in one slot
-            key = f"{{{self.use.prefix}}}/{name}"
+        """The hash tag keeps all keys in one slot of a cluster, so that they have one leader."""
+        prefix = self.use.prefix
+        key = prefix if name is None else f"{prefix}/{name}{{{prefix}}}"
         self.used_keys.add(key)
         return key
 
+    def leader_options(self) -> dict[str, str]:
+        return {"slot": str(self.slot)} if self.in_cluster else {}
+
+    def name_of(self, address: str) -> str:
+        """A server that is not a node of the service is named by its address."""
+        for node in self.target.nodes:
+            if identity(address) in (identity(node.address), identity(node.own_address)):
+                return node.name
+        return identity(address)
+
     async def prepare(self) -> None:
         """Only accounts have a value at first."""
+        if len(self.target.nodes) > 1 or self.use.read_from == "replicas":
+            await self.holders()
         if self.use.given:
             fields = [part for pair in self.use.given.items() for part in pair]
             async with self.session(0) as session:
                 await session.at_primary(("HSET", self.key(), *fields), ("EXPIRE", self.key(), LIFETIME))
 
+    async def serving(self) -> list[str]:
+        if self.use.read_from == "replicas":
+            return self.members
+        async with self.session(0) as session:
+            return [session.server_behind(session.likely(await session.poll()))]
+
+    async def holders(self) -> list[str]:
+        """A replica that has lost its primary since the first call is still expected to have the keys."""
+        async with self.session(0) as session:
+            found = await session.poll()
+            primary = session.likely(found)
+            if found.shards:
+                self.members = [self.name_of(member) for member in members(found.shards)]
+            elif self.target.connection.sentinel:
+                servers = [session.server_behind(primary), *replica_addresses(found.infos[primary])]
+                self.members = list(dict.fromkeys([*self.members, *servers]))
+            else:
+                if self._outsiders is None:
+                    self._outsiders = outsiders(found, primary)
+                self.members = [name for name in found.answers if name not in self._outsiders]
+        return self.members
+
+    async def replica(self, node: str) -> Session:
+        async with self.session(0) as session:
+            primary = await session.find_certain()
+            if node != primary:
+                await require_caught_up(node, session.to(node), session.to(primary), self.goals)
+        return _Session(self, [node], Place(1, 0, "pinned"), from_replicas=True, last=False)
+
+    async def _look_out(self) -> dict[str, str]:
+        """The successor of each deposed primary. It uses new connections, which ask the Sentinels again."""
+        async with self.session(0) as session:
+            found = await session.poll()
+            if found.shards:
+                return dict.fromkeys(self.members, session.likely(found))
+            if self.target.connection.sentinel:
+                return dict.fromkeys(self.named, session.server_behind(named_by_sentinels(found.answers)))
+            return {name: successor(found.answers, name) or name for name in found.answers}
+
     async def remove(self) -> None:
         """Deletes the keys at every primary, since a deposed one has them too."""
+        self.lookout.stop()
         async with self.session(0) as session:
-            session.nodes += [redis_client(self.target.nodes[0], address) for address in self.named]
-            nodes = session.by_name()
-            answers, in_cluster = await poll(nodes)
-            leader = self.leadership.likely(answers)
-            for name in dict.fromkeys([leader, *(() if in_cluster else claimants(answers))]):
-                session.primary = nodes[name]
+            found = await session.poll(*self.named)
+            for name in dict.fromkeys(
+                [session.likely(found), *(() if found.shards else claimants(found.answers))]
+            ):
+                session.primary = name
                 for key in sorted(self.used_keys):
                     await session.at_primary(("UNLINK", key))
-            if not in_cluster:
-                self.leadership.not_deposed(answers)
+            if not found.shards:
+                self.leadership.not_deposed(found.answers)
 
 
 @dataclass(eq=False)
 class _Session(Session):
     dataset: _Dataset
-    nodes: list[Connection]
-    place: Place
-    from_replicas: bool  # reads go to the node whose turn it is
+    readers: list[str]
+    place: Place  # among the readers
+    from_replicas: bool  # reads go to the reader whose turn it is
     last: bool  # makes sure before each operation which node is the primary
-    primary: Connection | None = None
-    # of the slots of a Redis Cluster that were used
-    owners: dict[int, Connection] = field(default_factory=dict)
+    looks_out: bool = False  # moves to a new primary while the old one still answers
+    primary: str = ""
+    found_at: float = 0.0  # monotonic seconds
+    connections: dict[str, Connection] = field(default_factory=dict)
     expiring: "asyncio.Task[None] | None" = None
 
     async def call(self, call: Call) -> Answer:
         if self.last:
-            self.primary = await self._find_certain()
+            self.primary = await self.find_certain()
+        elif self.looks_out and self.primary:
+            self._follow_successor()
         operations = Operations(self, self.dataset.use.what, self.dataset.key)
         return Answer(await getattr(operations, call.f)(call))
 
-    def by_name(self) -> dict[str, Connection]:
-        """A node that is not registered is named by its address."""
-        names = [node.name for node in self.dataset.target.nodes]
-        names += [node.address for node in self.nodes[len(names) :]]
-        return dict(zip(names, self.nodes, strict=True))
+    def _follow_successor(self) -> None:
+        """Ignores an answer from before this session found its primary."""
+        current = self.server_behind(self.primary)
+        successors = self.dataset.lookout.latest(since=self.found_at) or {}
+        if successors.get(current, current) != current:
+            self.primary = successors[current]
+
+    def to(self, name: str) -> Connection:
+        """The connection to a node, or to another server by its address."""
+        if name not in self.connections:
+            nodes = self.dataset.target.nodes
+            node = next((node for node in nodes if node.name == name), None)
+            if node is None and ":" not in name:
+                raise Failed(f"{name} is no longer a node of the service")
+            self.connections[name] = redis_client(node) if node else redis_client(nodes[0], name)
+        return self.connections[name]
+
+    def server_behind(self, name: str) -> str:
+        """For a Sentinel, the address of the primary that it named."""
+        return self.to(name).primary or name
 
     async def change(self, *command: Argument) -> Any:
         """Runs a command at the primary, and waits for as many replicas as the client is to wait for."""
@@ -127,22 +212,24 @@ class _Session(Session):
             raise Failed("no answer in time") from None
 
     async def _at_replica(self, command: Command) -> Any:
-        number = self.place.next()
-        self.asked = self.dataset.target.nodes[number].name
+        self.asked = self.readers[self.place.next()]
+        node = self.to(self.asked)
         try:
-            return await self.nodes[number].call(*command)
+            if self.dataset.in_cluster:  # each time, since the connection may be a new one
+                await node.call("READONLY")
+            return await node.call(*command)
         except (WireError, ServerError) as error:
             self.place.failed()
             raise Failed(str(error)) from None
+        except asyncio.CancelledError:
+            self.place.failed()
+            raise
 
     async def at_primary(self, *commands: Command, moved: bool = False) -> list[Any]:
         """The replies in order. The commands are sent at once, on one connection. Raises Failed or Unknown."""
-        target, slot = self.dataset.target, _slot(commands[0]) if self.owners else -1
-        primary = self.owners.get(slot) or self.primary or await self._find()
-        if slot not in self.owners:
-            self.primary = primary
-        number = self.nodes.index(primary)
-        self.asked = target.nodes[number].name if number < len(target.nodes) else primary.address
+        if not self.primary:
+            self.primary, self.found_at = self.likely(await self.poll()), time.monotonic()
+        name, primary = self.primary, self.to(self.primary)
         sent = [asyncio.create_task(primary.call(*command)) for command in commands]
         replies: list[Any] = []
         try:
@@ -150,61 +237,65 @@ class _Session(Session):
                 replies.append(await reply)
             return replies
         except (ServerError, WireError) as error:
-            self._forget(slot)
+            self.primary = ""
             if replies:  # the write is stored, and only WAIT or EXPIRE failed
                 raise Unknown(str(error)) from None
             if isinstance(error, WireError):
                 raise outcome(error) from None
             if moved or not str(error).startswith("MOVED"):
                 raise (Failed if _refused(commands[0], str(error)) else Unknown)(str(error)) from None
-            self._learn(str(error), primary)  # a Redis Cluster, and nothing has happened
-            self.primary = primary
+            self.primary = self._moved_to(str(error), primary)  # a Redis Cluster, and nothing has happened
+            self.found_at = time.monotonic()
         except asyncio.CancelledError:
-            self._forget(slot)
+            self.primary = ""
             raise
         finally:
             for reply in sent:
                 reply.cancel()
                 reply.add_done_callback(lambda reply: reply.cancelled() or reply.exception())
+            self.asked = primary.primary or name
             if primary.primary:
                 self.dataset.named.add(primary.primary)
         return await self.at_primary(*commands, moved=True)
 
-    def _forget(self, slot: int) -> None:
-        self.primary = None
-        self.owners.pop(slot, None)
+    def _moved_to(self, moved: str, asked: Connection) -> str:
+        """The server in an error such as `MOVED 3999 127.0.0.1:6381`."""
+        address = moved.split()[2]
+        is_same_host = address.startswith(":")
+        return self.dataset.name_of(f"{asked.host}{address}" if is_same_host else address)
 
-    def _learn(self, moved: str, asked: Connection) -> None:
-        """Which node a slot belongs to, as in `MOVED 3999 127.0.0.1:6381`; it may be one that is not registered."""
-        _, slot, address, *_ = moved.split()
-        if address.startswith(":"):  # another port of the host that was asked
-            address = f"{asked.host}{address}"
-        nodes = self.dataset.target.nodes
-        known = [{identity(node.address), identity(node.own_address)} for node in nodes]
-        known += [{node.address} for node in self.nodes[len(nodes) :]]
-        number = next((i for i, names in enumerate(known) if identity(address) in names), len(known))
-        if number == len(known):
-            self.nodes.append(redis_client(nodes[0], identity(address)))
-        self.owners[int(slot)] = self.nodes[number]
+    async def poll(self, *addresses: str) -> Poll:
+        """Asks the nodes, these addresses, and the other members of a cluster that it has used."""
+        dataset = self.dataset
+        names = [node.name for node in dataset.target.nodes]
+        if dataset.in_cluster:
+            names += [name for name in self.connections if ":" in name]
+        found = await poll({name: self.to(name) for name in (*names, *addresses)}, dataset.slot)
+        dataset.in_cluster |= bool(found.shards)
+        return found
 
-    async def _find(self) -> Connection:
-        nodes = self.by_name()
-        return nodes[self.dataset.leadership.likely((await poll(nodes)).answers)]
+    def likely(self, found: Poll) -> str:
+        """The node that gets the writes. Raises Failed."""
+        if found.shards:
+            return self.dataset.name_of(members(found.shards)[0])
+        return self.dataset.leadership.likely(found.answers)
 
-    async def _find_certain(self) -> Connection:
-        """The primary for the final read; in a cluster any node that leads on to it. Raises Failed."""
-        target, leadership = self.dataset.target, self.dataset.leadership
-        if target.connection.sentinel and self.primary is None:  # new connections ask the Sentinels again
+    async def find_certain(self) -> str:
+        """The primary for the final read. Raises Failed."""
+        has_sentinels = self.dataset.target.connection.sentinel
+        if has_sentinels and not self.primary:  # new connections ask the Sentinels again
             await self.close()
-            self.nodes = [redis_client(node) for node in target.nodes]
-        self.primary, nodes = None, self.by_name()
-        answers, slots = await poll(nodes)
-        if slots:
-            require_agreement(slots)
-        elif not target.connection.sentinel:
-            return nodes[leadership.certain(answers)]
-        likely = leadership.likely(answers)
-        return nodes[likely if slots else named_by_sentinels(answers)]
+        self.primary = ""
+        found = await self.poll()
+        likely = self.likely(found)
+        if found.shards:
+            require_agreement(found.shards)
+            return likely
+        return (
+            named_by_sentinels(found.answers)
+            if has_sentinels
+            else self.dataset.leadership.certain(found.answers)
+        )
 
     def expire(self) -> None:
         """Lets the set or queue expire, in case this process dies before it removes it."""
@@ -220,12 +311,8 @@ class _Session(Session):
     async def close(self) -> None:
         if self.expiring:
             self.expiring.cancel()
-        for node in self.nodes:
-            await node.close()
-
-
-def _slot(command: Command) -> int:
-    return slot_of(str(command[3] if command[0] == "EVAL" else command[1]))
+        while self.connections:
+            await self.connections.popitem()[1].close()
 
 
 def _refused(command: Command, error: str) -> bool:

@@ -98,6 +98,7 @@ class Workload(ABC):
             read_from=self.read_from,
             keys=self.objects(),
             given=self.initial_values(),
+            clients=self.clients,
         )
 
     def lost_writes(self, history: "History") -> "list[Op]":

@@ -16,7 +16,7 @@ import pytest
 
 from engine import undo
 from engine.calls import Call
-from engine.clients import Failed, Unknown, _sql_connections
+from engine.clients import Behind, Failed, Unknown, _sql_connections
 from engine.drivers import _mysql
 from engine.errors import Refused
 from engine.experiment import Experiment
@@ -40,6 +40,7 @@ from tests.support.faults.injections import state as state
 from tests.support.harness.deadline import until, until_async
 from tests.support.harness.patience import bear_stalls
 from tests.support.runs import operations
+from tests.support.runs.replicas import loaded
 from tests.support.runs.sessions import call, leaders
 from tests.support.runs.sessions import prepared as dataset_of
 from tests.support.runs.wardens import end_warden
@@ -72,6 +73,21 @@ async def test_every_workload_runs_also_under_the_other_kind(pair: Pair, tmp_pat
         (tmp_path / name).mkdir()
         service, client = pair.service(kind=other(pair.kind)), {"lock": name == "bank"}
         assert_whole(name, await recorded(tmp_path / name, name, service, 40, clients=1, client=client))
+
+
+async def test_a_replica_is_behind_while_it_lags_and_differs_once_it_has_caught_up(
+    pair: Pair, tmp_path: Path
+) -> None:
+    async with loaded(tmp_path, pair.service(), clients=1) as load:
+        rows = f"FROM lab.{load.dataset.tables.name} WHERE k IN ('1', '2')"
+        until(lambda: len(sql(pair.replica, f"SELECT k {rows}", check=False)) == 2)
+        sql(pair.replica, f"STOP REPLICA IO_THREAD; SET sql_log_bin = 0; DELETE {rows}")
+        await load.more()
+        with pytest.raises(Behind):
+            await load.dataset.replica("n2")
+        load.dataset.replicas._goals.reached("n2")  # that goal is from before the last write
+        sql(pair.replica, "START REPLICA IO_THREAD")
+    assert load.replicas == {"n1": ("same", 0), "n2": ("differs", 2)}
 
 
 async def test_each_write_gets_the_next_version_of_its_key(

@@ -12,7 +12,7 @@ import pytest
 
 from engine import inspection, undo
 from engine.calls import Call
-from engine.clients import Failed, Unknown
+from engine.clients import Behind, Failed, Gone, Unknown
 from engine.errors import Refused
 from engine.experiment import Experiment
 from engine.experiment.templates import templates
@@ -36,6 +36,7 @@ from tests.support.harness.deadline import DEADLINE, until
 from tests.support.harness.patience import bear_stalls
 from tests.support.network.proxies import end_proxies
 from tests.support.runs import operations
+from tests.support.runs.replicas import finished
 from tests.support.runs.sessions import call, prepared
 from tests.support.runs.wardens import end_warden
 
@@ -152,6 +153,36 @@ async def test_each_workload_is_consistent(name: str, cluster: Cluster, tmp_path
     assert verdicts[WORKLOADS.get(name).checkers[0]] is Verdict.HELD
     assert Verdict.VIOLATED not in verdicts.values()
     assert collections(cluster) == before
+
+
+@pytest.mark.parametrize("name", ["set", "queue", "bank", "list-append"])
+async def test_each_member_is_compared(name: str, cluster: Cluster, tmp_path: Path) -> None:
+    assert (await finished(tmp_path, service(cluster), name, clients=2)).agrees("n1", "n2", "n3")
+
+
+async def test_a_secondary_that_lags_is_behind(cluster: Cluster) -> None:
+    dataset = await prepared(service(cluster))
+    secondary = next(node for node in cluster.nodes if not takes_writes(node))
+    with direct(secondary.behind) as client:
+        client.admin.command("fsync", lock=True)
+        try:
+            dataset.documents.write_concern["w"] = 1
+            await call(dataset, "add", 1)
+            with pytest.raises(Behind):
+                await dataset.replica(secondary.name)
+        finally:
+            client.admin.command("fsyncUnlock")
+    await dataset.remove()
+
+
+async def test_a_dropped_collection_is_gone_although_a_write_creates_it_again(cluster: Cluster) -> None:
+    dataset = await prepared(service(cluster), "register")
+    with direct(cluster.node(primary(cluster)).behind) as client:
+        client.chaosboard.drop_collection(dataset.documents.name)
+    await call(dataset, "write", 1, "k")
+    with pytest.raises(Gone, match="collection"):
+        await call(dataset, "read", None, "k", last=True)
+    await dataset.remove()
 
 
 async def test_a_write_concern_error_is_unknown_since_the_write_is_applied(cluster: Cluster) -> None:

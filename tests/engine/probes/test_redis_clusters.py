@@ -17,10 +17,12 @@ from engine.probes import Reading
 from engine.probes.redis import Redis
 from engine.samples import Status
 from engine.target import Target
+from engine.wire.redis import slot_of
 from tests.engine.workloads.test_workloads import assert_whole, recorded
 from tests.support.databases.failovers import failover
 from tests.support.databases.logins import ask, service, started
 from tests.support.harness.deadline import until
+from tests.support.runs.replicas import finished
 
 pytestmark = pytest.mark.systems
 PASSWORD = "pw-of-all"
@@ -85,14 +87,31 @@ async def test_a_workload_follows_the_keys_of_a_cluster(
 ) -> None:
     history = await recorded(tmp_path, workload, service("redis", *cluster, password=PASSWORD))
     assert_whole(workload, history)
-    if workload == "kv":
-        assert len({op.node for op in history.ops}) > 1
+    assert len({op.node for op in history.ops}) == 1
 
 
+@pytest.fixture
+def in_first_shard(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Gives the run's keys a slot of the primary that has the replica."""
+    token = next(str(n) for n in range(100) if slot_of(f"chaosboard/r1-{n}") <= 5460)
+    monkeypatch.setattr("secrets.token_hex", lambda size: token)
+
+
+@pytest.mark.usefixtures("in_first_shard")
+@pytest.mark.parametrize("workload", ["register", "list-append"])
+async def test_only_the_shard_of_the_keys_is_read(workload: str, cluster: list[int], tmp_path: Path) -> None:
+    load = await finished(
+        tmp_path, service("redis", *cluster, password=PASSWORD), workload, read_from="replicas"
+    )
+    assert load.agrees("n1", "n4")
+    assert load.state["serving"] == ["n1", "n4"]
+
+
+@pytest.mark.usefixtures("in_first_shard")
 async def test_nodes_that_are_not_registered_are_used_all_the_same(
     cluster: list[int], tmp_path: Path
 ) -> None:
-    history = await recorded(tmp_path, "kv", service("redis", cluster[0], password=PASSWORD))
+    history = await recorded(tmp_path, "kv", service("redis", cluster[1], password=PASSWORD))
     assert_whole("kv", history)
     assert any(op.node != "n1" for op in history.ops)
 

@@ -1,0 +1,49 @@
+"""Which Redis servers hold a run's keys, and whether one of them has caught up with the primary."""
+
+import re
+
+from engine.clients import Behind, Failed, Unsupported
+from engine.clients._following import Goals
+from engine.clients._redis_claims import Info, Poll
+from engine.wire import WireError
+from engine.wire.redis import Redis, ServerError
+from engine.wire.redis_role import info
+
+
+def outsiders(poll: Poll, primary: str) -> set[str]:
+    """The nodes that have other data than the primary: Sentinels, other primaries and their replicas."""
+    stream = poll.infos[primary].get("master_replid")
+    return {
+        name
+        for name, its in poll.infos.items()
+        if its and stream and its.get("master_replid") != stream and its.get("master_link_status") != "down"
+    }
+
+
+def replica_addresses(primary: Info) -> list[str]:
+    found = filter(None, (re.match(r"ip=([^,]+),port=(\d+),state=", value) for value in primary.values()))
+    return [Redis(match[1], int(match[2])).address for match in found]
+
+
+async def require_caught_up(name: str, replica: Redis, primary: Redis, goals: Goals[int]) -> None:
+    """Raises Behind, Unsupported or Failed. Offsets are comparable only within one replication ID."""
+    source, own = await _progress(primary), await _progress(replica)
+    if own.get("run_id", name) == source.get("run_id"):
+        return
+    if own["role"] == "master":
+        raise Failed("it is a primary too, and does not follow the leader")
+    goal = goals.keep(name, source["master_replid"], int(source["master_repl_offset"]))
+    if own["master_replid"] != source["master_replid"] or own["master_link_status"] != "up":
+        raise Behind("it has not synchronized with the primary")
+    if (lag := goal - int(own["slave_repl_offset"])) > 0:
+        raise Behind(f"it is {lag:,} bytes behind the primary")
+    goals.reached(name)
+
+
+async def _progress(node: Redis) -> Info:
+    try:
+        return await info(node, "default")
+    except (ServerError, WireError) as error:
+        if str(error).startswith(("NOPERM", "ERR unknown command")):
+            raise Unsupported("its progress can't be read. Grant +info to the service's user") from None
+        raise Failed(str(error)) from None

@@ -1,0 +1,58 @@
+"""The members of a Redis Cluster that hold one slot, from their answers to CLUSTER NODES."""
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from engine.clients import Failed
+from engine.wire.redis import Redis
+
+
+class Shard(NamedTuple):
+    """As one node sees it. Members are named by their IDs."""
+
+    me: str
+    primary: str  # "" if no member has the slot
+    epoch: int  # of the primary's claim; a failover raises it
+    addresses: dict[str, str]  # of the primary and its replicas
+
+
+def shard_of(slot: int, cluster_nodes: str, host: str) -> Shard | None:
+    """`host` is that of the node that answered. None outside a cluster."""
+    rows = [line.split() for line in cluster_nodes.splitlines() if line]
+    me = next((member for member, _, flags, *_ in rows if "myself" in flags), None)
+    if me is None:
+        return None
+    owner, epoch = next(((row[0], int(row[6])) for row in rows if _has(slot, row[8:])), ("", -1))
+    addresses = {}
+    for member, endpoint, _, primary, *_ in rows:
+        if owner in (member, primary):
+            ip, _, port = endpoint.partition("@")[0].rpartition(":")
+            addresses[member] = Redis(ip or host, int(port)).address
+    return Shard(me, owner, epoch, addresses)
+
+
+def _has(slot: int, ranges: list[str]) -> bool:
+    """A range in brackets is a slot that is being moved."""
+    bounds = [text.split("-") for text in ranges if not text.startswith("[")]
+    return any(int(ends[0]) <= slot <= int(ends[-1]) for ends in bounds)
+
+
+def members(views: Mapping[str, Shard]) -> list[str]:
+    """The newest primary, then its replicas: by name if they answered, or else by address. Raises Failed."""
+    newest = max(views.values(), key=lambda view: view.epoch)
+    if not newest.primary:
+        raise Failed("no member of the cluster has the slot of the workload's keys")
+    names = {view.me: name for name, view in reversed(list(views.items()))}
+    addresses = {newest.primary: ""}
+    for view in views.values():
+        if view.primary == newest.primary:
+            addresses |= view.addresses
+    return [names.get(member, address) for member, address in addresses.items()]
+
+
+def require_agreement(views: Mapping[str, Shard]) -> None:
+    """Raises Failed while a deposed member still claims the slot."""
+    (first, seen), *others = views.items()
+    for name, other in others:
+        if other.primary != seen.primary:
+            raise Failed(f"{first} and {name} name different primaries for the slot of the workload's keys")
