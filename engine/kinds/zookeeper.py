@@ -1,6 +1,11 @@
 from engine.kinds import Failover, Kind, Knock
 
 
+def sync_timeout(tick_time: int | None = None, sync_limit: int | None = None) -> Failover:
+    """Followers give up their leader after `sync_limit` ticks of `tick_time` milliseconds, and then elect."""
+    return Failover((tick_time or 2000) * (sync_limit or 5) / 1000 + 5, "ZooKeeper's tickTime and syncLimit")
+
+
 class Zookeeper(Kind):
     """Servers of a ZooKeeper ensemble."""
 
@@ -16,4 +21,4 @@ class Zookeeper(Kind):
 
     leader_remedy = "Set the connection's option `management_port` to the port of the AdminServer"
     has_heartbeats = True
-    failover = Failover(15.0, "ZooKeeper's tickTime and syncLimit")  # 5 ticks of 2 s, and the election
+    failover = sync_timeout()

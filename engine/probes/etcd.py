@@ -1,3 +1,4 @@
+import asyncio
 from base64 import b64encode
 from dataclasses import dataclass, replace
 from typing import ClassVar
@@ -5,6 +6,8 @@ from typing import ClassVar
 import orjson
 
 from engine.json_object import Json
+from engine.kinds import Failover
+from engine.kinds.etcd import election
 from engine.parameters import param
 from engine.probes import GOOD, MARK, Leads, Probe, Reading, Session, View, nodes_param, unanswered
 from engine.target import Node
@@ -48,7 +51,7 @@ class Etcd(Probe):
 
     def session(self, node: Node) -> Session:
         pool = etcd_client(node, self.connections)
-        return _Session(pool, _request(self.check, node), _request("status", node))
+        return _Session(node, pool, _request(self.check, node), _request("status", node))
 
 
 def _request(name: str, node: Node) -> bytes:
@@ -58,6 +61,7 @@ def _request(name: str, node: Node) -> bytes:
 
 @dataclass(frozen=True)
 class _Session(Session, Leads):
+    node: Node
     pool: Client
     request: bytes
     status: bytes
@@ -89,6 +93,12 @@ class _Session(Session, Leads):
             return f"etcd {orjson.loads(answer.body)['version']}"
         except (orjson.JSONDecodeError, KeyError, TypeError):
             return ""
+
+    async def failover(self) -> Failover | None:
+        """The API does not report the timeout."""
+        from engine.drivers._rejoining import start_settings  # not above: a prober needs no drivers
+
+        return election(await asyncio.to_thread(start_settings.number, self.node, "election.timeout"))
 
     async def close(self) -> None:
         await self.pool.close()

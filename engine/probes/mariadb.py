@@ -126,11 +126,12 @@ class _Session(Session, Leads):
 
     async def failover(self) -> Failover | None:
         async with self._member() as member:
-            return (
-                NO_FAILOVER
-                if member.expel_timeout is None
-                else mysql_facts.group_failover(member.expel_timeout)
-            )
+            if member.expel_timeout is not None:
+                return mysql_facts.group_failover(member.expel_timeout)
+            if member.all_write:
+                ((options,),) = await member.server.ask("SELECT @@wsrep_provider_options")
+                return mysql_facts.galera_failover(options)
+            return NO_FAILOVER
 
     async def close(self) -> None:
         for member in self.idle:

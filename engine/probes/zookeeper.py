@@ -1,9 +1,12 @@
+import asyncio
 from dataclasses import dataclass, field
 from typing import ClassVar
 
 import orjson
 
 from engine.json_object import Json
+from engine.kinds import Failover
+from engine.kinds.zookeeper import sync_timeout
 from engine.parameters import param
 from engine.probes import GOOD, Probe, Reading, Session, View, nodes_param, unanswered
 from engine.probes._management import ManagedSession, management
@@ -61,6 +64,13 @@ class _Session(ManagedSession):
         self.me = self.me or str((await self._command("conf")).get("server_id", ""))
         leader = (await self._command("leader")).get("leader_id")
         return View(self.me, None if leader is None else str(leader))
+
+    async def failover(self) -> Failover | None:
+        """Reads its file, since the command `conf` is disabled by default."""
+        from engine.drivers._rejoining import start_settings  # not above: a prober needs no drivers
+
+        tick_time = await asyncio.to_thread(start_settings.number, self.node, "tickTime")
+        return sync_timeout(tick_time, await asyncio.to_thread(start_settings.number, self.node, "syncLimit"))
 
     async def _command(self, name: str) -> Json:
         answer = await self.management.get(f"/commands/{name}")

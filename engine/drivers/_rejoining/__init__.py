@@ -14,7 +14,7 @@ from engine.host.respawn import Launch
 from engine.target import Node, Target
 from engine.target.capabilities import Captured, ReadBack
 
-__all__ = ["Rejoin", "rejoin_of"]
+__all__ = ["Rejoin", "rejoin_of", "start_settings"]
 
 
 class Rejoin(ABC):

@@ -5,9 +5,14 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+import psutil
+
 from engine.drivers._local import systemctl
+from engine.drivers._local.node_pids import pids_of
+from engine.errors import EngineError
 from engine.host.respawn import Launch
 from engine.json_object import Json
+from engine.target import Node
 
 CONFIG_FILE = re.compile(r"(?i)(?:defaults|defaults-extra|config)[-_]file[= ](\S+)")
 _QUOTES = re.compile("[\"']")
@@ -50,13 +55,23 @@ def of_container(config: Json) -> list[str]:
     return _words(text for text in texts if not re.search(r"\b(if|case)\s|\|\|", text))
 
 
+def number(node: Node, name: str) -> int | None:
+    """The setting whose name has this pattern, if the node was started with it on this host."""
+    with suppress(EngineError, psutil.Error):
+        for process in map(psutil.Process, pids_of(node)):
+            launch: Launch = {"argv": process.cmdline(), "environ": process.environ(), "cwd": process.cwd()}
+            if values := re.findall(rf"(?i){name}[= ](\d+)", " ".join(of_launch(launch))):
+                return int(values[-1])
+    return None
+
+
 def _words(texts: Iterable[str]) -> list[str]:
     return _QUOTES.sub("", " ".join(texts)).split()
 
 
 def _with_files(words: Sequence[str], folder: str) -> list[str]:
     """The lines of the files come first, since options override them."""
-    files = CONFIG_FILE.findall(" ".join(words))
+    files = CONFIG_FILE.findall(" ".join(words)) + [word for word in words[-1:] if word.endswith(".cfg")]
     return [*(line for file in files for line in _lines(Path(folder, file))), *words]
 
 

@@ -1,5 +1,6 @@
 """The facts that MySQL and MariaDB share. Each of the two kinds works with servers of the other."""
 
+import re
 from typing import TYPE_CHECKING
 
 from engine.json_object import Json
@@ -28,6 +29,13 @@ def group_failover(expel_timeout: int | None = None) -> Failover:
     """A group suspects a silent member after 5 s. It looks for expired suspicions every 15 s, and then elects."""
     waited = 5 if expel_timeout is None else expel_timeout
     return Failover.by(waited + 25.0, "group_replication_member_expel_timeout", expel_timeout)
+
+
+def galera_failover(provider_options: str) -> Failover:
+    """Writes wait until the other members have evicted a silent one."""
+    period = re.search(r"evs\.suspect_timeout = PT(?:(\d+)M)?(?:([\d.]+)S)?", provider_options)
+    waited = 60 * int(period[1] or 0) + float(period[2] or 0) if period else None
+    return Failover.by((waited or 5.0) + 5, "Galera's evs.suspect_timeout", waited)
 
 
 class MysqlFamily(Kind):

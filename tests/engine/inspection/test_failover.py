@@ -1,6 +1,7 @@
 """The time that a failover may take. The tests of each cluster read its real settings."""
 
 import socket
+import sys
 from pathlib import Path
 
 import pytest
@@ -8,7 +9,7 @@ import pytest
 from engine import kinds
 from engine.drivers._postgres.patroni import _may_lead
 from engine.host import ports
-from engine.inspection._dependencies.failover import failover_of
+from engine.inspection._dependencies.failover import failover_of, known_failover
 from engine.json_object import Json
 from engine.kinds.postgres import patroni_failover
 from engine.target import Target
@@ -48,6 +49,24 @@ def test_a_silent_service_has_the_defaults_of_its_kind(kind: str) -> None:
         found = failover_of(Target.from_dict(service(kind, silent.getsockname()[1])))
     assert found == kinds.of(kind).failover
     assert bool(found.seconds) == (kind != "http")
+
+
+@pytest.mark.parametrize(
+    ("kind", "options", "seconds"),
+    [("etcd", ["--election-timeout", "5000"], 21), ("zookeeper", ["zoo.cfg"], 35), ("tcp", [], None)],
+)
+def test_settings_that_no_api_reports_are_read_from_the_process(
+    kind, options, seconds, tmp_path, monkeypatch
+):
+    monkeypatch.chdir(tmp_path)
+    Path("zoo.cfg").write_text("tickTime=3000\nsyncLimit = 10\n")
+    (port,) = ports.choose(1)
+    document = service(kind, port)
+    document["nodes"][0]["driver"] = {"process": {"port": port}}
+    code = f"import signal, socket; s = socket.create_server(('127.0.0.1', {port})); signal.pause()"
+    with started([sys.executable, "-c", code, *options], port):
+        known = known_failover(Target.from_dict(document))
+    assert (known and known.seconds) == seconds
 
 
 def test_a_patroni_that_dies_with_its_server_loses_the_lock_after_its_ttl() -> None:
