@@ -36,6 +36,16 @@ require("http").createServer(async (request, response) => {
 }).listen(process.argv[2], "127.0.0.1");
 (async () => { for (;;) await new Promise(done => setTimeout(done, 60000)); })();
 """
+# The process gets no processor for 50 ms while the preload takes the first stack of each request.
+PREEMPTED = """
+const capture = Error.captureStackTrace;
+require("diagnostics_channel").subscribe("http.server.request.start", () => {
+  Error.captureStackTrace = (...given) => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
+    (Error.captureStackTrace = capture)(...given);
+  };
+});
+"""
 RUBY = """
 require "net/http"
 Thread.new { loop { sleep 60 } }
@@ -73,7 +83,7 @@ CALL(main())
         ("shop.js", NODE, "await client.query(url);", ""),
         (
             "shop.js",
-            NODE,
+            NODE + PREEMPTED,
             "require('http').get(url, answer => answer.resume() && arguments[0].end());",
             "Object.get",
         ),
@@ -81,7 +91,7 @@ CALL(main())
         ("shop.py", ASYNCIO, "asyncio.run", "asyncio.streams.readline"),
         ("shop.py", ASYNCIO, "uvloop.run", "asyncio.streams.readline"),
     ],
-    ids=["npm package", "thenable", "callback", "ruby", "asyncio", "uvloop"],
+    ids=["npm package", "thenable", "callback on a busy host", "ruby", "asyncio", "uvloop"],
 )
 def test_only_the_line_of_the_held_calls_is_new(
     scene: Scene,

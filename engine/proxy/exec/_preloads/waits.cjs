@@ -11,6 +11,7 @@ function watch(folder) {
   const now = require('perf_hooks').performance.now.bind(require('perf_hooks').performance);
   const TICK = 250, LEASE = 10000, MIN_AGE = 1000; // ms
   const BUDGET = 12, ANSWER_BUDGET = 100; // ms of each tick for taking stacks, and of an answer for printing them
+  const MAX_COST = 0.5; // ms that one stack counts for: beyond that, the process was waiting for a processor
   const MAX_OPEN = 5000, MAX_FRAMES = 40;
   const open = new Map(), scheduled = new WeakMap();
   let spent = 0, answered = '';
@@ -37,7 +38,7 @@ function watch(folder) {
     } finally {
       Error.stackTraceLimit = limit;
     }
-    spent += now() - wait.at;
+    spent += Math.min(now() - wait.at, MAX_COST);
     return wait;
   }
 
