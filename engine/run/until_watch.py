@@ -43,6 +43,7 @@ class UntilWatch:
         self._window, self._metrics, self._directory = window, metrics, directory
         self._began = self._looked_at = now_ns()
         self._first_hit: int | None = None  # only with `calls` or `at most`
+        self._elected_at = 0  # when a new leader was first seen
         self._pass_file, self._check_file = Tail(directory / recorded.PASSES), Tail(directory / "samples.bin")
         self._passes: Samples = np.zeros(0, samples.DTYPE)
         self._checks = self._passes
@@ -214,7 +215,17 @@ class UntilWatch:
         return self._metrics.has_measured(stable, self._began) and not self._metrics.unsteady(stable)
 
     def _has_new_leader(self) -> bool:
-        return bool(self._leaders() - self._former)
+        """With a workload, the failover is complete when another node has acknowledged a write."""
+        if not self._leaders() - self._former:
+            return False
+        if self._metrics.experiment.workload is None:
+            return True
+        self._elected_at = self._elected_at or now_ns()
+        ops = samples.load(self._directory / "ops.bin")
+        former = [n for n, node in enumerate(self._metrics.target.nodes, 1) if node.name in self._former]
+        writes = ops[(ops["node"] >= samples.WRITE) & (ops["status"] == samples.Outcome.OK)]
+        writes = writes[~np.isin(writes["probe"], former)]
+        return bool((writes["scheduled"] + writes["latency"] > self._elected_at).any())
 
     def _leaders(self) -> set[str]:
         lines = LineTail(self._directory / "leaders.jsonl").read()
