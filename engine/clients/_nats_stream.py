@@ -105,7 +105,7 @@ async def _batch(inbox: Any, last: str) -> dict[str, bytes]:
         message = await inbox.next_msg(TIMEOUT)
         if message.subject == inbox.subject:  # a status, which ends the pull
             break
-        values[message.subject.split(".", 2)[2]] = message.data
+        values[message.subject.rpartition(".")[2]] = message.data
         if last in values:
             break
     return values

@@ -5,10 +5,12 @@ import os
 import signal
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import httpx
 import nats
 import pytest
 
@@ -16,17 +18,22 @@ from engine import inspection
 from engine.calls import Call, DataSpec
 from engine.clients import Failed, Unknown
 from engine.clients.ceph_mon import CephMon
+from engine.experiment import Experiment
 from engine.host import ports
 from engine.lab.cluster import Cluster
 from engine.lab.programs import ETCD
 from engine.lab.systems.etcd import Etcd
 from engine.lab.systems.nats import Nats
 from engine.lab.systems.zookeeper import Zookeeper
+from engine.run import runner
 from engine.target import Target
 from tests.support.databases.logins import service, started
 from tests.support.databases.systems import running
 from tests.support.harness.deadline import until
+from tests.support.harness.patience import bear_stalls
+from tests.support.runs.copies import copies, gone, leader_of_data, persisted
 from tests.support.runs.sessions import TIMEOUT, call, prepared
+from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 SYSTEMS = {"etcd": Etcd, "nats": Nats, "zookeeper": Zookeeper}
@@ -102,6 +109,60 @@ async def test_the_data_is_removed_past_a_node_that_is_down(system: Cluster) -> 
         await call(dataset, "read")
 
 
+def streams_on(node):
+    """By name, from the server's own monitoring port."""
+    url = f"http://127.0.0.1:{node.port + 4000}/jsz?accounts=1&streams=1"
+    (account,) = httpx.get(url, timeout=TIMEOUT, trust_env=False).json()["account_details"]
+    return {stream["name"]: stream for stream in account.get("stream_detail", ())}
+
+
+@pytest.mark.parametrize("system", ["nats"], indirect=True)
+def test_the_leader_is_that_of_the_stream_and_not_of_the_metadata(system):
+    dataset = asyncio.run(prepared(system.document()))
+
+    async def step_down():
+        async with await nats.connect(system.nodes[0].address) as connection:
+            await connection.publish(f"$JS.API.STREAM.LEADER.STEPDOWN.{dataset.stream}", reply="unread")
+            await connection.flush(TIMEOUT)
+
+    def is_found_apart():
+        own = streams_on(system.nodes[0]).get(dataset.stream, {}).get("cluster", {}).get("leader")
+        if own and own == inspection.leader(dataset.target, TIMEOUT):
+            asyncio.run(step_down())
+            return False
+        return own and own == leader_of_data(dataset)
+
+    until(is_found_apart)
+
+
+@pytest.mark.parametrize("system", ["nats"], indirect=True)
+def test_a_run_hits_the_leader_of_its_stream_whose_removal_is_no_lost_leader(system, tmp_path, monkeypatch):
+    monkeypatch.setenv("CHAOSBOARD_STATE", str(tmp_path))
+    bear_stalls(monkeypatch.setattr)
+    document = {
+        "name": "pause",
+        "targets": [{**system.document(), "connection": {"timeout": "30s"}}],
+        "steady_state": [{"probe": "nats", "every": "200ms", "timeout": "30s"}],
+        "workload": {"set": {"rate": "20/s", "timeout": "30s", "client": {"replicas_of": 1}}},
+        "baseline": "500ms",
+        "faults": [{"for": "100ms", "pause": {"nodes": "leader"}}],
+        "recovery": {"timeout": "60s", "stable": "500ms"},
+    }
+    experiment, holders = Experiment.from_dict(document), []
+
+    def emit(events):
+        if any(event.kind == "phase" and event.data["phase"] == "baseline" for event in events):
+            holders.extend(node.name for node in system.nodes if "alone" in "".join(streams_on(node)))
+
+    try:
+        options = {"directory": tmp_path / "run", "state": tmp_path, "emit": emit, "stop": str}
+        result = runner.run(experiment, experiment.targets[0], run_id="alone", **options)
+    finally:
+        end_warden(tmp_path)
+    assert [list(fault.nodes) for fault in result.faults] == [holders], result.headline
+    assert {view.sees for view in result.leadership if view.reachable and view.node in holders} == {*holders}
+
+
 async def test_ceph_refuses_an_append_before_it_connects() -> None:
     target = Target.from_dict(service("ceph-mon", *ports.choose(1)))
     with pytest.raises(Failed, match="no append"):
@@ -120,6 +181,24 @@ async def test_a_leader_without_its_majority_gives_no_final_read(system: Cluster
             async with asyncio.timeout(1):
                 await session.call(read)
     system.wait()
+
+
+@pytest.mark.parametrize("system", ["etcd", "nats", "zookeeper"], indirect=True)
+async def test_each_replica_is_read_and_a_rotating_client_asks_each_node(system):
+    dataset = await prepared(system.document(), "register")
+    await persisted(lambda: call(dataset, "write", 7, "k"))
+    names = [node.name for node in system.nodes]
+    assert await copies(dataset, "read", None, "k") == dict.fromkeys(names, 7)
+    dataset.use, asked = replace(dataset.use, placement="rotate"), []
+    async with dataset.session(2) as session:
+        for _ in names:
+            with suppress(Failed, Unknown, TimeoutError):
+                await asyncio.wait_for(session.call(Call("read", None, "k")), TIMEOUT)
+            asked.append(session.asked)
+    assert asked == names
+    await persisted(dataset.remove)
+    if container := {"nats": "stream", "zookeeper": "znode"}.get(dataset.target.kind):
+        assert await gone(dataset, "read", None, "k") == container
 
 
 async def test_a_write_that_exceeds_the_space_of_etcd_has_an_unknown_outcome(tmp_path: Path) -> None:
