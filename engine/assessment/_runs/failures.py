@@ -102,7 +102,7 @@ def of_limit(record: RunRecord, known: Sequence[Finding]) -> Finding | None:
     limits = [each for each in missed_by_service(result) if not _is_of_workload(each, result)]
     if any(each.effect for each in known):
         limits = [each for each in limits if rank_of(each) != "effects"]
-    if not limits:
+    if not limits or (result.operations and result.operations.gone):  # which explains the failed writes too
         return None
     title, harm = _title_and_harm(result, rank_of(limits[0]))
     faults = [f for f in result.faults if result.users and f.id in result.users.faults] or result.faults

@@ -51,6 +51,7 @@ def for_limits(result: Result, kind: str, nodes: Collection[str]) -> list[Advice
         return []  # an alert test causes its outage on purpose
     return [
         *_leaders(result),
+        *_replicas(result),
         *_effects(result),
         *_users(result, kind, single=single),
         *_recovery(result, kind, single=single, alone=is_alone(result, nodes)),
@@ -75,6 +76,14 @@ def _leaders(result: Result) -> Iterator[Advice]:
     ):
         yield Advice(
             "Fence the former leader, so that it stops accepting writes before a new leader is elected."
+        )
+
+
+def _replicas(result: Result) -> Iterator[Advice]:
+    if differing := result.cluster.replicas_that("differs") if result.cluster else []:
+        yield Advice(
+            f"Rebuild the data of {text.join(differing)} from another node. "
+            "A replica that differs can lose writes for good when it becomes the leader."
         )
 
 
@@ -106,6 +115,8 @@ def for_writes(result: Result, kind: str, *, alone: bool) -> Iterator[Advice]:
     operations = result.operations
     if operations is None or not operations.acknowledged:
         pass  # nothing was written
+    elif operations.gone:
+        yield Advice(f"Look in the servers' logs for why the {operations.gone} was deleted or not restored.")
     elif operations.lost and (alone or (result.leadership and not _failed_over(result))):
         yield of_kind(result, kind, "crash")
     elif operations.lost:
@@ -130,7 +141,7 @@ def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
     """Says how to keep from users the fault that affected them most."""
     if not (users := result.users) or not users.faults:
         return
-    if users.source == "target" and not any(
+    if users.source in ("target", "workload") and not any(
         judgement.name in USER_LIMITS for judgement in result.expectations
     ):
         return  # `_recovery` has the advice for the target's own limits

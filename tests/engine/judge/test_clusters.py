@@ -5,6 +5,7 @@ from unittest.mock import patch
 
 import pytest
 
+from engine.assessment._runs.remedies import for_run
 from engine.history import arrow_writer
 from engine.judge import judge
 from engine.judge._cluster import claims, summary_lines
@@ -205,6 +206,7 @@ def test_all_writes_of_a_stream_that_is_gone_are_lost(tmp_path, expect):
     result = judged(tmp_path, stopped_until(END), lasts=1, expect=expect, gone="stream", unread="not found")
     assert (result.verdict, result.operations.lost) == ("violated", 100)
     assert result.headline == "The stream is gone, and all 100 acknowledged writes were lost"
+    assert "why the stream was deleted" in for_run(result, "nats", NODES)[0].words
 
 
 def test_overwritten_writes_do_not_count_as_checked(tmp_path):
@@ -237,6 +239,7 @@ def test_an_abort_keeps_a_different_replica_and_asks_for_no_failover(tmp_path):
     result = judged(tmp_path, ending="aborted", replicas=replicas("differs", missing=2))
     assert result.verdict == "violated"
     assert [j.name for j in result.expectations if j.verdict == "violated"] == ["replicas"]
+    assert for_run(result, "nats", NODES)[0].words.startswith("Rebuild the data of n3")
 
 
 def test_the_nodes_that_got_no_operation_are_named(tmp_path):

@@ -17,7 +17,7 @@ from engine.proxy.meter import Outcome
 from engine.run import until_watch
 from engine.run.live_metrics import LiveMetrics
 from engine.run.window import FaultWindow
-from engine.samples import Status, Writer
+from engine.samples import WRITE, Status, Writer
 from tests.support.records.applications import shop
 
 BEGIN = 1000 * NS
@@ -38,10 +38,10 @@ class Scene:
         patch.setattr(until_watch, "now_ns", lambda: self.now)
         patch.setattr(FaultWindow, "has_effect", property(lambda _: self.has_effect))
 
-    def begin(self, until: str, nodes: tuple[str, ...] = ("api1",), *, stored_journeys: bool = True) -> None:
+    def begin(self, until: str, nodes: tuple[str, ...] = ("api1",), **parts: Any) -> None:
         fault = {"for": "60s", "until": until, **self.fault}
         document = {"name": "x", "target": "api", "steady_state": [{"probe": "http"}], "faults": [fault]}
-        experiment = Experiment.from_dict({**document, "stored_journeys": stored_journeys})
+        experiment = Experiment.from_dict({**document, "stored_journeys": True, **parts})
         experiment = journeys.with_all_journeys(experiment, [shop()["api"]])
         window = FaultWindow("f0", experiment.faults[0], 0, 60, selection=Selection((), nodes, ()))
         metrics = LiveMetrics(experiment, shop()["api"], self.folder, 1.0)
@@ -218,6 +218,18 @@ def test_the_node_with_the_fault_is_no_new_leader(scene: Scene, nodes: tuple[str
     assert not scene.holds(1)
     scene.write("leaders.jsonl", {"node": "api2", "sees": "api2", "reachable": True})
     assert scene.holds(2)
+
+
+def test_with_a_workload_the_new_leader_must_acknowledge_a_write(scene: Scene) -> None:
+    ops = Writer(scene.folder / "ops.bin", scene.folder / "ops-strings.jsonl")
+    scene.write("leaders.jsonl", {"node": "api1", "sees": "api1", "reachable": True})
+    scene.begin("new leader", workload={"set": {}})
+    scene.write("leaders.jsonl", {"node": "api2", "sees": "api2", "reachable": True})
+    assert not scene.holds(1)
+    for node, holds in ((1, False), (2, True)):
+        ops.add(scene.now, 1000, node, WRITE, Status.OK)
+        ops.flush()
+        assert scene.holds(1 + node) == holds
 
 
 def test_a_failed_pass_begins_the_count_of_good_passes_anew(scene: Scene) -> None:
