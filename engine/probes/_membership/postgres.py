@@ -48,6 +48,7 @@ async def read(node: Node) -> Membership:
         tuple(members),
         BY_PATRONI if is_managed else NO_ELECTION,
         node_id=started,
+        size=1 + sum(host is not None for host in standbys),
         note="Nodes may be missing. Grant pg_read_all_stats to the user." if is_hidden else "",
     )
 

@@ -9,6 +9,8 @@ from django.urls import reverse
 
 from apps.targets.models import Target
 from engine.inspection.sources.processes import PORTS
+from tests.support.databases.members import naming
+from tests.support.rows import factories
 from tests.support.servers.addresses import Victim
 
 pytestmark = pytest.mark.django_db
@@ -124,3 +126,26 @@ def test_the_user_is_asked_with_the_password(admin_client) -> None:
     )
     assert [submitted(page)[f"connection-{name}"] for name in ("user", "database")] == [["app"], [""]]
     assert b"s3cret" not in page.content
+
+
+def test_roles_and_unreached_members_are_shown_as_text(admin_client) -> None:
+    with naming("<b>x y</b>:1") as server:
+        text = {"text": f"nats://{server.address}"}
+        page = admin_client.post(reverse("targets:discovery"), text).content.decode()
+        answer = admin_client.post("/api/v1/discovery", text, content_type="application/json").json()
+    assert "member, no driver" in page
+    assert "&lt;b&gt;x y" in page
+    (offered,) = answer["services"]
+    assert offered["roles"] == {"nats": "member"}
+    assert offered["unreached"] == {"<b>x y</b>:1": "not a valid address"}
+
+
+def test_a_secret_of_the_host_in_a_url_needs_the_right_to_use_the_host(client, monkeypatch) -> None:
+    monkeypatch.setenv("ORDERS_PASSWORD", "hunter2")
+    client.force_login(factories.user("olga"))
+    with naming() as server:
+        text = {"text": f"nats://app:env:ORDERS_PASSWORD@{server.address}"}
+        page = client.post(reverse("targets:discovery"), text)
+        answer = client.post("/api/v1/discovery", text, content_type="application/json")
+    assert not server.received
+    assert all(b"needs the right to use" in response.content for response in (page, answer))

@@ -34,6 +34,7 @@ from tests.engine.drivers.test_postgres import by_another
 from tests.engine.refusals.sweep import workloads_of
 from tests.engine.workloads.test_workloads import assert_whole, judged, recorded
 from tests.support.databases import logins
+from tests.support.databases.members import whole_cluster
 from tests.support.databases.mysql import APP, ROOT, Pair, running_pair, sql
 from tests.support.faults.injections import injected, prepared
 from tests.support.faults.injections import state as state
@@ -425,3 +426,9 @@ def test_only_an_asynchronous_replica_lacks_acknowledged_writes(
     assert result.verdict is (Verdict.HELD if waits else Verdict.VIOLATED), result.headline
     assert bool(result.operations.lost) is not waits
     assert asyncio.run(leaders(pair.service())) == ["n2"]
+
+
+@pytest.mark.parametrize("login", ["root", "app:app-pw"])
+def test_one_address_finds_the_source_and_its_replica(pair: Pair, login: str) -> None:
+    for node in pair.cluster.nodes:
+        assert not whole_cluster(f"mysql://{login}@{node.address}/lab", "primary", "replica").main.unreached

@@ -166,3 +166,15 @@ def test_prometheus_is_asked_only_on_an_allowed_port(serve: Serve, monkeypatch: 
     monkeypatch.setenv(PORTS, "1")
     with pytest.raises(Unreachable, match=PORTS):
         prometheus.Prometheus().endpoints()
+
+
+def test_a_port_that_only_peers_call_is_not_offered(serve: Serve) -> None:
+    clients, peers = ([serve({"/": "ok"}) for _ in range(2)] for _ in range(2))
+    endpoints = [
+        Endpoint("kv", address, "kv", str(i), "pid", inside=port, calls=frozenset({peers[1 - i]}))
+        for i in range(2)
+        for address, port in ((peers[i], 4001), (clients[i], 4002))
+    ]
+    (found,) = described(endpoints, "test")
+    assert {node.address for node in found.service.nodes} == set(clients)
+    assert (found.other_ports, found.service.depends_on) == ((4001,), ())

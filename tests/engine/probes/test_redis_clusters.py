@@ -21,6 +21,7 @@ from engine.wire.redis import slot_of
 from tests.engine.workloads.test_workloads import assert_whole, recorded
 from tests.support.databases.failovers import failover
 from tests.support.databases.logins import ask, service, started
+from tests.support.databases.members import whole_cluster
 from tests.support.harness.deadline import until
 from tests.support.runs.replicas import finished
 
@@ -173,3 +174,7 @@ def test_a_server_that_knows_no_login_does_not_get_the_password_shown(tmp_path: 
 
 def test_the_failover_of_a_cluster_follows_its_node_timeout(cluster: list[int]) -> None:
     assert failover(service("redis", *cluster, password=PASSWORD)) == (20, "cluster-node-timeout (10000)")
+
+
+def test_one_address_finds_all_shards(cluster: list[int]) -> None:
+    whole_cluster(f"redis://:{PASSWORD}@127.0.0.1:{cluster[3]}", "primary", "primary", "primary", "replica")
