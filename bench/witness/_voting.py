@@ -55,9 +55,8 @@ class Voting(Application):
 
     @contextmanager
     def namespaces(self) -> Iterator[list[str]]:
-        with docker_engine.running() as engine:
-            engine.api.import_image_from_data(_empty_image(), repository="host", tag="local")
-            yield ["nsenter", "--all", f"--target={engine.pid}", f"--wd={ROOT}", "--"]
+        with host_engine() as enter:
+            yield enter
 
     def up(self) -> None:
         self.folder.chmod(0o755)
@@ -106,6 +105,14 @@ class Voting(Application):
             text=True,
         )
         assert not done.returncode, done.stderr
+
+
+@contextmanager
+def host_engine() -> Iterator[list[str]]:
+    """Starts a Docker engine with the image `host:local`. Yields the command that enters its namespaces."""
+    with docker_engine.running() as engine:
+        engine.api.import_image_from_data(_empty_image(), repository="host", tag="local")
+        yield ["nsenter", "--all", f"--target={engine.pid}", f"--wd={ROOT}", "--"]
 
 
 def _empty_image() -> bytes:

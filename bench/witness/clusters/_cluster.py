@@ -1,0 +1,100 @@
+"""What the benchmark needs of a cluster, and the two ways to run its nodes: as processes or in containers."""
+
+import shlex
+import shutil
+import subprocess
+import sys
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any, ClassVar
+
+import httpx
+
+from bench.witness._application import OWN_PROCESSES, REAPING
+from bench.witness._voting import host_engine
+from bench.witness.clusters._clients import Client
+
+START_LIMIT = 120  # seconds
+
+
+class Cluster(ABC):
+    name: ClassVar[str]
+    client: ClassVar[type[Client]]
+    nodes: ClassVar[Sequence[str]]  # their addresses
+    url: ClassVar[str]  # all that discovery is told
+    fault_seconds: ClassVar[int]  # longer than a failover
+    scenes: ClassVar[Sequence[str]] = ("kill", "cut")
+    has_leader: ClassVar[bool] = True
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+
+    @contextmanager
+    def namespaces(self) -> Iterator[list[str]]:
+        """Yields the start of a command line that runs where only this cluster is visible."""
+        no_docker = f"DOCKER_HOST=unix://{self.folder}/none"
+        yield ["env", no_docker, "unshare", "--net", "--ipc", *OWN_PROCESSES, *REAPING]
+
+    @abstractmethod
+    def up(self) -> None: ...
+
+    @abstractmethod
+    def is_ready(self) -> bool:
+        """Returns whether all nodes have joined. It may raise while they have not."""
+
+    def directory(self, name: str, user: str = "root") -> Path:
+        (path := self.folder / name).mkdir()
+        shutil.chown(path, user)
+        return path
+
+    def start(self, directory: Path, line: str) -> None:
+        """Starts a server in the background, as the owner of its directory."""
+        user = directory.owner()
+        with (directory / "output.log").open("a") as log:
+            shutil.chown(log.name, user)
+            command = ["setsid", "--fork", *shlex.split(line)]
+            subprocess.run(
+                command, cwd=directory, user=user, stdin=subprocess.DEVNULL, stdout=log, stderr=log
+            )
+
+
+class InContainers(Cluster):
+    """Node 1 is at 172.30.0.11, and so on. The image is empty, and the host's programs are mounted into it."""
+
+    @contextmanager
+    def namespaces(self) -> Iterator[list[str]]:
+        with host_engine() as enter:
+            run(f"{shlex.join(enter)} docker network create --subnet 172.30.0.0/24 cluster")
+            yield enter
+
+    def start_container(self, number: int, line: str) -> None:
+        host, port = self.nodes[number - 1].split(":")
+        programs = Path(sys.prefix).resolve()
+        run(
+            f"docker run --detach --name {self.name}{number} --network cluster --ip {host} --expose {port} "
+            f"-v /usr:/usr:ro -v {programs}:{sys.prefix}:ro -v {self.directory(f'n{number}')}:/data host:local {line}"
+        )
+
+
+def run(line: str) -> str:
+    done = subprocess.run(shlex.split(line), capture_output=True, text=True)
+    assert not done.returncode, f"`{line}` failed: {done.stdout}{done.stderr}"
+    return done.stdout
+
+
+def get(address_and_path: str) -> Any:
+    return httpx.get(f"http://{address_and_path}", trust_env=False, verify=False).raise_for_status().json()
+
+
+def wait_for(condition: Callable[[], object]) -> None:
+    """Waits until the condition holds without an error."""
+    deadline = time.monotonic() + START_LIMIT
+    while time.monotonic() < deadline:
+        with suppress(Exception):
+            if condition():
+                return
+        time.sleep(0.5)
+    assert condition(), f"The cluster was not ready within {START_LIMIT} s."
