@@ -8,6 +8,7 @@ from pathlib import Path
 from engine import text
 from engine._alerts import NO_ALERT
 from engine._compatibility import dictionaries
+from engine.crash import wording
 from engine.experiment import Experiment
 from engine.history import in_run
 from engine.json_object import Json
@@ -163,10 +164,16 @@ def _judged(
     met = _users.with_outage_end(run, doubts.marked(met))
     met = replace(met, cluster=_cluster.with_pause(run, cluster, met))
     rolled_back = restored[-1].verdict is Verdict.HELD
+    line = "No summary because of an error in chaosboard, but the verdict is valid"
+    with wording("the run in a headline"):
+        line = headline(run, met.recovery, operations, expected, checks, verdict, ending, reason, met)
+    first_errors: tuple[result.Cause, ...] = ()
+    with wording("the first errors"):
+        first_errors = tuple(causes(run))
     return replace(
         met,
         verdict=verdict,
-        headline=headline(run, met.recovery, operations, expected, checks, verdict, ending, reason, met),
+        headline=line,
         ending_reason=reason,
         name=run.experiment.name,
         started_at=run.started_at,
@@ -187,7 +194,7 @@ def _judged(
         clean=rolled_back and not differs,
         clean_text=differs[0] if differs and rolled_back else rollback_details(run.faults),
         evidence=tuple(evidence),
-        causes=tuple(causes(run)),
+        causes=first_errors,
         calls=tuple(of_calls),
         traced_calls=tuple(traced),
         traced_arrows=tuple(arrows),

@@ -63,14 +63,14 @@ TABLE: Table = {
         "index process acknowledged_at node stale_for behind"
     ),
     verdict.ShownOperation: Fields(
-        "index process type f value result invoked completed key error maybe version"
+        "index process type f value result invoked completed key error maybe version node"
     ),
     verdict.CycleEdge: Fields("from to edge why key"),
     verdict.WrongAnswer: Fields("index answered possible"),
     verdict.Story: Fields(
-        "kind title means sentences operations start end culprits cycle rules_out key more"
+        "kind title means sentences operations start end culprits cycle rules_out key more example"
     ),
-    verdict.StoryOperation: Fields("index process f type label told maybe key error steps start end"),
+    verdict.StoryOperation: Fields("index process f type label told maybe key error steps start end node"),
     result.Cause: Fields("what at service fault fault_active journey", visible="error node"),
     journey_result.JourneyResult: Fields(
         "name service passes good availability usual_p50 usual_p99 faults effects usually_blamed",
