@@ -24,7 +24,10 @@ class ReplicaCheck:
         self.ledger = ledger
         self.hurry = hurry
         self._reads = ledger.reads()
-        self._leader: Contents = {}
+        self._final: Contents = {}
+        self._expected: dict[
+            str, Contents
+        ] = {}  # by node: the leader's data from before that node's catch-up
         self._holders = nodes  # until the client has named them
         self._states: dict[str, ReplicaState] = {}
         self._early_copies: dict[str, Contents] | None = None
@@ -42,7 +45,7 @@ class ReplicaCheck:
 
     async def compare(self, leader: Contents) -> list[ReplicaState]:
         """`leader` has the answers to the final calls, if the workload has any. Empty without replicas."""
-        self._leader = leader
+        self._final = leader
         if self._early_copies is None:
             await self._visit_in_time(self._compare)
         else:
@@ -103,15 +106,17 @@ class ReplicaCheck:
 
     async def _compare(self, node: str) -> None:
         """A difference counts only if the leader had the same data before the catch-up and after the read."""
-        leader = self._leader = self._leader or await self._read_leader()
+        if node not in self._expected:
+            self._expected[node] = self._final or await self._read_leader()
+        leader = self._expected[node]
         async with await self._open(node) as session:
             difference = self.ledger.difference(leader, await self._read_replica(session))
             if difference:
                 await asyncio.sleep(CONFIRM_DELAY)
                 difference = self.ledger.difference(leader, await self._read_replica(session))
         if difference:
-            self._leader = await self._read_leader()
-            if self.ledger.difference(leader, self._leader):
+            self._expected[node] = await self._read_leader()
+            if self.ledger.difference(leader, self._expected[node]):
                 raise Behind("the leader's data was still changing")
         self._conclude(node, difference)
 
