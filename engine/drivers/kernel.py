@@ -160,11 +160,10 @@ class Kernel(QueuedPackets):
         if not (entry := networks.path(captured["namespace"])):
             raise Unreachable(f"The network of {captured['name']} is gone.", "It may have ended.")
         if _by_connection(captured, how):
-            fixed = _peer_connections.fixed_flows(captured, how)
-            networks.inside(
-                entry, lambda: nft.make(mark, connection_rules(place, how, until - time.time(), fixed))
-            )
-            actor.start(mark, urgent=True)
+            fixed, seconds = _peer_connections.fixed_flows(captured, how), until - time.time()
+            networks.inside(entry, lambda: nft.make(mark, connection_rules(place, how, seconds, fixed)))
+            actor.start(mark)
+            networks.inside(entry, lambda: nft.renew(mark, seconds))  # the partition begins only now
             return
 
         def work() -> None:

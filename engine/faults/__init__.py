@@ -289,6 +289,7 @@ class Selection:
     down: tuple[str, ...]
     links: tuple[tuple[str, str], ...] = ()
     line: str = ""  # what the fault does, where its nodes alone do not say it: the sides of a partition
+    setup: float = 0.0  # as `Fault.setup`, where only these nodes need it
 
 
 @host_snapshot.once

@@ -1,6 +1,7 @@
 import copy
 import random
 import time
+from collections import Counter
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -41,6 +42,7 @@ _CALL_LINES = {
 }
 _WHOM = {"clients": "clients", "peers": "the other nodes", "all": "all others"}
 ANSWERS = {"silence": "", "reset": ", answered by a reset", "unreachable": ", answered as unreachable"}
+ACTOR_SETUP = 30.0  # seconds for the start of the process that tells nodes at one address apart
 MAX_EXACT = 12  # nodes up to which the largest whole group is found by trying all groups
 
 
@@ -208,7 +210,8 @@ class Partition(_PacketFault):
         selection = super().aim(target, leader, dice, busy)
         if self.between != "clients" and self._cuts_coordinator(target):
             selection = replace(selection, pieces=_with_coordinator(selection.pieces, selection.nodes))
-        return replace(selection, links=self._links_of(selection.nodes, target))
+        setup = ACTOR_SETUP if self.between == "peers" and _is_at_one_address(target) else 0.0
+        return replace(selection, links=self._links_of(selection.nodes, target), setup=setup)
 
     def _links_of(self, nodes: Sequence[str], target: Target) -> tuple[Pair, ...]:
         """The links of these nodes that are cut; none where there is nobody to be cut from."""
@@ -289,14 +292,23 @@ class _TopologyPartition(Partition):
         if self._cuts_coordinator(target):
             pieces = _with_coordinator(pieces, _without_majority(cuts, target, leader))
         return Selection(
-            pieces, nodes, _down(cuts, target), tuple(sorted(cuts)), self._sides(cuts, target, before)
+            pieces,
+            nodes,
+            _down(cuts, target),
+            tuple(sorted(cuts)),
+            self._sides(cuts, target, before),
+            setup=ACTOR_SETUP if _is_at_one_address(target) else 0.0,
         )
 
     def _pieces(self, cuts: Cuts, target: Target) -> list[tuple[Node, Partition, tuple[Node, ...]]]:
         """(node, its fault, its peers) for each node that drops packets, in the order of the nodes."""
         ends: dict[tuple[str, str, str], list[str]] = {}  # the other ends by node, between and direction
+        links = Counter(sender for sender, _ in cuts)
+        saves_actors = _is_at_one_address(target)  # an isolated node then blocks both directions itself
         for pair in sorted(cuts):
             name, between, direction, other = self._place_of(pair, target)
+            if saves_actors and between == "peers" and (name, other) in cuts and links[other] > links[name]:
+                name, direction, other = other, "from-node", name
             ends.setdefault((name, between, direction), []).append(other)
         for name, between, _ in list(ends):
             ways = [(name, between, way) for way in ("to-node", "from-node")]
@@ -332,6 +344,12 @@ class _TopologyPartition(Partition):
                 return name, between, direction, other
             reasons.append(why)
         raise Refused(reasons[0])
+
+
+def _is_at_one_address(target: Target) -> bool:
+    """Whether all nodes are processes of this host that only an actor can tell apart. Loopback is one address."""
+    hosts = {"localhost" if node.host.startswith("127.") else node.host for node in target.nodes}
+    return len(hosts) == 1 and all(node.control in ("process", "systemd") for node in target.nodes)
 
 
 def _with_coordinator(pieces: Sequence[NodeFault], names: Collection[str]) -> tuple[NodeFault, ...]:

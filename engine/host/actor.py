@@ -25,17 +25,13 @@ from engine.errors import EngineError
 from engine.state import MARK, OWNER, PART
 
 START_TIMEOUT = 30.0  # seconds for an actor to begin, also on a busy host
-URGENT = -15  # a nice value
 READY = b"acts\n"
 KILL_TIMEOUT = 5.0  # seconds for killed processes to be gone
 _PR_SET_PDEATHSIG = 1
 
 
-def start(mark: str, *, urgent: bool = False) -> None:
-    """Starts the actor of the undo record `mark`; returns when it has begun. Raises EngineError where it does not.
-
-    An `urgent` one runs before other processes, since a busy host would take seconds to load it.
-    """
+def start(mark: str) -> None:
+    """Starts the actor of the undo record `mark`; returns when it has begun. Raises EngineError where it does not."""
     folder = state.root()
     environ = {**os.environ, OWNER: str(folder), PART: "actor", MARK: mark, "CHAOSBOARD_STATE": str(folder)}
     log = folder / "actor.log"
@@ -49,9 +45,6 @@ def start(mark: str, *, urgent: bool = False) -> None:
             start_new_session=True,
             cwd=ROOT,
         )
-    if urgent:
-        with contextlib.suppress(OSError):  # only root may
-            os.setpriority(os.PRIO_PROCESS, child.pid, URGENT)
     assert child.stdout
     with child.stdout as output:
         ready, _, _ = select.select([output], [], [], START_TIMEOUT)

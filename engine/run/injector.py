@@ -479,7 +479,7 @@ class Injector:
                 window.step.kind,
                 piece.fault,
                 piece.node,
-                window.seconds + piece.fault.setup + undo.LEASE,
+                window.seconds + piece.fault.setup + window.selection.setup + undo.LEASE,
                 peers=piece.peers,
                 together=self.together or window.step.during,
             )
@@ -520,7 +520,8 @@ class Injector:
             window.begin_later(delay := _delay(window.work))
             if window.step.fault.keeps_duration and not window.step.rhythm:
                 window.ends += int(min(delay, MAX_MADE_UP) * 1e9)
-            if window.step.fault.setup and not window.step.fault.sequential:
+            had_setup = window.step.fault.setup or (window.selection.setup and not window.step.rhythm)
+            if had_setup and not window.step.fault.sequential:
                 window.records = [f.result() for f in window.work]
                 window.ends = now_ns() + int(window.seconds * 1e9)
             parts = [window.line, *_links_text(window.selection), *_injection_texts(window.work)]

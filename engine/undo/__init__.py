@@ -267,7 +267,10 @@ def inject(state: Path, record: UndoRecord, seconds: float | None = None) -> Und
         if isinstance(driver, RemoteDriver):
             note = driver.inject_remote(record.id)
         else:
-            until = time.time() + remaining(record)  # as the clock is set now
+            lasts = remaining(record)
+            if fault.keeps_duration and seconds is not None:  # without the time that its setup may take
+                lasts = min(lasts, seconds)
+            until = time.time() + lasts  # as the clock is set now
             note = fault.inject(driver, node, record.captured, record.id, until)
     except Exception as error:
         if heal(state, record.id) is None:  # healed meanwhile, perhaps before the injection was complete

@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -93,6 +94,19 @@ def test_peers_are_cut_off_and_clients_are_not_until_the_rollback_after_a_kill_o
     assert capfd.readouterr().err == ""
 
 
+def test_gossip_between_peers_is_blocked_and_the_start_of_the_actor_is_left_out(
+    host: Network, state: Path
+) -> None:
+    one, two, client = (Member(host, "127.0.0.1", port) for port in (1, 2, 3))
+    for member, address in ((one, ("127.0.0.1", 11)), (two, ("", 12)), (client, ("", 13))):
+        member.do(f"(gossip := socket.socket(type=socket.SOCK_DGRAM)).bind({address})")
+    [record] = inject(state, Target("db", (one.node, two.node)), Partition(nodes=["n1"], between="peers"))
+    two.do("gossip.sendto(b'peer', ('127.0.0.1', 11))")
+    client.do("gossip.sendto(b'client', ('127.0.0.1', 11))")
+    assert one.do("gossip.recv(9)") == "b'client'"
+    assert record.text.seconds > 0
+
+
 def test_one_direction_is_blocked_alone_and_the_rollback_ends_the_actor(host: Network, state: Path) -> None:
     one, two = (Member(host, "127.0.0.1", port) for port in (1, 2))
     two.do("(stream := call(1, 0.3))")
@@ -104,6 +118,34 @@ def test_one_direction_is_blocked_alone_and_the_rollback_ends_the_actor(host: Ne
     undo.heal_all(state)
     assert not actor.left(record.id)
     assert one.reaches(2)
+
+
+def test_a_slow_start_of_the_actor_takes_nothing_from_the_duration(
+    host: Network, state: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    target = Target("db", tuple(Member(host, "127.0.0.1", port).node for port in (1, 2, 3)))
+    start, started = actor.start, []
+
+    def start_slowly(mark: str) -> None:
+        time.sleep(2)
+        start(mark)
+        started.append(now_ns())
+
+    monkeypatch.setattr(actor, "start", start_slowly)
+    faults = [{"for": "1m", "partition": {"topology": "one-alone n2"}}]
+    document = {"name": "x", "target": "db", "steady_state": [{"probe": "tcp"}], "faults": faults}
+    injector, began = (
+        Injector(Experiment.from_dict(document), target, state, "r", lambda window: None),
+        now_ns(),
+    )
+    try:
+        until(lambda: injector.tick(began) or injector.active())
+    finally:
+        injector.heal_all()
+        injector.close()
+        end_warden(state)
+    assert len(started) == 1
+    assert injector.windows[0].ends >= started[0] + 60e9
 
 
 def test_a_nested_fault_hits_the_cut_off_leader_after_an_election_and_its_rollback_can_reach_the_peers(
