@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from apps.experiments._start.actions import ALERTS, DATA, KILL, SLOW, Action
+from apps.experiments._start.actions import ALERTS, CUT, DATA, KILL, SLOW, Action
 from apps.experiments._start.application import Application
 from apps.experiments._start.form import JOURNEYS, STALE_READS, StartForm
 from apps.targets.models import Target
@@ -47,6 +47,14 @@ class Recipe:
     @property
     def kills(self) -> bool:
         return self.action == KILL or (self.action == DATA and self.values["fault"] == "kill")
+
+    @property
+    def splits_cluster(self) -> bool:
+        """Whether a node loses its peers and keeps its clients. Only then can it acknowledge writes that get lost."""
+        if self.action == CUT:
+            return self.values["nodes"] == "leader" and not self.called
+        is_part = self.values["nodes"] != "all" and len(self.service.nodes.all()) > 1
+        return self.has_workload and not self.kills and is_part
 
     @property
     def producers(self) -> list[Target]:
@@ -110,7 +118,7 @@ class Recipe:
         if self.action == SLOW:
             direction = "to-node" if self.called else "from-node"  # both would add the delay twice
             return {"latency": {**where, "delay": _time(self.values["delay"]), "direction": direction}}
-        return {"partition": where}
+        return {"partition": {**where, "between": "peers"} if self.splits_cluster else where}
 
     def _recovery(self) -> Json:
         if not self.producers:

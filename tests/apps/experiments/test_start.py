@@ -5,6 +5,9 @@ from selectolax.lexbor import LexborHTMLParser
 
 from apps.accounts.models import Team
 from apps.experiments._start.application import MAX_SERVICES
+from apps.experiments._start.form import StartForm
+from apps.experiments._start.recipe import Recipe
+from apps.experiments._start.sentences import describe
 from apps.experiments.models import Experiment
 from apps.experiments.services import save_experiment
 from apps.runs.models import Run
@@ -77,6 +80,16 @@ def test_the_summary_names_the_nodes_and_the_risk(ada, orders):
     assert "n0 and n2 get no fault. Data is at risk." in said
     assert "can pass with users down" not in said
     assert "can pass with users down" in text(summary(ada, orders, outage="30s"))
+
+
+def test_a_leader_is_cut_off_from_its_peers_and_keeps_its_clients(ada):
+    cache = make_target("cache", kind="redis")
+    cache.nodes.filter(name="n1").update(up=True, leads=True)
+    for action in ("cut", "data"):
+        choices = {"action": action, "fault": "cut", "nodes": "leader"}
+        recipe = Recipe.of(StartForm({**choices, "target": str(cache.pk)}))
+        assert recipe.fault() == {"partition": {"nodes": ["leader"], "between": "peers"}}
+        assert "and any Sentinels. Clients still reach it." in " ".join(describe(recipe))
 
 
 def test_names_stay_text(ada):
