@@ -251,7 +251,7 @@ class Patroni(Cluster):
                 "data_dir": f"{self.folder}/n{n}/data",
                 "pgpass": f"{self.folder}/n{n}/pgpass",
                 "bin_dir": str(Path(POSTGRES.get()).parent),
-                "parameters": {"unix_socket_directories": ".."},
+                "parameters": {"unix_socket_directories": f"{self.folder}/n{n}"},
                 "basebackup": {"checkpoint": "fast"},
                 "authentication": {
                     "superuser": {"username": "postgres", "password": LOGIN},
