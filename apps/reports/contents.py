@@ -9,7 +9,7 @@ from typing import Literal, TypedDict
 from django.db.models import prefetch_related_objects
 
 from apps.histories import story_page
-from apps.reports import _evidence, _page, figures, journeys
+from apps.reports import _evidence, _live, _page, figures, journeys
 from apps.reports._page.outgoing_calls import of_calling_journeys
 from apps.reports.charts import Moment, charts
 from apps.reports.recommendations import RUN_AGAIN, TRY_MORE, Advice, advice
@@ -25,7 +25,7 @@ from engine.errors import EngineError
 from engine.events import Interval, StoredEvent
 from engine.inspection import faults_for
 from engine.json_object import Json
-from engine.judge._users import Tile, live_tiles, tiles
+from engine.judge._users import Tile, tiles
 from engine.judge.headline import details
 from engine.judge.leadership import leader_changes
 from engine.judge.recording import faults_of
@@ -255,9 +255,7 @@ def planned(run: Run) -> Json:
 
 def tiles_so_far(run: Run) -> dict[str, Tile]:
     """The key figures of an active run."""
-    faults = faults_of(run.events.filter(kind="fault").order_by("n"))
-    intervals = run.events.filter(kind="interval").values_list("data", flat=True) if faults else ()
-    return live_tiles(planned(run), faults, intervals)
+    return _live.so_far(run, planned(run)).tiles
 
 
 def context(run: Run) -> dict[str, object]:
@@ -313,6 +311,9 @@ def _drawings(run: Run, result: Result, plan: Json, shown: list[StoredEvent]) ->
     for event, interval in zip(measured, intervals, strict=True):
         event["data"] = interval
     timeline = _page.timeline(result, plan, intervals)
+    for interval in intervals:  # the browser's charts don't use them
+        if operations := interval.get("ops"):
+            operations.pop("writes", None)
     end = timeline.end if timeline else 0.0
     users = result.users.probes if result.users else ()
     recovered, marks = steady_again(result), journeys.marks(result)

@@ -16,7 +16,7 @@ from apps.reports.templatetags.figures import (
     percent,
     seconds,
 )
-from engine.judge._users import impact_label, tiles
+from engine.judge._users import impact_label, request_tiles, tiles
 from engine.judge.call_result import CallsUnderFault
 from engine.judge.journey_result import JourneyResult
 from engine.judge.result import Fault, Load, Operations, PhaseFigures, Recovery, Result
@@ -46,6 +46,7 @@ def figures(result: Result) -> list[Figure]:
     return [
         *_verdict(result),
         *_users(result),
+        *_cluster(result),
         *_judged(result),
         *_evidence(result),
         *_recovery(result.recovery, "recovery", _slowest(result)),
@@ -96,7 +97,27 @@ def _users(result: Result) -> Iterator[Figure]:
         ("usual_p99", "Usual latency, p99", seconds),
     ):
         yield Figure(f"users.{key}", name, getattr(users, key), show(getattr(users, key)))
-    yield Figure("users.p99", "Latency during faults, p99", users.p99, tiles(result)["latency"].value)
+    yield Figure("users.p99", "Latency during faults, p99", users.p99, request_tiles(result)["latency"].value)
+
+
+def _cluster(result: Result) -> Iterator[Figure]:
+    if not (cluster := result.cluster):
+        return
+    if result.faults:
+        pause = cluster.pause.duration if cluster.pause else 0.0
+        words = tiles(result)["writes"].value if result.is_about_cluster else seconds(pause)
+        yield Figure("cluster.pause.duration", "Writes unavailable", pause, words)
+    for i, takeover in enumerate(cluster.takeovers, 1):
+        key, name = f"cluster.takeover.{i}", f"Successor of {takeover.from_}"
+        yield Figure(f"{key}.to", name, takeover.to, takeover.to or NOTHING)
+        yield Figure(f"{key}.after", f"{name}: elected after", takeover.after, seconds(takeover.after))
+    if cluster.stale_for:
+        yield Figure("cluster.stale_for", "Stalest read", cluster.stale_for, seconds(cluster.stale_for))
+    for replica in cluster.replicas:
+        key, name = f"cluster.replica.{replica.node}", f"Replica {replica.node}"
+        yield Figure(f"{key}.state", f"{name}: data", replica.state, replica.state)
+        if replica.missing:
+            yield Figure(f"{key}.missing", f"{name}: missing writes", replica.missing, count(replica.missing))
 
 
 def _judged(result: Result) -> Iterator[Figure]:
@@ -193,7 +214,8 @@ def _faults(faults: Iterable[Fault]) -> Iterator[Figure]:
 
 def _operations(operations: Operations | None) -> Iterator[Figure]:
     for key, value in (operations.to_dict() if operations else {}).items():
-        yield Figure(f"operations.{key}", f"Operations: {label(key).lower()}", value, count(value))
+        words = (value or NOTHING) if isinstance(value, str) else count(value)
+        yield Figure(f"operations.{key}", f"Operations: {label(key).lower()}", value, words)
 
 
 def _load(load: Load | None) -> Iterator[Figure]:

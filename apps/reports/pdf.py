@@ -174,6 +174,8 @@ def drawing_style() -> str:
 # A pattern of another drawing is not seen either.
 ON_PAPER = """
 text { font-family: Inter, sans-serif; font-size: 12px; stroke: none !important; }
+text.if-wide { display: none; }
+text.if-narrow, text.on-bracket { font-size: 10px; }
 text.time { font-size: 9px; }
 .band rect { fill: #efebff; }
 .bar.info rect { fill: #c98500; fill-opacity: 0.5; }

@@ -10,7 +10,7 @@ from django.template.loader import render_to_string
 from django.views.decorators.http import require_GET, require_POST
 
 from apps import uploads
-from apps.reports import contents, services
+from apps.reports import _live, _page, contents, services
 from apps.reports.exports import FORMATS
 from apps.reports.models import Attachment, Note, Share
 from apps.reports.pdf import SHEETS
@@ -44,9 +44,12 @@ def report(request: HttpRequest, pk: int) -> HttpResponse:
 
 @require_GET
 def key_figures(request: HttpRequest, pk: int) -> HttpResponse:
-    """The tiles of the live page, which asks for them as events arrive."""
-    tiles = contents.tiles_so_far(get_object_or_404(ALL.defer("result"), pk=pk))
-    return HttpResponse(render_to_string("reports/_tiles.html", {"tiles": tiles}))
+    """The tiles of the live page, and a cluster's rows for a time axis of `end` seconds."""
+    run = get_object_or_404(ALL.defer("result"), pk=pk)
+    summary, end = contents.planned(run), number(request.GET.get("end", ""))
+    result, intervals, tiles = _live.so_far(run, summary)
+    rows = _page.cluster_rows(result, summary, intervals, end) if end else None
+    return HttpResponse(render_to_string("reports/_so_far.html", {"run": run, "tiles": tiles, "rows": rows}))
 
 
 def _report(request: HttpRequest, run: Run) -> HttpResponse:

@@ -58,11 +58,18 @@ function usersNow() {
   return failures.length || status === 'down' ? 'waiting' : 'slow'
 }
 
+const isAboutCluster = () => document.querySelector('[data-figure=writes]') !== null
+
+function headline() {
+  if (isAboutCluster()) return byId('cluster-rows').dataset.now
+  return isBehind() ? 'Waiting for responses' : (hasJourneys() ? USERS : CHECKS)[usersNow()]
+}
+
 function showHead() {
   const active = ledger.bands.filter(({ open }) => open)
   const state = active.length ? pill('fault', 'hurt') : pill({ recovery: 'Recovering', judging: 'judging' }[ledger.phase] ?? 'running', 'go')
   if (byId('phase').textContent !== state.textContent) byId('phase').replaceChildren(state)
-  say(document.querySelector('h1'), PHASES[ledger.phase] ?? (isBehind() ? 'Waiting for responses' : (hasJourneys() ? USERS : CHECKS)[usersNow()]) ?? page.run.name)
+  say(document.querySelector('h1'), PHASES[ledger.phase] ?? headline() ?? page.run.name)
   say(byId('watching'), socket?.watching > 1 ? ` · ${socket.watching} watching` : '')
   say(byId('waiting'), spaced(nextStep(active)))
   for (const step of document.querySelectorAll('[data-phase]')) step.ariaCurrent = step.dataset.phase === ledger.phase ? 'step' : null
@@ -84,14 +91,18 @@ function nextStep(active) {
   return next ? `Next: ${next.line}, for ${seconds(next.planned.end - next.planned.start)}.` : 'The report opens here when the run ends.'
 }
 
-/** The server words the figures so far. */
+/** The server words the figures so far, and draws the rows of a cluster. */
 async function keepFigures(shownAt) {
   const [place, last] = [document.querySelector('.key-figures'), ledger.last]
   try {
     if (last !== shownAt) {
-      const answer = await fetch(place.dataset.from)
-      const fresh = new DOMParser().parseFromString(await answer.text(), 'text/html').querySelector('.key-figures')
+      const end = Math.ceil(view.charts.end)
+      const answer = await fetch(`${place.dataset.from}?end=${end}`)
+      const parts = new DOMParser().parseFromString(await answer.text(), 'text/html')
+      const fresh = parts.querySelector('.key-figures')
       if (fresh.innerHTML !== place.innerHTML) place.replaceChildren(...fresh.childNodes)
+      timeline.showCluster(parts.getElementById('cluster-rows'), end, isAboutCluster())
+      if (ledger.run) showHead()
     }
     setTimeout(keepFigures, FIGURES_EVERY, last)
   } catch {

@@ -23,7 +23,23 @@ export class Timeline {
     Object.assign(this, { root, ledger, rows: new Map(), labels: new Map() })
   }
 
-  draw(end, palette) {
+  /** Shows the rows that the server drew for a cluster. The other rows then keep to their time axis. */
+  showCluster(rows, end, isAboutCluster) {
+    if (!rows.children.length || !this.ledger.statuses) return
+    const { classList } = this.root
+    const hasRoles = rows.querySelector('.roles > *') !== null
+    const isAlone = this.ledger.statuses.rows.filter(({ kind }) => kind === 'service' || kind === 'alerts').length === 1
+    this.root.querySelector('#cluster-rows').replaceWith(rows)
+    classList.toggle('with-roles', hasRoles)
+    classList.toggle('about-cluster', isAboutCluster)
+    classList.toggle('cluster-only', isAboutCluster && hasRoles && isAlone)
+    this.clusterEnd = end
+    if (this.palette) this.draw(end, this.palette)
+  }
+
+  draw(chartsEnd, palette) {
+    const end = this.clusterEnd ?? chartsEnd
+    this.palette = palette
     const box = (from, to, [top, height]) => `M${((from / end) * WIDTH).toFixed(1)} ${top}h${Math.max(((to - from) / end) * WIDTH, 1).toFixed(1)}v${height}H${((from / end) * WIDTH).toFixed(1)}z`
     const { bands, statuses } = this.ledger
     this.root.hidden = false

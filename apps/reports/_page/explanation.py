@@ -1,6 +1,6 @@
 """Why a run got its verdict: the missed limit, the services that the fault reached, and the first error."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from apps.reports._evidence import Entry
 from apps.reports._page.callers import paths_to_callers
@@ -8,17 +8,20 @@ from apps.reports.templatetags.evidence import why
 from apps.runs._access import log_patterns
 from engine import _alerts, text
 from engine.json_object import Json
-from engine.judge import _journey_words, _users
+from engine.judge import _cluster, _journey_words, _users
 from engine.judge.headline import details, missed
 from engine.judge.result import Cause, Fault, Recovery, Result
-from engine.verdict import Verdict
+from engine.verdict import Story, Verdict
 
 MAX_FAULTS = 2  # that are named
 
 
 @dataclass(frozen=True)
 class Explanation:
-    """`more` counts the other reasons. `chain` begins with the fault and leads toward users."""
+    """`more` counts the other reasons. `chain` begins with the fault and leads toward users.
+
+    `loss` says how writes were lost, and `scope` how far the data was checked.
+    """
 
     heading: str
     reason: str
@@ -26,6 +29,9 @@ class Explanation:
     chain: list[str]
     error: Cause | None = None
     excerpt: Entry | None = None
+    loss: str = ""
+    anomaly: Story | None = None
+    scope: str = ""
 
 
 def explanation(result: Result, summary: Json, excerpt: Entry | None) -> Explanation:
@@ -44,16 +50,26 @@ def explanation(result: Result, summary: Json, excerpt: Entry | None) -> Explana
         heading, reason = "Why it passed", _passed(result)
     more = len(reasons[1:]) + found.more if found else 0
     reason, chain = reason.removesuffix("."), _chain(result, summary)
+    loss, scope = result.cluster.explanation if result.cluster else "", " ".join(_cluster.claims(result))
+    explained = Explanation(heading, reason, more, chain, loss=loss, anomaly=_anomaly(result), scope=scope)
     is_of_alerts = any(each.name in _alerts.JUDGEMENTS for each in missed(result)[:1])
     if is_of_alerts or _wrong_data(result):  # the errors of requests don't explain that
-        return Explanation(heading, reason, more, chain)
+        return explained
     excerpt = excerpt if result.impact != "unaffected" else None
-    return Explanation(heading, reason, more, chain, _error(result), excerpt)
+    return replace(explained, error=_error(result), excerpt=excerpt)
+
+
+def _anomaly(result: Result) -> Story | None:
+    """One that failed the run comes first. A lost write needs no example."""
+    checks = sorted(result.checks, key=lambda check: not check.counted)
+    return next((story for check in checks for story in check.stories if story.kind != "lost"), None)
 
 
 def _passed(result: Result) -> str:
     met = "".join(f"{each.headline}. " for each in result.expectations if each.name in _alerts.JUDGEMENTS)
     met += "No read was stale. " if _users.has_no_stale_read(result) else ""
+    if result.is_about_cluster and result.cluster and result.cluster.pause:
+        return f"{met}Writes stopped, but the limits of this experiment allow that"
     if result.impact_basis == _users.HEALTH_CHECKS:
         return f"{met}Health checks failed, but the limits of this experiment allow that"
     if result.impact not in ("", "unaffected"):
@@ -75,6 +91,10 @@ def _chain(result: Result, summary: Json) -> list[str]:
         restarted = {row["node"] for row in exits if row.get("back_at") and not row.get("worker")} - {""}
         restart = [f"{text.join(sorted(restarted))} restarted"] if restarted else []
         return [*chain, *(failover or restart), wrong]
+    if result.is_about_cluster and result.cluster and not result.stopped:
+        if (pause := result.cluster.pause) is None:
+            return [*chain, *failover, "writes continued"]
+        return [*chain, "writes stopped", *failover, *(["writes resumed"] if pause.resumed else [])]
     if result.impact not in ("", "unaffected"):
         return [*chain, *_callers(result, summary, (blamed or result.faults)[0]), _how(result)]
     hit = {fault.service for fault in result.faults}

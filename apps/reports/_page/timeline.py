@@ -8,17 +8,18 @@ from typing import NamedTuple
 from apps import axis
 from apps.reports._page import alerts, statuses
 from apps.reports._page.callers import paths_to_callers
+from apps.reports._page.cluster_rows import ClusterRows, cluster_rows
 from apps.reports._page.statuses import DOWN, PARTLY, UP, Span
+from apps.reports._page.tracks import Scale, ended
 from apps.reports.traces import Point, step_path, thinned
 from engine import text
 from engine.events import Interval
 from engine.json_object import Json
 from engine.judge._users import PROCESS_CHECKS, impact_label, recovery_note, severity
 from engine.judge.result import Fault, Recovery, Result
+from engine.verdict import Verdict
 
-WIDTH = 1000  # of a strip's viewBox
 BARS = {UP: (7, 16), PARTLY: (6, 18), DOWN: (4, 22)}  # top and height: the status shows without color too
-WINDOW = (-20, 120)  # beyond the edges, so that only its sides show
 LINE_TOP, LINE_BOTTOM = 8, 74
 HEADROOM = 1.03  # a timeout of 5.01 s fits on a scale of 5 s
 MAX_TICKS = 6
@@ -30,6 +31,7 @@ class Row(NamedTuple):
     name: str
     spans: list[Span]
     recovery: Recovery | None
+    service: str = ""  # of a node; empty for the target
 
 
 class Strip(NamedTuple):
@@ -50,6 +52,7 @@ class Timeline:
 
     end: float
     strips: list[Strip]
+    cluster: ClusterRows | None
     labels: list[Label]
     windows: str
     rollbacks: str
@@ -65,52 +68,52 @@ def timeline(result: Result, summary: Json, intervals: Sequence[Interval]) -> Ti
         return None
     last = intervals[-1]["t"] + intervals[-1]["width"]
     end = max([last, *(fault.healed_at or fault.injected_at for fault in result.faults)])
-
-    def x(at: float) -> float:
-        return round(at / end * WIDTH, 1)
-
-    def box(start: float, stop: float, top: int, height: int) -> str:
-        return f"M{x(start)} {top}h{max(x(stop - start), 1)}v{height}H{x(start)}z"
+    scale, cluster = Scale(end), cluster_rows(result, summary, intervals, end)
 
     def strip(row: Row) -> Strip:
         paths = {
-            status: "".join(box(span.start, span.end, *bar) for span in row.spans if span.status == status)
+            status: "".join(
+                scale.box(span.start, span.end, *bar) for span in row.spans if span.status == status
+            )
             for status, bar in BARS.items()
         }
         return Strip(row.kind, row.name, _note(row, result), paths)
 
     users = result.users.probes if result.users else tuple(intervals[0]["probes"])
-    users = () if result.impact_basis == PROCESS_CHECKS else users
-    points = _latency(intervals, users)
+    users = () if result.impact_basis == PROCESS_CHECKS or result.is_about_cluster else users
+    rows = [row for row in _rows(result, summary, intervals, users) if row.spans]
+    if cluster and cluster.nodes:
+        rows = _beside_roles(rows, result)
+    if result.alerting:
+        rows.append(Row("alerts", "Alerts", alerts.spans(result.alerting, end), None))
+    points = _latency_of_clients(intervals) if users and _are_clients(result) else _latency(intervals, users)
     top = axis.nice(max([0.001, *(value or 0.0 for _, value in points)]) / HEADROOM)
-    recovered_at = None if result.user_recovery.in_doubt else result.user_recovery.recovered_at
+    recovered_at = (
+        None
+        if result.user_recovery.in_doubt or result.is_about_cluster
+        else result.user_recovery.recovered_at
+    )
     return Timeline(
         end=end,
-        strips=[
-            *(strip(row) for row in _rows(result, summary, intervals, users) if row.spans),
-            *(
-                [strip(Row("alerts", "Alerts", alerts.spans(result.alerting, end), None))]
-                if result.alerting
-                else []
-            ),
-        ],
+        strips=list(map(strip, rows)),
+        cluster=cluster,
         labels=list(_labels(result.faults, end)),
-        windows="".join(box(fault.injected_at, _ended(fault) or end, *WINDOW) for fault in result.faults),
-        rollbacks="".join(
-            box(f.healing_at, f.healed_at or end, *WINDOW) for f in result.faults if f.healing_at
-        ),
-        recovered="" if recovered_at is None else f"M{x(recovered_at)} 0v30",
+        windows=scale.windows(result.faults, end),
+        rollbacks=scale.rollbacks(result.faults, end),
+        recovered="" if recovered_at is None else f"M{scale.x(recovered_at)} 0v30",
         latency=step_path(
-            points, x, lambda p99: round(LINE_BOTTOM - p99 / top * (LINE_BOTTOM - LINE_TOP), 1)
+            points, scale.x, lambda p99: round(LINE_BOTTOM - p99 / top * (LINE_BOTTOM - LINE_TOP), 1)
         ),
         top=f"{top:g} s" if top > 0.9 else f"{top * 1e3:g} ms",
         ticks=list(_ticks(end)),
     )
 
 
-def _ended(fault: Fault) -> float | None:
-    """When it really ended, or else when its rollback began. None where that rollback failed."""
-    return fault.healed_at and (fault.ended_at or fault.healing_at or fault.healed_at)
+def _beside_roles(rows: list[Row], result: Result) -> list[Row]:
+    """Roles replace the target's nodes. A cluster on its own shows its health checks only if they may explain a verdict."""
+    rows = [row for row in rows if row.kind != "node" or row.service]
+    may_explain = result.recovery.broken and result.verdict is not Verdict.HELD
+    return [] if result.is_about_cluster and len(rows) == 1 and not may_explain else rows
 
 
 def _services(result: Result, summary: Json) -> list[str]:
@@ -125,7 +128,15 @@ def _rows(
 ) -> Iterator[Row]:
     injected_at = min((fault.injected_at for fault in result.faults), default=inf)
     end = intervals[-1]["t"] + intervals[-1]["width"]
-    yield Row("users", "Users", statuses.of_probes(intervals, users, injected_at), result.user_recovery)
+    if users and _are_clients(result):
+        status = PARTLY if result.impact in ("slower", "errors") else DOWN
+        spans = [
+            Span(UP, 0.0, end),
+            *(Span(status, o.start, o.end or end) for o in result.user_recovery.outages),
+        ]
+    else:
+        spans = statuses.of_probes(intervals, users, injected_at)
+    yield Row("users", "Users", spans, result.user_recovery)
     for service in _services(result, summary):
         own = [p for p in result.probes or result.services or [result.recovery] if p.service == service]
         checks = [probe for probe in own if not probe.journey]
@@ -145,7 +156,7 @@ def _rows(
         for name, spans in checked.items():
             outages = nodes[name].outages if name in nodes else ()
             down = [Span(DOWN, outage.start, outage.end or end) for outage in outages]
-            yield Row("node", name, [*spans, *down], nodes.get(name))
+            yield Row("node", name, [*spans, *down], nodes.get(name), service)
 
 
 def _note(row: Row, result: Result) -> str:
@@ -186,13 +197,22 @@ def _latency(intervals: Sequence[Interval], users: Sequence[str]) -> tuple[Point
     return thinned(intervals, slowest, max)
 
 
+def _are_clients(result: Result) -> bool:
+    """Whether the clients of a workload stand for the users."""
+    return bool(result.users and result.users.source == "workload")
+
+
+def _latency_of_clients(intervals: Sequence[Interval]) -> tuple[Point, ...]:
+    return thinned(intervals, lambda interval: ops["p99"] if (ops := interval.get("ops")) else None, max)
+
+
 def _labels(faults: Sequence[Fault], end: float) -> Iterator[Label]:
     """A repeated fault is labeled at its first injection."""
     steps: dict[str, list[Fault]] = {}
     for fault in faults:
         steps.setdefault(fault.id.partition(".")[0], []).append(fault)
     for first, *others in steps.values():
-        lasted = text.seconds(ended - first.injected_at) if (ended := _ended(first)) else "not rolled back"
+        lasted = text.seconds(over - first.injected_at) if (over := ended(first)) else "not rolled back"
         how_long = f"{len(others) + 1} times" if others else lasted
         yield Label(axis.percent(first.injected_at / end * 100), f"{first.summary or first.line}, {how_long}")
 

@@ -1,5 +1,6 @@
 """What only reports show."""
 
+import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -9,6 +10,7 @@ from django.utils.safestring import SafeString
 from apps.reports import charts
 from apps.runs.models import Run
 from apps.targets import _colors
+from engine import kinds
 from engine.judge.result import first_sentence
 from engine.text import bound
 
@@ -28,6 +30,19 @@ def told_tolerance(tolerance: Mapping[str, Any] | Iterable[str] | str) -> SafeSt
     if isinstance(tolerance, Mapping):
         return bound(", ".join(f"{key} {value}" for key, value in tolerance.items()))
     return bound(tolerance if isinstance(tolerance, str) else ", ".join(tolerance))
+
+
+@register.simple_tag
+def cluster_label(run: Run) -> str:
+    """`Valkey, 3 nodes` for a run with a workload or a leader. One type may stand for several products."""
+    service, result = run.target_document, run.result or {}
+    nodes = len(service.get("nodes", ()))
+    if nodes < 2 or not (run.version.document.get("workload") or result.get("leadership")):
+        return ""
+    version = next(iter((result.get("versions") or {}).get("target", {}).values()), "")
+    named = re.match(r"(\D+) \d", version)
+    product = named[1] if named else kinds.of(service["kind"]).label or service["kind"]
+    return f"{product}, {nodes} nodes"
 
 
 @register.filter

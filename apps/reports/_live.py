@@ -1,0 +1,36 @@
+"""The parts of the live page that the server computes, from the events so far."""
+
+from math import inf
+from typing import NamedTuple
+
+from apps.runs.models import Run
+from engine.events import Interval
+from engine.json_object import Json
+from engine.judge._timeline import result_so_far
+from engine.judge._users import Tile, live_cluster_tiles, live_tiles, user_probes
+from engine.judge.recording import faults_of
+from engine.judge.result import LeaderView, Result
+
+
+class SoFar(NamedTuple):
+    result: Result
+    intervals: list[Interval]
+    tiles: dict[str, Tile]
+
+
+def so_far(run: Run, summary: Json) -> SoFar:
+    """`summary` is the first event of the run. What happens during the analysis does not count."""
+    events = list(run.events.filter(kind__in=("fault", "leader", "phase", "violation")).order_by("n"))
+    end = next((event.at for event in events if event.data.get("phase") == "judging"), inf)
+    views = [
+        LeaderView.from_dict({**e.data, "at": e.at}) for e in events if e.kind == "leader" and e.at < end
+    ]
+    faults, intervals = faults_of(events), []
+    if faults or views or summary.get("workload"):
+        rows = run.events.filter(kind="interval").order_by("n").values_list("data", flat=True)
+        intervals = [interval for interval in rows if interval["t"] < end]
+    result = result_so_far(summary, faults, views, intervals)
+    if result.timeline and user_probes(summary).source == "target":
+        has_violation = any(event.kind == "violation" for event in events)
+        return SoFar(result, intervals, live_cluster_tiles(result, intervals, has_violation=has_violation))
+    return SoFar(result, intervals, live_tiles(summary, faults, intervals))

@@ -1,0 +1,55 @@
+"""The few words beside the roles of a node."""
+
+from collections.abc import Sequence
+
+from apps.reports._page.tracks import ended
+from engine import text
+from engine.judge._users import recovery_note
+from engine.judge.cluster_result import Replica
+from engine.judge.result import Result
+from engine.judge.timeline_result import Period
+
+AWAY = ("down", "no leader", "old leader")
+UNCOMPARED = {"behind": "still catching up", "unread": "data not read"}
+
+
+def node_note(result: Result, node: str, roles: Sequence[Period]) -> str:
+    """The worst news comes first. During the run, it is the node's present role."""
+    if not result.ending:
+        return roles[-1].state
+    replicas = result.cluster.replicas if result.cluster else ()
+    if data := next((_of_data(replica) for replica in replicas if replica.node == node), ""):
+        return data
+    if roles[-1].state in AWAY:
+        return f"{roles[-1].state} at the end"
+    checks = next((own for own in result.nodes if own.node == node and not own.service and own.broken), None)
+    if checks and not checks.in_doubt and checks.time_to_recover_from_injected is None:
+        return recovery_note(checks)
+    return _elected(result, node, roles) or _rejoined(result, node, roles)
+
+
+def _of_data(replica: Replica) -> str:
+    if replica.state != "differs":
+        return UNCOMPARED.get(replica.state, "")
+    return f"lacks {text.count(replica.missing, 'write')}" if replica.missing else "data differs"
+
+
+def _elected(result: Result, node: str, roles: Sequence[Period]) -> str:
+    """Counts from the injection before it. A leader that only comes back was not elected."""
+    successors = {change.to for change in result.leader_changes}
+    elections = [role.start for role in roles[1:] if role.state == "leader" and node in successors]
+    if len(elections) != 1:
+        return f"elected {len(elections)} times" if elections else ""
+    injections = [fault.injected_at for fault in result.faults if fault.injected_at <= elections[0]]
+    return f"elected after {text.seconds(elections[0] - max(injections))}" if injections else "elected"
+
+
+def _rejoined(result: Result, node: str, roles: Sequence[Period]) -> str:
+    """Counts from the end of the last fault on the node, if the node was not back by then."""
+    ends = [ended(fault) or 0.0 for fault in result.faults if node in fault.nodes and not fault.service]
+    if not (over := max(ends, default=0.0)):
+        return ""
+    following = min((f.injected_at for f in result.faults if f.injected_at > over), default=roles[-1].end)
+    last = next((role for role in reversed(roles) if role.start < following), roles[-1])
+    has_rejoined = last.state not in AWAY and last.start > over
+    return f"rejoined in {text.seconds(last.start - over)}" if has_rejoined else ""
