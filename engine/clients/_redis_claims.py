@@ -55,6 +55,8 @@ async def _ask(node: Redis, slot: int) -> tuple[Claim | Silence, Info, Shard | N
             )
     except (WireError, ServerError, TimeoutError) as error:
         return Silence(str(error) or "no answer in time"), {}, None
+    if its.name == "sentinel":
+        return Silence("the nodes are Sentinels: set `sentinel` in the connection"), {}, None
     store = fields.get("run_id", node.primary)
     claim = Claim(its.name == "master", f"the role is {its.name}", followed=its.replicas > 0, store=store)
     return claim, fields, shard_of(slot, (members or b"").decode(), node.host)

@@ -15,7 +15,7 @@ from engine.kinds.redis import cluster_failover, sentinel_failover
 from engine.target import split_address
 from engine.wire import WireError
 from engine.wire.redis import Redis, ServerError
-from engine.wire.redis_role import info
+from engine.wire.redis_role import ask_sentinel, info
 
 SENTINEL_PORT = 26379
 SENTINEL_CLIENT = re.compile(r" addr=(\S+) .* name=sentinel-\w+-pubsub ")
@@ -54,19 +54,11 @@ def _sentinel_addresses(sockets: list[str]) -> list[str]:
 
 
 async def _of_sentinel(client: Redis, address: str, key: bytes, value: str) -> Failover | None:
-    """The settings for the primary whose `key` has `value`. The login is sent only if the Sentinel wants one."""
+    """The settings for the primary whose `key` has `value`."""
     host, port = split_address(address)
-    for login in (("", ""), client.login):
-        sentinel = replace(client, host=host, port=port, login=login, database="", sentinel="")
-        try:
-            for row in await sentinel.call("SENTINEL", "MASTERS"):
-                primary = dict(zip(row[::2], row[1::2], strict=True))
-                if primary[key].decode() == value:
-                    return sentinel_failover(int(primary[b"down-after-milliseconds"]))
-        except (ServerError, WireError) as error:
-            if str(error).startswith("NOAUTH"):
-                continue
-        finally:
-            await sentinel.close()
-        break
+    with suppress(ServerError, WireError):
+        for row in await ask_sentinel(replace(client, host=host, port=port), "MASTERS"):
+            primary = dict(zip(row[::2], row[1::2], strict=True))
+            if primary[key].decode() == value:
+                return sentinel_failover(int(primary[b"down-after-milliseconds"]))
     return None
