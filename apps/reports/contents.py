@@ -21,6 +21,7 @@ from apps.runs.models import Run
 from apps.targets import _colors
 from apps.targets.models import Target
 from engine.assessment._runs import remedies
+from engine.crash import wording
 from engine.errors import EngineError
 from engine.events import Interval, StoredEvent
 from engine.inspection import faults_for
@@ -356,7 +357,9 @@ def _comparison(run: Run, result: Result) -> dict[str, object]:
 def _recommendations(run: Run, result: Result) -> dict[str, object]:
     """`other_advice` is what remains beside the fix of a finding."""
     entry = entry_of(run, result)
-    tips = next_steps(run, result, entry)
-    nodes = [node["name"] for node in run.target_document.get("nodes", ())]
-    replaced = [*remedies.for_run(result, run.target.kind, nodes), TRY_MORE, RUN_AGAIN]
-    return {"entry": entry, "advice": tips, "other_advice": [tip for tip in tips if tip not in replaced]}
+    with wording("the next steps"):
+        tips = next_steps(run, result, entry)
+        nodes = [node["name"] for node in run.target_document.get("nodes", ())]
+        replaced = [*remedies.for_run(result, run.target.kind, nodes), TRY_MORE, RUN_AGAIN]
+        return {"entry": entry, "advice": tips, "other_advice": [tip for tip in tips if tip not in replaced]}
+    return {"entry": entry, "advice": [], "other_advice": []}

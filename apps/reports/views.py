@@ -19,6 +19,8 @@ from apps.runs.models import Run
 from apps.runs.views import detail as live_page
 from apps.targets.hidden import as_team_of
 from apps.unlisted import unlisted
+from engine import text
+from engine.crash import wording
 from engine.errors import EngineError
 
 ALL = Run.objects.select_related("version__experiment", "target__environment")
@@ -53,7 +55,9 @@ def key_figures(request: HttpRequest, pk: int) -> HttpResponse:
 
 
 def _report(request: HttpRequest, run: Run) -> HttpResponse:
-    return render(request, "reports/report.html", {**contents.context(run), **_people(request, run)})
+    with wording("the run in a report"):
+        return render(request, "reports/report.html", {**contents.context(run), **_people(request, run)})
+    return render(request, "reports/verdict_only.html", {"run": run, "verdict": text.shown(run.verdict)})
 
 
 def _people(request: HttpRequest, run: Run) -> dict[str, object]:

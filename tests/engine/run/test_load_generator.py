@@ -110,7 +110,7 @@ def test_it_ends_at_once_when_its_parent_is_gone(tmp_path: Path) -> None:
 
 def test_a_system_without_a_client_is_refused_in_words(tmp_path: Path) -> None:
     with pytest.raises(BadInput, match="does not run on http"):
-        read_spec(spec(tmp_path, target("http", "127.0.0.1:1")))
+        read_spec(spec(tmp_path, target("http", "127.0.0.1:1")) | {"workload": {"bank": {}}})
 
 
 async def test_a_system_that_is_not_there_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
