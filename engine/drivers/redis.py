@@ -59,6 +59,8 @@ class Redis(RedisStore, Driver):
                 f"Sentinels of {node.name} choose the next primary themselves.",
                 "Leave out `to` and `back`.",
             )
+        if back and _is_in_cluster(servers, me):
+            raise Refused("A Redis Cluster may reject a second failover so soon.", "Leave out `back`.")
         if not sentinels and servers.version(me) < (6, 2):
             raise Refused(f"{node.name} is too old for a leader change, which needs Redis 6.2.")
         return {"me": me, "to": to, "replicas": replicas, **servers.captured, **sentinels}
@@ -191,10 +193,18 @@ def _seen_from(servers: Servers, primary: str, me: str) -> str:
     raise Unreachable(f"{me} does not follow {primary} yet, so it cannot lead.", "It is tried again.")
 
 
+def _is_in_cluster(servers: Servers, address: str) -> bool:
+    return bool(servers.ask(address, "INFO", "cluster").get("cluster_enabled"))
+
+
 def _fail_over(servers: Servers, primary: str, to: str) -> str:
     """Has the primary hand over to a replica that has caught up; returns the address of the replica."""
-    words = ("TO", *split_address(to)) if to else ()
-    servers.ask(primary, "FAILOVER", *words, "TIMEOUT", int(FAILOVER_TIMEOUT * 500))
+    if _is_in_cluster(servers, primary):  # there the replica gets the command
+        for replica in [to] if to else replicas_in(servers.role(primary))[:1]:
+            servers.ask(replica, "CLUSTER", "FAILOVER")
+    else:
+        words = ("TO", *split_address(to)) if to else ()
+        servers.ask(primary, "FAILOVER", *words, "TIMEOUT", int(FAILOVER_TIMEOUT * 500))
     end = time.monotonic() + FAILOVER_TIMEOUT
     while time.monotonic() < end:
         role = servers.role(primary)

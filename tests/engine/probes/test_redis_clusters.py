@@ -1,5 +1,6 @@
 """A Redis Cluster, and a service that is given by its Sentinels: both with a password, probed, used and broken."""
 
+import asyncio
 import contextlib
 from collections.abc import Iterator
 from pathlib import Path
@@ -10,11 +11,12 @@ import redis
 
 from engine import inspection, undo
 from engine.drivers._redis import Servers
-from engine.errors import EngineError
+from engine.errors import EngineError, Refused
 from engine.faults.transfer_leader import TransferLeader
 from engine.host import ports
 from engine.probes import Reading
 from engine.probes.redis import Redis
+from engine.run import _first_leader
 from engine.samples import Status
 from engine.target import Target
 from engine.wire.redis import slot_of
@@ -24,6 +26,7 @@ from tests.support.databases.logins import ask, service, started
 from tests.support.databases.members import whole_cluster
 from tests.support.harness.deadline import until
 from tests.support.runs.replicas import finished
+from tests.support.runs.sessions import leaders
 
 pytestmark = pytest.mark.systems
 PASSWORD = "pw-of-all"
@@ -178,3 +181,32 @@ def test_the_failover_of_a_cluster_follows_its_node_timeout(cluster: list[int]) 
 
 def test_one_address_finds_all_shards(cluster: list[int]) -> None:
     whole_cluster(f"redis://:{PASSWORD}@127.0.0.1:{cluster[3]}", "primary", "primary", "primary", "replica")
+
+
+def test_only_the_primary_of_the_named_slot_is_the_leader(cluster, monkeypatch):
+    monkeypatch.setattr(_first_leader, "ELECTION_TIMEOUT", 0)
+    what = service("redis", *cluster, password=PASSWORD, timeout="30s")
+    with pytest.raises(Refused, match=r"are each a leader\. In a Redis Cluster, add a workload"):
+        _first_leader.find(Target.from_dict(what), lambda: None)
+    what["connection"]["options"] = {"slot": 6000}
+    second = what["nodes"][1]["name"]
+    assert asyncio.run(leaders(what)) == [second]
+    assert _first_leader.find(Target.from_dict(what), lambda: None) == second
+
+
+@pytest.mark.sweep
+def test_a_primary_of_a_cluster_hands_its_slots_over(cluster, state):
+    """It changes the roles, so it is the last test on this cluster."""
+    target = Target.from_dict(service("redis", *cluster, password=PASSWORD, options={"slot": 0}))
+    first, *_, replica = target.nodes
+    until(
+        lambda: (
+            say(first.port, "ROLE")[2]
+            and all("slave" in str(say(port, "CLUSTER", "NODES")) for port in cluster)
+        )
+    )
+    record = undo.prepare(state, "r", "f0", "transfer-leader", TransferLeader(), first, 60, lease=60)
+    record = undo.inject(state, record)
+    until(lambda: inspection.leader(target) == replica.name)
+    undo.heal(state, record.id)
+    assert undo.is_clean(state, record)
