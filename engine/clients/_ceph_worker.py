@@ -17,6 +17,7 @@ def main(address: str) -> None:
 
     options = {
         "mon_host": f"[v2:{address}]",
+        "mon_host_override": f"[v2:{address}]",  # or it only gets the monitor map there, and picks any monitor
         "auth_client_required": "none",
         "client_mount_timeout": "2",
         "mon_client_hunt_interval": NEVER,

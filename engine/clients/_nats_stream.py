@@ -1,5 +1,7 @@
 """Requests to JetStream about the workload's stream, and the reading of one server's own copy of it."""
 
+import time
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -15,6 +17,7 @@ from engine.wire.once import ask
 TIMEOUT = 2.0  # seconds for an answer; a request gets none during an election
 NO_STREAM = 10059
 BATCH = 5000  # messages
+PLACEMENT_TIMEOUT = 10.0  # seconds, and
 MAX_PLACEMENTS = 60  # attempts to get a consumer on a certain server
 CONSUMER = {
     "deliver_policy": "all",
@@ -76,7 +79,8 @@ class Stream:
             if not (batch := await _batch(inbox, last)):
                 break
             values |= batch
-        await self._ask(f"CONSUMER.DELETE.{consumer}")
+        with suppress(TimeoutError):  # it also expires by itself
+            await self._ask(f"CONSUMER.DELETE.{consumer}")
         if last not in values:
             raise Behind("it has not delivered the stream's last message yet")
         return values
@@ -84,11 +88,15 @@ class Stream:
     async def _consumer_on(self, server: str) -> str:
         """A consumer with one replica reads the store of its own server, which JetStream chooses at random."""
         request = {"stream_name": self.name, "config": CONSUMER}
+        end = time.monotonic() + PLACEMENT_TIMEOUT
         for _ in range(MAX_PLACEMENTS):
-            consumer = await self._ask(f"CONSUMER.CREATE.{self.name}", request)
-            if consumer.get("cluster", {}).get("leader") == server:
-                return str(consumer["name"])
-            await self._ask(f"CONSUMER.DELETE.{self.name}.{consumer['name']}")
+            with suppress(TimeoutError):  # JetStream may choose a server that has just gone down
+                consumer = await self._ask(f"CONSUMER.CREATE.{self.name}", request)
+                if consumer.get("cluster", {}).get("leader") == server:
+                    return str(consumer["name"])
+                await self._ask(f"CONSUMER.DELETE.{self.name}.{consumer['name']}")
+            if time.monotonic() > end:
+                break
         raise Failed(f"JetStream places no consumer on {server}")
 
 

@@ -24,7 +24,8 @@ from tests.engine.lab.test_systems import up
 from tests.support.databases import kafka
 from tests.support.harness.deadline import until
 from tests.support.harness.patience import bear_stalls
-from tests.support.runs.sessions import prepared
+from tests.support.runs.copies import copies, gone, leader_of_data, persisted
+from tests.support.runs.sessions import call, prepared
 from tests.support.runs.wardens import end_warden
 
 pytestmark = [pytest.mark.systems, pytest.mark.timing, pytest.mark.sweep]
@@ -74,8 +75,21 @@ def test_the_leader_is_that_of_the_workload_or_else_of_the_named_partition(clust
 
     own = until(lambda: asyncio.run(leader()))
     for partition in "01":
-        until(lambda p=partition: inspection.leader(service(cluster, topic="orders", partition=p)) == own)
+        dataset.follow(service(cluster, topic="orders", partition=partition))
+        until(lambda: leader_of_data(dataset) == own)
+    assert asyncio.run(persisted(dataset.serving)) == [own]
     asyncio.run(dataset.remove())
+
+
+async def test_each_replica_is_read_until_the_topic_is_gone(cluster):
+    dataset = await prepared(service(cluster).to_dict(), replication_factor=2, acks=1)
+    await persisted(lambda: call(dataset, "add", 7))
+    found = await copies(dataset, "read")
+    async with kafka.admin(cluster) as admin:
+        (topic,) = await admin.describe_topics([dataset.topic])
+        await admin.delete_topics([dataset.topic])
+    assert found == {f"n{number}": [7] for number in topic["partitions"][0]["replicas"]}
+    assert await gone(dataset, "read") == "topic"
 
 
 async def test_an_effect_reads_the_partitions_of_all_brokers(cluster: Cluster, app: Application) -> None:

@@ -7,7 +7,7 @@ from engine.inspection import admin_pages, protocols
 @pytest.fixture(autouse=True)
 def patient(monkeypatch: pytest.MonkeyPatch) -> None:
     """No test here is about a node that is silent."""
-    for name in ("ATTEMPT_TIMEOUT", "SETTLE_TIMEOUT"):
+    for name in ("ATTEMPT_TIMEOUT", "SETTLE_TIMEOUT", "ID_TIMEOUT"):
         monkeypatch.setattr(opensearch, name, 100.0)
     for name in ("ANSWER_TIMEOUT", "DEADLINE"):
         monkeypatch.setattr(protocols, name, 100.0)

@@ -11,7 +11,7 @@ import pytest
 from apps.reports.recommendations import advice
 from engine import history, inspection
 from engine.calls import Call, DataSpec
-from engine.clients import Failed
+from engine.clients import Failed, Unknown
 from engine.clients.opensearch import Opensearch as Client
 from engine.experiment import Experiment
 from engine.experiment.templates.data_directory import data_directory
@@ -31,6 +31,7 @@ from tests.engine.opensearch.servers import START_TIMEOUT, started
 from tests.support.harness.deadline import DEADLINE, until
 from tests.support.harness.patience import bear_stalls
 from tests.support.runs import operations
+from tests.support.runs.copies import copies, gone, leader_of_data
 from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
@@ -121,7 +122,8 @@ def test_a_read_has_all_of_more_than_10000_documents_although_nothing_refreshes(
     assert indexes(own) == []
 
 
-def test_a_shard_without_a_node_fails_the_read_and_the_probe(cluster, own):
+def test_a_shard_without_a_node_fails_the_read_and_the_probe(cluster, own, monkeypatch):
+    monkeypatch.setattr("engine.clients.opensearch.SETTLE_TIMEOUT", 1.0)  # this index never settles
     crowded = {"routing.allocation.total_shards_per_node": 1}
     own.put(
         "/orders?wait_for_active_shards=0",
@@ -145,6 +147,21 @@ def test_a_shard_without_a_node_fails_the_read_and_the_probe(cluster, own):
         "index carts does not exist",
         "",
     ]
+
+
+def test_the_leader_has_the_first_primary_and_each_copy_is_read_until_the_index_is_gone(cluster, own):
+    apart = {"routing.allocation.exclude._name": manager(own)}
+    dataset = create(cluster, own, number_of_shards=2, number_of_replicas=1, settings=apart)
+    settle(own)
+    calls(dataset, *(Call("add", n) for n in range(6)))
+    shards = own.get("/_cat/shards?format=json").json()
+    (primary,) = (shard["node"] for shard in shards if (shard["shard"], shard["prirep"]) == ("0", "p"))
+    until(lambda: leader_of_data(dataset) == primary)
+    assert asyncio.run(copies(dataset, "read")) == {shard["node"]: list(range(6)) for shard in shards}
+    own.delete(f"/{dataset.index}").raise_for_status()
+    with pytest.raises(Unknown, match="index_not_found"):
+        calls(dataset, Call("add", 7))
+    assert asyncio.run(gone(dataset, "read")) == "index"
 
 
 def crash(cluster: Cluster, own: httpx.Client, folder: Path, victim: str, **client: Any) -> Result:

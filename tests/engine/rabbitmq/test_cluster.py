@@ -41,6 +41,7 @@ from tests.support.harness.deadline import DEADLINE, until, until_async
 from tests.support.harness.patience import bear_stalls
 from tests.support.harness.priority import hurried
 from tests.support.runs import operations
+from tests.support.runs.copies import gone, leader_of_data
 from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
@@ -199,12 +200,23 @@ async def test_a_queue_that_vanished_fails_a_publish_and_is_declared_again(clust
         assert (await session.call(Call("drain"))).value == [3]
 
 
-async def test_the_leader_is_that_of_the_named_queue_or_else_of_the_workloads(cluster: Cluster) -> None:
+async def test_a_durable_queue_that_vanished_is_reported_and_not_declared_again(cluster):
+    async with prepared(service(cluster)) as dataset, dataset.session(0) as session:
+        with witness(cluster) as channel:
+            channel.queue_delete(dataset.queue)
+        for _ in range(2):
+            with pytest.raises(Failed):
+                await session.call(Call("dequeue"))
+        assert await gone(dataset, "drain") == "queue"
+
+
+async def test_the_leader_is_that_of_the_workloads_queue_or_else_of_the_named_one(cluster: Cluster) -> None:
     target = service(cluster)
     with witness(cluster) as channel:
         channel.queue_declare("a/b", durable=True, auto_delete=False)
-        async with prepared(replace(target, nodes=target.nodes[2:]), **TRANSIENT):
-            assert await asyncio.to_thread(inspection.leader, target) == "n3"
+        async with prepared(replace(target, nodes=target.nodes[2:]), **TRANSIENT) as dataset:
+            dataset.follow(service(cluster, queue="a/b"))
+            assert await asyncio.to_thread(leader_of_data, dataset) == "n3"
             assert await asyncio.to_thread(inspection.leader, service(cluster, queue="a/b")) == "n1"
         channel.queue_delete("a/b")
 

@@ -8,9 +8,11 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+import psutil
 import pytest
 
 from engine import inspection
+from engine.calls import Call
 from engine.checkers import REGISTRY as CHECKERS
 from engine.errors import BadInput
 from engine.experiment import compatibility
@@ -29,7 +31,9 @@ from engine.workloads import REGISTRY as WORKLOADS
 from tests.support.databases import postgres
 from tests.support.databases.systems import running
 from tests.support.harness.deadline import until_async
+from tests.support.runs.copies import persisted
 from tests.support.runs.run_processes import target
+from tests.support.runs.sessions import prepared
 
 FAST: dict[str, Any] = {"rate": "400/s", "clients": 4, "timeout": "20s"}
 SOME = {  # of each system what its client does in a way of its own; memory has them all
@@ -205,6 +209,16 @@ def ceph_mon() -> Iterator[Cluster]:
 @pytest.mark.parametrize("name", SOME["ceph-mon"])
 async def test_on_ceph_monitors(name: str, tmp_path: Path, ceph_mon: Cluster) -> None:
     assert_whole(name, await recorded(tmp_path, name, ceph_mon.document(), operations=60))
+
+
+@pytest.mark.systems
+async def test_a_replica_of_ceph_is_read_at_that_monitor(ceph_mon):
+    dataset = await persisted(lambda: prepared(ceph_mon.document(), "register"))
+    for node in dataset.target.nodes * 2:
+        async with await dataset.replica(node.name) as session:
+            await persisted(lambda: session.call(Call("read", None, "k")))
+            sockets = psutil.Process(session.connection.pid).net_connections()
+            assert {each.raddr.port for each in sockets if each.raddr} == {node.port}
 
 
 @pytest.fixture(scope="module")
