@@ -25,6 +25,7 @@ MARKER = -1  # key and value of the write that shows whether a replica has caugh
 class HttpDataset(Dataset):
     requests: DataRequests
     added: set[int] = field(default_factory=set)  # the elements that were sent
+    order: dict[str, int] = field(default_factory=dict)  # in which values were sent to registers
 
     def __post_init__(self) -> None:
         self.keys = Keys(self.use.prefix, holds_numbers=self.use.what != "kv")
@@ -54,7 +55,7 @@ class HttpDataset(Dataset):
                 aclosing(Operations(node, self.requests, self.keys)) as own,
             ):
                 response = await own.query(request, key)
-            if key not in self.keys.sent:
+            if not self.keys.sent:
                 self.keys.absent = response
             return True
         return False
@@ -94,18 +95,19 @@ class _Session(Session):
     place: Place
     last: bool
     _leader: Operations | None = None
-    _present: dict[int, bool] = field(default_factory=dict)  # by element, of an unfinished last read
+    _present: dict[tuple[Operations, int], bool] = field(default_factory=dict)  # of an unfinished last read
 
     async def call(self, call: Call) -> Answer:
         node = await self.next_node()
-        self.asked = node.node.name
+        self.asked, progress = node.node.name, len(self._present)
         try:
             return await self._perform(node, call)
         except Mismatch:
             raise
         except (Failed, Unknown, asyncio.CancelledError):
-            self.place.failed()
-            self._leader = None
+            if len(self._present) == progress:  # otherwise the node works, and the set is large
+                self.place.failed()
+                self._leader = None
             raise
 
     async def next_node(self) -> Operations:
@@ -120,10 +122,12 @@ class _Session(Session):
             case "read" if dataset.use.what == "set":
                 return Answer(await self._read_set(node))
             case "read" | "get":
-                return await node.read(key(call.key))
+                return await self._read(node, key(call.key))
             case "write" | "put":
+                dataset.order[str(call.value)] = len(dataset.order)
                 return await node.write(key(call.key), call.value)
             case "cas":
+                dataset.order[str(call.value[1])] = len(dataset.order)
                 return await node.compare_and_set(key(call.key), *call.value)
             case "add" if dataset.has_own_sets:
                 return await node.write(key(SET), call.value, "add")
@@ -132,24 +136,41 @@ class _Session(Session):
                 return await node.write(key(call.value), call.value)
         raise Failed(f"a service over HTTP has no {call.f}")
 
+    async def _others_to_read(self, node: Operations) -> list[Operations]:
+        """Without a known leader, any node may lag. So a write counts as lost only if no node has it."""
+        if not self.last or self.dataset.target.connection.leader or len(self.nodes) == 1:
+            return []
+        serving = await self.dataset.serving()
+        return [other for other in self.nodes if other is not node and other.node.name in serving]
+
+    async def _read(self, node: Operations, key: str) -> Answer:
+        answers = {each.node.name: await each.read(key) for each in (node, *await self._others_to_read(node))}
+        self.asked = max(answers, key=lambda name: self.dataset.order.get(str(answers[name].value), -1))
+        return answers[self.asked]
+
     async def _read_set(self, node: Operations) -> list[Any]:
-        listed = await node.elements(node.keys.key(SET)) if node.requests.list else []
-        listed = [element for element in listed if element != MARKER]
-        if node.requests.list and not self.last:
-            return listed
-        # A list may be only the first page, so a write counts as lost only if its own key is missing.
-        return listed + await self._read_each(node, self.dataset.added.difference(listed))
+        found: list[Any] = []
+        for each in (node, *await self._others_to_read(node)):
+            if each.requests.list:
+                known = {MARKER, *found}
+                found += [
+                    element for element in await each.elements(each.keys.key(SET)) if element not in known
+                ]
+            if self.last or not each.requests.list:  # a list may be only the first page
+                found += await self._read_each(each, self.dataset.added.difference(found))
+        self._present = {}
+        return found
 
     async def _read_each(self, node: Operations, elements: set[int]) -> list[int]:
         """The elements whose keys exist. After a timeout, the last read continues where it stopped."""
         present = self._present if self.last else {}
 
         async def read(element: int) -> None:
-            present[element] = (await node.read(node.keys.key(element))).value == element
+            if (node, element) not in present:
+                present[node, element] = (await node.read(node.keys.key(element))).value == element
 
-        await for_each(sorted(elements - present.keys()), read)
-        self._present = {}
-        return sorted(element for element in elements if present[element])
+        await for_each(elements, read)
+        return sorted(element for element in elements if present[node, element])
 
     async def close(self) -> None:
         for node in self.nodes:

@@ -64,7 +64,10 @@ def _lost(c: Columns, written: Ints, acknowledged: Ints, last_read: Ints) -> Int
         return None  # a value that nobody wrote: the checkers report it
     # by key: the end of the change that was read at the end
     read_end = np.full(len(last_read), NEVER, np.int64)
-    read_end[keys] = np.where(is_written, c.completed[written[order[at]]], -1)
+    source = written[order[at]]
+    # A change with an unknown outcome may take effect at any later time.
+    source_end = np.where(c.outcome[source] == Outcome.OK, c.completed[source], NEVER)
+    read_end[keys] = np.where(is_written, source_end, -1)
     lost: Ints = acknowledged[c.invoked[acknowledged] > read_end[c.key[acknowledged]]]
     return lost
 

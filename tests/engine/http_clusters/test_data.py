@@ -91,3 +91,12 @@ async def test_clients_leave_a_node_that_redirects(store, follower):
         with pytest.raises(Failed):
             await session.call(Call("add", 1))
         await session.call(Call("add", 2))
+
+
+@pytest.mark.parametrize(("what", "f", "kept"), [("set", "add", [1, 2]), ("register", "write", 2)])
+async def test_without_a_leader_a_lagging_node_is_no_loss(store, follower, what, f, kept):
+    dataset = await prepared(cluster(store, follower), what, value="items.0")
+    await call(dataset, f, 1, "k")
+    follower.values = dict(store.values)
+    await call(dataset, f, 2, "k")
+    assert await call(dataset, "read", None, "k", number=1, last=True) == kept
