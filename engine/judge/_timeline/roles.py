@@ -15,7 +15,7 @@ def roles(views: Sequence[LeaderView], end: float) -> dict[str, list[Period]]:
 
     In a group that never had a leader, a node that answers is `up`.
     """
-    views = [view for view in views if view.at < end]
+    views = _without_reconnects([view for view in views if view.at < end])
     has_leader = any(view.sees for view in views)
     latest: dict[str, LeaderView] = {}
     found: dict[str, list[Period]] = {view.node: [] for view in views}
@@ -31,6 +31,21 @@ def roles(views: Sequence[LeaderView], end: float) -> dict[str, list[Period]]:
                 periods[-1] = replace(periods[-1], end=(view.confirmed or 0.0) if was_silent else view.at)
             periods.append(Period(role, max(view.at, 0.0), end))
     return {node: [one for one in periods if one.start < one.end] for node, periods in found.items()}
+
+
+def _without_reconnects(views: Sequence[LeaderView]) -> list[LeaderView]:
+    """One failed question is not an outage. Sentinel, for example, closes all connections of a node that it changes."""
+    following: dict[str, LeaderView] = {}
+    kept = []
+    for view in reversed(views):
+        after = following.get(view.node)
+        is_single = (
+            after and after.confirmed and after.confirmed < view.at and after.at - view.at < MAX_SILENCE
+        )
+        if view.reachable or not is_single:
+            kept.append(view)
+        following[view.node] = view
+    return kept[::-1]
 
 
 def _role(view: LeaderView, others: Iterable[LeaderView], has_leader: bool) -> str:

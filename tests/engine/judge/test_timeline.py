@@ -25,6 +25,11 @@ def test_a_frozen_node_is_the_leader_only_until_its_last_answer():
     assert of_node("a", *views) == [("leader", 0, 3), ("down", 4, 10)]
 
 
+def test_a_node_that_only_closed_its_connections_was_not_down():
+    closed, back = LeaderView(4, "a", None, False), LeaderView(4.02, "a", "b", True, confirmed=3.99)
+    assert of_node("a", LeaderView(-1, "a", "b", True), closed, back) == [("follower", 0, 10)]
+
+
 def test_a_view_after_the_end_does_not_count():
     assert of_node("a", LeaderView(-1, "a", "a", True), LeaderView(11, "a", None, True)) == [
         ("leader", 0, 10)
