@@ -3,10 +3,11 @@ from typing import ClassVar
 
 from engine.calls import DataSpec
 from engine.clients import Client, Dataset
-from engine.clients._http_dataset import HttpDataset
+from engine.clients._http_dataset import QUERY_TIMEOUT, HttpDataset
 from engine.target import Target
 from engine.target._http import DataRequests
 
+FIRST_READ_TIMEOUT = QUERY_TIMEOUT  # its released name
 KEPT = "the HTTP client deletes keys only with the option remove"
 
 
