@@ -6,7 +6,7 @@ from typing import Any, ClassVar
 from engine.calls import Answer, Call, DataSpec, Place
 from engine.clients import EVERYTHING, LIFETIME, Client, Dataset, Failed, Session, Unknown, outcome
 from engine.clients._following import Goals, Lookout, looks_for_successor
-from engine.clients._leadership import Leadership, claimants, successor
+from engine.clients._leadership import Leadership, Silence, claimants, successor
 from engine.clients._redis_claims import FIND_TIMEOUT, Poll, named_by_sentinels, poll
 from engine.clients._redis_operations import CAS, DRAIN, TRANSFER, Command, Operations
 from engine.clients._redis_replicas import outsiders, replica_addresses, require_caught_up
@@ -276,9 +276,12 @@ class _Session(Session):
 
     def likely(self, found: Poll) -> str:
         """The node that gets the writes. Raises Failed."""
-        if found.shards:
-            return self.dataset.name_of(members(found.shards)[0])
-        return self.dataset.leadership.likely(found.answers)
+        if not found.shards:
+            return self.dataset.leadership.likely(found.answers)
+        owner = self.dataset.name_of(members(found.shards)[0])
+        if isinstance(answer := found.answers.get(owner), Silence):
+            raise Failed(answer.why_not)  # an operation that waited for it would miss the failover
+        return owner
 
     async def find_certain(self) -> str:
         """The primary for the final read. Raises Failed."""
