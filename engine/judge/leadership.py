@@ -1,11 +1,13 @@
 """Views of single nodes -> changes of the leader. Pure."""
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import combinations
 
 from engine.judge.result import LeaderChange, LeaderView, SplitBrain
+
+TERM_DELAY = 3.0  # seconds in which a new leader may still report the previous term
 
 
 def leader_changes(views: Iterable[LeaderView]) -> list[LeaderChange]:
@@ -15,6 +17,9 @@ def leader_changes(views: Iterable[LeaderView]) -> list[LeaderChange]:
     first node sees that one. A node that only takes itself for the leader changes nothing. Changes before the
     baseline are left out.
     """
+    views = list(views)
+    if leader := _unnamed_leader(views):
+        return _changes_by_claims(views, leader)
     seen: dict[str, str | None] = {}  # by node, of those that answer
     since: dict[str, float] = {}  # when each node's view became what it is
     current: str | None = None
@@ -44,6 +49,31 @@ def leader_changes(views: Iterable[LeaderView]) -> list[LeaderChange]:
         lost = min(left.values(), default=min(alone))
         changes.append(LeaderChange(lost, None, current, None))
     return changes
+
+
+def _unnamed_leader(views: Sequence[LeaderView]) -> str | None:
+    """The leader at the start, if its followers never name one. PostgreSQL hides it from an ordinary login."""
+    first = leaders(views, 0)
+    has_followers = any(view.at <= 0 and view.reachable and view.sees is None for view in views)
+    is_unnamed = all(view.sees in (None, view.node) for view in views)
+    return first[0] if len(first) == 1 and has_followers and is_unnamed else None
+
+
+def _changes_by_claims(views: Sequence[LeaderView], current: str) -> list[LeaderChange]:
+    """The leader changes when another node is the only one that claims the role."""
+    claiming = {current: 0.0}  # since when, by node
+    lost = 0.0
+    changes = []
+    for view in (view for view in views if view.at > 0):
+        if view.reachable and view.sees:
+            claiming.setdefault(view.node, view.at)
+        elif claiming.pop(view.node, None) is not None and view.node == current:
+            lost = view.at
+        if len(claiming) == 1 and current not in claiming:
+            [(successor, elected)] = claiming.items()
+            changes.append(LeaderChange(min(lost, elected), elected, current, successor))
+            current = successor
+    return changes if claiming else [*changes, LeaderChange(lost, None, current, None)]
 
 
 def _agreed(seen: dict[str, str | None]) -> str | None:
@@ -78,7 +108,7 @@ def split_brain(views: Iterable[LeaderView]) -> list[SplitBrain]:
     terms: dict[str, int | None] = {}  # by node that takes itself for the leader
     open_: dict[tuple[str, str], int] = {}  # by pair: its place among the splits
     splits: list[SplitBrain] = []
-    for view in views:
+    for view in _with_late_terms(views):
         terms.pop(view.node, None)
         if view.reachable and view.sees == view.node:
             terms[view.node] = view.term
@@ -91,3 +121,15 @@ def split_brain(views: Iterable[LeaderView]) -> list[SplitBrain]:
                 open_[pair] = len(splits)
                 splits.append(SplitBrain(view.at, None, pair, term, sure=term is not None))
     return [split for split in splits if split.to is None or split.to >= split.from_]
+
+
+def _with_late_terms(views: Iterable[LeaderView]) -> list[LeaderView]:
+    """Gives a leader the term that it reported a moment later. etcd reports that of its last applied entry."""
+    corrected = list(views)
+    following: dict[str, LeaderView] = {}  # by node
+    for place, view in reversed(list(enumerate(corrected))):
+        later = following.get(view.node)
+        if later and view.sees == later.sees == view.node and later.at - view.at < TERM_DELAY:
+            corrected[place] = replace(view, term=later.term)
+        following[view.node] = corrected[place]
+    return corrected

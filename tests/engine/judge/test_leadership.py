@@ -24,6 +24,18 @@ def test_a_leader_is_lost_by_the_first_and_elected_when_the_first_sees_it() -> N
     assert found == [LeaderChange(lost_at=2.0, elected_at=2.3, from_="a", to="c")]
 
 
+def test_where_followers_cannot_name_their_leader_its_own_claim_counts() -> None:
+    start = ((-1.0, "a", "a"), (-1.0, "b", None), (-1.0, "c", None))
+    down = (*start, (1.0, "a", "-"))
+    assert leader_changes(views(*start)) == []
+    assert leader_changes(views(*down)) == [LeaderChange(1.0, None, "a", None)]
+    assert leader_changes(views(*down, (2.0, "a", "a"))) == []
+    replaced = views(*down, (3.0, "b", "b"), (5.0, "a", "a"), (6.0, "a", None))
+    assert leader_changes(replaced) == [LeaderChange(1.0, 3.0, "a", "b")]
+    overlapping = views(*start, (3.0, "b", "b"), (6.0, "a", None))
+    assert leader_changes(overlapping) == [LeaderChange(3.0, 3.0, "a", "b")]
+
+
 def test_only_a_former_follower_that_responds_without_a_leader_is_a_stray() -> None:
     before = views(*START, (0.0, "d", "a"), (0.0, "e", None))
     later = views((1.0, "a", None), (1.0, "b", "b"), (1.0, "c", None), (1.0, "d", "-"))
@@ -68,6 +80,13 @@ def test_two_leaders_of_one_term_are_a_split_brain() -> None:
 
 def test_an_old_leader_that_has_not_heard_of_the_next_term_is_none() -> None:
     assert split_brain(in_terms((0, "a", "a", 1), (1, "b", "b", 2), (3, "a", "b", 2))) == []
+
+
+def test_a_new_leader_may_report_its_term_a_moment_late() -> None:
+    elected = ((0, "a", "a", 1), (0, "b", "a", 1), (1, "b", "b", 1))
+    assert split_brain(in_terms(*elected, (1.1, "b", "b", 2), (2, "a", None, 1))) == []
+    assert split_brain(in_terms(*elected, (1.1, "a", None, 1), (1.2, "b", "b", 2))) == []
+    assert split_brain(in_terms(*elected, (20, "b", "b", 2)))
 
 
 def test_without_terms_two_leaders_are_told_but_are_not_sure() -> None:
