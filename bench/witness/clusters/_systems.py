@@ -232,10 +232,11 @@ class Patroni(Cluster):
     client = _clients.Postgres
     nodes = [f"127.0.0.1:543{n}" for n in THREE]
     url = f"postgres://{LOGIN}:{LOGIN}@127.0.0.1:5431/{LOGIN}"
-    fault_seconds = 30
+    fault_seconds = 40
 
     def settings(self, n: int) -> Json:
         timing = {"ttl": 20, "loop_wait": 2, "retry_timeout": 5}  # not 30, 10 and 10, for shorter runs
+        timing["master_start_timeout"] = 0  # or else Patroni restarts a killed leader, without a failover
         return {
             "scope": "orders",
             "name": f"n{n}",

@@ -90,7 +90,9 @@ def _failover(run: Recording, cluster: Cluster, fault: Fault, takeover: Takeover
             FAILOVER, f"the new leader {takeover.to} took no write during the fault", TAKES_WRITES
         )
     line, timeout = f"No failover within {text.seconds(takeover.fault_lasted)}", cluster.failover_timeout
-    if timeout is None:
+    if fault.started_by_rollback is False and (timeout is None or timeout > takeover.fault_lasted):
+        why = f"the supervisor of {takeover.from_} restarted it first. Cut the leader off to test a failover"
+    elif timeout is None:
         why = "the cluster's timeout is unknown. Try a longer fault"
     elif timeout == 0:
         why = "nothing was found that promotes a replica"
