@@ -95,6 +95,10 @@ class Session(ABC):
         """How long a failover may take by the node's settings; None if it does not tell. Raises WireError."""
         return None
 
+    async def failover_when_cut_off(self) -> Failover | None:
+        """As `failover`, for a leader that keeps running behind a partition."""
+        return await self.failover()
+
     @abstractmethod
     async def close(self) -> None: ...
 

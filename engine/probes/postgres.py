@@ -115,12 +115,15 @@ class _Session(Session, Leads):
             return ""
         return f"PostgreSQL {version.split()[0]}{' under Patroni' if managed else ''}" if version else ""
 
-    async def failover(self) -> Failover | None:
+    async def failover_when_cut_off(self) -> Failover | None:
+        return await self.failover(is_cut_off=True)
+
+    async def failover(self, *, is_cut_off: bool = False) -> Failover | None:
         from engine.drivers._postgres import patroni  # not above: a prober needs no drivers
 
         if not self.node.connection.manager and "Patroni" not in await self.version():
             return NO_FAILOVER
-        return await asyncio.to_thread(patroni.failover, self.node)
+        return await asyncio.to_thread(patroni.failover, self.node, is_cut_off=is_cut_off)
 
     async def close(self) -> None:
         await self.client.close()

@@ -360,8 +360,11 @@ class _Run:
 
     def report_failover(self) -> None:
         """The verdict needs it to tell a missing failover from a fault that was too short."""
-        tests_cluster = self.experiment.workload and self.experiment.faults and len(self.target.nodes) > 1
-        if tests_cluster and (known := failover.known_failover(self.target)):
+        if not self.experiment.workload or len(self.target.nodes) < 2:
+            return
+        cases = {step.fault.breaks == "Network" for step in self.experiment.faults}
+        found = (failover.known_failover(self.target, is_cut_off=case) for case in cases)
+        if known := max(filter(None, found), default=None):
             text = (
                 f"a failover may take {seconds(known.seconds)}"
                 if known.seconds

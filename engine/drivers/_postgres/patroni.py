@@ -88,7 +88,7 @@ def manages(servers: Servers, address: str) -> bool:
     return bool(servers.connection.manager or servers.ask(address, f"SELECT {UNDER_PATRONI}")[0][0])
 
 
-def failover(node: Node) -> Failover:
+def failover(node: Node, *, is_cut_off: bool = False) -> Failover:
     """By the cluster's settings, or by Patroni's defaults where its API is not found."""
     settings: Json = {}
     survives = False
@@ -97,7 +97,7 @@ def failover(node: Node) -> Failover:
         survives = any(pid not in pids for pid in patroni.processes_of(pids))
     with suppress(EngineError):
         settings = _api_of(Servers(node.connection), node, ()).get("/config")
-    return patroni_failover(settings, survives=survives)
+    return patroni_failover(settings, survives=survives and not is_cut_off)
 
 
 def capture(node: Node, peers: Sequence[Node], to: str, back: bool) -> Captured:

@@ -25,14 +25,17 @@ def failover_of(service: Target, *, live: bool = True) -> Failover:
     return max(answered(_read_all(service, TIMEOUT)), default=default)
 
 
-def known_failover(service: Target) -> Failover | None:
+def known_failover(service: Target, *, is_cut_off: bool = False) -> Failover | None:
     """As `failover_of`, for a verdict: it waits longer, and returns None if neither the nodes nor the kind tell."""
     default = kinds.of(service.kind).failover
-    return max(answered(_read_all(service, PATIENCE)), default=default if default.seconds else None)
+    return max(
+        answered(_read_all(service, PATIENCE, is_cut_off=is_cut_off)),
+        default=default if default.seconds else None,
+    )
 
 
-async def _read_all(service: Target, timeout: float) -> list[Failover]:
-    tasks = [asyncio.create_task(_read(node)) for node in service.nodes]
+async def _read_all(service: Target, timeout: float, *, is_cut_off: bool = False) -> list[Failover]:
+    tasks = [asyncio.create_task(_read(node, is_cut_off=is_cut_off)) for node in service.nodes]
     for _ in range(TURNS):
         await asyncio.wait(tasks, timeout=timeout / TURNS)
     for task in tasks:
@@ -41,10 +44,10 @@ async def _read_all(service: Target, timeout: float) -> list[Failover]:
     return [result for result in results if isinstance(result, Failover)]
 
 
-async def _read(node: Node) -> Failover | None:
+async def _read(node: Node, *, is_cut_off: bool) -> Failover | None:
     session = probe_for(node.kind).session(node)
     try:
         await reach.resolve(node.host, node.port)
-        return await session.failover()
+        return await (session.failover_when_cut_off() if is_cut_off else session.failover())
     finally:
         await session.close()

@@ -14,6 +14,7 @@ from engine import inspection, undo
 from engine.drivers._local.node_pids import pids_of
 from engine.faults.partition import Partition
 from engine.host.managers import patroni
+from engine.inspection._dependencies.failover import known_failover
 from engine.lab import labs
 from engine.lab.systems.patroni import STREAMING, Patroni
 from engine.lab.systems.postgres import connect
@@ -48,6 +49,7 @@ def lab(monkeypatch: pytest.MonkeyPatch) -> Iterator[tuple[Path, Target]]:
 def test_a_partition_includes_the_link_to_etcd(lab: tuple[Path, Target]) -> None:
     state, target = lab
     assert [node.health for node in inspection.check(target.for_clients(), DEADLINE).nodes] == ["up"]
+    until(lambda: "ttl (" in known_failover(target, is_cut_off=True).setting)
     for answer, driver in (("silence", "lab"), ("reset", "kernel")):
         leader = until(lambda: followed_leader(target))
         until(lambda node=leader: patroni.coordinators(pids_of(node)))
