@@ -459,3 +459,17 @@ def test_a_unit_has_one_footprint_under_each_name_and_with_its_processes(host, f
     assert footprint(node("web")).overlaps(footprint(by_pid))
     assert footprint(node("idle")).overlaps(footprint(node("idle.service")))
     assert not footprint(node("web")).overlaps(footprint(node("always")))
+
+
+@ONE
+def test_the_settings_of_the_next_start_leave_out_a_variable_that_is_unset_again(host: Booted) -> None:
+    code = (
+        "from engine.drivers._rejoining import start_settings; print(start_settings.of_unit(False, 'always'))"
+    )
+    for verb in ("set-environment", "unset-environment"):
+        host.systemctl(verb, "_WSREP_NEW_CLUSTER=--wsrep-new-cluster")
+        settings = subprocess.check_output(
+            host.inside("env", f"PYTHONPATH={ROOT}", sys.executable, "-c", code), text=True
+        )
+        assert "1002" in settings
+        assert ("--wsrep-new-cluster" in settings) == (verb == "set-environment")
