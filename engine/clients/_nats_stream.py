@@ -74,11 +74,15 @@ class Stream:
         inbox = await self.connection.subscribe(self.connection.new_inbox())
         pull = orjson.dumps({"batch": BATCH, "expires": int(TIMEOUT / 2 * NS)})
         values: dict[str, bytes] = {}
+        received = 0
         while last not in values:
             await self.connection.publish(f"$JS.API.CONSUMER.MSG.NEXT.{consumer}", pull, reply=inbox.subject)
             if not (batch := await _batch(inbox, last)):
                 break
-            values |= batch
+            received += len(batch)
+            if batch[-1].metadata.sequence.consumer != received:
+                raise Failed("messages were dropped on the way from the server")
+            values |= {_key(message): message.data for message in batch}
         with suppress(TimeoutError):  # it also expires by itself
             await self._ask(f"CONSUMER.DELETE.{consumer}")
         if last not in values:
@@ -106,14 +110,19 @@ class _Refusal(Failed):
         self.code = code
 
 
-async def _batch(inbox: Any, last: str) -> dict[str, bytes]:
-    """The values that one pull delivers, by key."""
-    values = {}
-    for _ in range(BATCH):
-        message = await inbox.next_msg(TIMEOUT)
-        if message.subject == inbox.subject:  # a status, which ends the pull
-            break
-        values[message.subject.rpartition(".")[2]] = message.data
-        if last in values:
-            break
-    return values
+async def _batch(inbox: Any, last: str) -> list[Any]:
+    """The messages that one pull delivers in time."""
+    messages: list[Any] = []
+    with suppress(TimeoutError):
+        while len(messages) < BATCH:
+            message = await inbox.next_msg(TIMEOUT)
+            if message.subject == inbox.subject:  # a status, which ends the pull
+                break
+            messages.append(message)
+            if _key(message) == last:
+                break
+    return messages
+
+
+def _key(message: Any) -> str:
+    return str(message.subject.rpartition(".")[2])

@@ -233,5 +233,5 @@ def test_without_a_replica_and_with_an_asynchronous_translog_they_are_lost(clust
     assert result.verdict is Verdict.VIOLATED, result.headline
     assert (result.operations.read_back, result.operations.lost) == counted(cluster, own, folder)
     assert result.operations.lost > 0
-    assert "acknowledged writes lost" in result.headline
+    assert "acknowledged writes were lost" in result.headline
     assert "index.translog.durability: request" in advice(result, "opensearch", ())[0].code

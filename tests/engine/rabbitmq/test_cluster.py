@@ -150,7 +150,7 @@ def test_transient_messages_are_lost_in_a_crash(cluster: Cluster, tmp_path: Path
     assert result.operations
     assert result.operations.lost == missed != 0
     assert result.headline.startswith(
-        f"{missed} of {result.operations.acknowledged} acknowledged writes lost"
+        f"{missed} of {result.operations.acknowledged} acknowledged writes were lost"
     )
     assert "the workload's queue is down" in samples.strings(tmp_path / "run" / "strings.jsonl")
     assert "was missing" in " ".join(result.checks[0].stories[0].sentences)
