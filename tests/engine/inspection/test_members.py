@@ -127,7 +127,7 @@ def test_the_number_of_members_is_limited(remote, monkeypatch):
 
 
 @pytest.mark.parametrize("member", [None, ["a"], "", "a b:1", "x:99999", "u:p@x:1"])
-def test_a_malformed_member_costs_only_itself(remote, member):
+def test_a_malformed_member_is_reported(remote, member):
     with naming(member) as first:
         found = inspection.discover_at(f"nats://{first.address}")
     assert [node.address for node in found.main.service.nodes] == [first.address]
