@@ -1,5 +1,6 @@
 """Mistakes in a fault are refused before the baseline."""
 
+import json
 import sys
 
 import pytest
@@ -53,6 +54,8 @@ def test_a_run_with_a_wrong_directory_has_no_baseline(directory, why, web, tmp_p
         end_warden(state)
     assert result.headline.startswith("Not started")
     assert why in result.headline
+    events = map(json.loads, (tmp_path / "run" / "events.jsonl").read_text().splitlines())
+    assert "baseline" not in [event["data"]["phase"] for event in events if event["kind"] == "phase"]
 
 
 @pytest.mark.parametrize(
