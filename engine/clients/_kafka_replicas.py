@@ -10,16 +10,16 @@ from engine.clients import Behind, Failed, Session, Unsupported
 from engine.target import Node, Target
 from engine.target.client_options.kafka import kafka_cluster
 from engine.wire import WireError
+from engine.wire._kafka import broker as kafka_broker
+from engine.wire._kafka import cluster as wire_cluster
 from engine.wire._kafka import records
-from engine.wire._kafka.broker import OUT_OF_RANGE, Metadata, Partition, ServerError
-from engine.wire._kafka.cluster import Cluster
 
 ID_TIMEOUT = 1.5  # seconds for a node to tell which broker it is
 NOT_AVAILABLE = 78  # the offset is in a follower's log, but above its high watermark
 
 
 @contextmanager
-def _connected(*nodes: Node) -> Iterator[Cluster]:
+def _connected(*nodes: Node) -> Iterator[wire_cluster.Cluster]:
     try:
         with kafka_cluster(nodes) as cluster:
             yield cluster
@@ -63,7 +63,7 @@ class Replicas:
                 end = await records.append(leader, partition, b"end", acks=1)
         return _Log(self.target.node(node), partition, end)
 
-    async def _look_up(self) -> tuple[Partition, Metadata]:
+    async def _look_up(self) -> tuple[kafka_broker.Partition, kafka_broker.Metadata]:
         nodes = self.target.nodes
         await asyncio.gather(*(self._identify(node) for node in nodes if node.name not in self.ids))
         with _connected(nodes[self.attempt % len(nodes)]) as cluster:
@@ -82,7 +82,7 @@ class _Log(Session):
     """Answers `read` and `drain` with all numbers in a node's log. Raises Behind until that reaches `end`."""
 
     node: Node
-    partition: Partition
+    partition: kafka_broker.Partition
     end: int
 
     async def call(self, call: Call) -> Answer:
@@ -93,8 +93,8 @@ class _Log(Session):
                     found = await records.read(broker, self.partition, 0, self.end)
                 except records.EndsEarly as error:
                     raise Behind(str(error)) from None
-                except ServerError as error:
-                    raise (Behind if error.code in (OUT_OF_RANGE, NOT_AVAILABLE) else Failed)(
+                except kafka_broker.ServerError as error:
+                    raise (Behind if error.code in (kafka_broker.OUT_OF_RANGE, NOT_AVAILABLE) else Failed)(
                         str(error)
                     ) from None
         return Answer(sorted(int(record.value) for record in found if (record.value or b"").isdigit()))
