@@ -6,7 +6,6 @@ from django.urls import reverse
 from apps.experiments._start.form import workloads
 from apps.experiments.choices import default_nodes
 from apps.targets.models import Target
-from engine.errors import Refused
 from engine.experiment.templates import templates
 from tests.support.servers.key_value_server import key_value_server
 
@@ -44,5 +43,12 @@ def test_no_workload_is_offered_without_data_requests(add):
     service = Target.objects.get()
     assert service.connection == {"timeout": "60s"}
     assert not workloads(service)
-    with pytest.raises(Refused, match="Add data requests"):
-        next(each for each in templates() if each.title == "Database crashes").fitted(service.to_engine())
+
+
+@pytest.mark.parametrize("data", [DATA, {}])
+def test_a_template_about_the_leader_writes_only_with_data_requests(add, data):
+    add(LEADER | data)
+    service = Target.objects.get().to_engine()
+    template = next(each for each in templates() if each.name == "leader-fails")
+    assert template.needs.about(service)
+    assert ("No acknowledged write is lost" in template.good_for(service)) == bool(data)
