@@ -25,6 +25,8 @@ UNFIT = (3098,)  # for Group Replication, as serializable transactions are with 
 # After any other error the transaction may be committed.
 ABORTED = MILD + DENIED + READ_ONLY + INVALID + UNFIT
 UNSURE = (1053, 1152, 1158, 1159, 1160, 1161, 1180, 1317, 1927, 3100, 3101)  # such errors, for example
+NOT_CERTIFIED = 3101  # Group Replication rolled the transaction back
+COMMIT_DEADLOCK = "Got error 149"  # a transaction from another member of the group took its locks
 USUAL_DATABASE = "test"
 SYSTEM_DATABASES = {"information_schema", "performance_schema", "mysql", "sys"}
 # MySQL has no RETURNING. The server's answer carries the last argument of LAST_INSERT_ID() instead.
@@ -133,13 +135,18 @@ class _Connection(Connection):
         self.server.close()
 
 
+def _is_conflict(error: ServerError) -> bool:
+    """A client that left its node after each conflict in a group would soon share one node with all others."""
+    return error.code in (*MILD, NOT_CERTIFIED) or str(error).startswith(COMMIT_DEADLOCK)
+
+
 @contextmanager
 def _as_sql_errors() -> Iterator[None]:
     try:
         yield
     except ServerError as error:
         raise SqlError(
-            str(error), sure=error.code in ABORTED, mild=error.code in MILD, no_table=error.code == NO_TABLE
+            str(error), sure=error.code in ABORTED, mild=_is_conflict(error), no_table=error.code == NO_TABLE
         ) from None
     except Lost as error:
         raise ConnectionLost(str(error)) from None
