@@ -16,7 +16,7 @@ from statistics import median
 from playwright.sync_api import Page, sync_playwright
 
 from bench.dashboard.pages import load
-from tests.support.dashboard.board import Board, clear
+from tests.support.dashboard.board import Board, clear, tables
 from tests.whole.conftest import FLAGS, log_in
 
 LIMIT = 2.0  # seconds
@@ -39,10 +39,12 @@ def main(operations: int = 1_000_000) -> int:
 
 def measure(state: Path, operations: int) -> list[list[float]]:
     """For each round, the seconds of the small report and of the large one."""
-    board = Board(state)
+    state.mkdir(mode=0o700)
+    shutil.copy(tables(), state / "db.sqlite3")
     environ = {**os.environ, "CHAOSBOARD_STATE": str(state), "DJANGO_SETTINGS_MODULE": "chaosboard.settings"}
     command = [sys.executable, "-m", "bench.dashboard._million_writes", str(operations)]
     subprocess.run(command, env=environ | {"REDIS_URL": ""}, check=True)
+    board = Board(state)  # only now: it would take a run without heartbeats for that of a dead worker
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=FLAGS)
         page = browser.new_page(viewport={"width": 1440, "height": 900})
