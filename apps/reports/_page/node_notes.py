@@ -23,7 +23,8 @@ def node_note(result: Result, node: str, roles: Sequence[Period]) -> str:
     if roles[-1].state in AWAY:
         return f"{roles[-1].state} at the end"
     checks = next((own for own in result.nodes if own.node == node and not own.service and own.broken), None)
-    if checks and not checks.in_doubt and checks.time_to_recover_from_injected is None:
+    had_time = result.ending == "finished"
+    if had_time and checks and not checks.in_doubt and checks.time_to_recover_from_injected is None:
         return recovery_note(checks)
     return _elected(result, node, roles) or _rejoined(result, node, roles)
 

@@ -112,7 +112,8 @@ def timeline(result: Result, summary: Json, intervals: Sequence[Interval]) -> Ti
 def _beside_roles(rows: list[Row], result: Result) -> list[Row]:
     """Roles replace the target's nodes. A cluster on its own shows its health checks only if they may explain a verdict."""
     rows = [row for row in rows if row.kind != "node" or row.service]
-    may_explain = result.recovery.broken and result.verdict is not Verdict.HELD
+    has_lost_writes = result.operations and result.operations.lost
+    may_explain = result.recovery.broken and result.verdict is Verdict.VIOLATED and not has_lost_writes
     return [] if result.is_about_cluster and len(rows) == 1 and not may_explain else rows
 
 
