@@ -18,7 +18,7 @@ from engine.wire.mongodb import Hello, Mongodb
 
 ROLE_TIMEOUT = 10.0  # seconds for a node to tell its role
 FIND_TIMEOUT = 1.0  # seconds for which an operation waits for that; a later answer serves the next one
-RIVAL_TIMEOUT = 0.1  # seconds for the other nodes, once one says that it takes writes
+ROUND_TIMEOUT = 0.1  # seconds between two questions, and for the other nodes once one takes writes
 MAX_AGE = 1.0  # seconds for which the roles are used to spread operations
 SELECTION_TIMEOUT = 1.0  # seconds for pymongo to reach a node
 CLOSE_TIMEOUT = 1.0  # seconds
@@ -131,19 +131,18 @@ class Members:
         return self._asking
 
     async def _ask_all(self) -> Roles:
-        """A node that has not answered yet is not asked again."""
+        """A silent node is not asked again. The others are, since they may elect a primary meanwhile."""
         loop, questions = asyncio.get_running_loop(), self._questions
-        for number, wire in enumerate(self._wires):
-            questions[number] = questions.get(number) or asyncio.create_task(_role(wire))
-        waiting, end = set(questions.values()), loop.time() + FIND_TIMEOUT
-        while waiting and loop.time() < end:
-            done, waiting = await asyncio.wait(
-                waiting, timeout=end - loop.time(), return_when=asyncio.FIRST_COMPLETED
-            )
-            if any(isinstance(role := task.result(), Hello) and role.writable for task in done):
-                end = min(end, loop.time() + RIVAL_TIMEOUT)
-        answered = {number: questions.pop(number) for number in list(questions) if questions[number].done()}
-        self.roles = {i: answered[i].result() if i in answered else SILENT for i in range(len(self.nodes))}
+        end = loop.time() + FIND_TIMEOUT
+        answers: Roles = {}
+        while len(answers) < len(self.nodes) and loop.time() < end:
+            for number, wire in enumerate(self._wires):
+                questions[number] = questions.get(number) or asyncio.create_task(_role(wire))
+            answers |= await _answers(questions)
+            if any(isinstance(role, Hello) and role.writable for role in answers.values()):
+                answers |= await _answers(questions)  # of a rival
+                break
+        self.roles = {number: answers.get(number, SILENT) for number in range(len(self.nodes))}
         self._last_heard |= {i: role for i, role in self.roles.items() if isinstance(role, Hello)}
         self._asked_at = loop.time()
         return self.roles
@@ -159,6 +158,13 @@ class Members:
             return f"the primary {primary} is not a node of the service"
         reasons = (role.why_not_writable if isinstance(role, Hello) else role for role in roles.values())
         return f"no node says that it is the primary: {', '.join(dict.fromkeys(reasons))}"
+
+
+async def _answers(questions: "dict[int, asyncio.Task[Hello | str]]") -> Roles:
+    """Waits briefly, and removes the questions that have an answer."""
+    if questions:
+        await asyncio.wait(questions.values(), timeout=ROUND_TIMEOUT)
+    return {number: questions.pop(number).result() for number in list(questions) if questions[number].done()}
 
 
 async def _role(wire: Mongodb) -> Hello | str:

@@ -122,7 +122,7 @@ def test_w_1_loses_acknowledged_writes_when_the_primary_is_cut_off(cluster: Clus
     lost = acknowledged - kept
     print(result.headline)
     assert result.verdict is Verdict.VIOLATED, result.headline
-    assert f"{len(lost):,} of {len(acknowledged):,} acknowledged writes lost" in result.headline
+    assert f"{len(lost):,} of {len(acknowledged):,} acknowledged writes were lost" in result.headline
     assert (result.operations.acknowledged, result.operations.lost) == (len(acknowledged), len(lost))
     assert lost
     assert lost == acknowledged & rolled_back(cluster, first)

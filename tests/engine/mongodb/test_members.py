@@ -1,0 +1,25 @@
+"""The search for the primary, among nodes whose answers are scripted."""
+
+import asyncio
+
+from engine.calls import Place
+from engine.clients import _mongodb_members
+from engine.target import Target
+from engine.wire.mongodb import Hello
+
+
+async def test_a_silent_node_does_not_hide_an_election(monkeypatch):
+    nodes = [{"name": f"n{port}", "address": f"127.0.0.1:{port}"} for port in (1, 2)]
+    members = _mongodb_members.Members(Target.from_dict({"name": "db", "kind": "mongodb", "nodes": nodes}))
+    roles = iter(["secondary", "secondary", "primary"])
+
+    async def role(wire):
+        return Hello(next(roles)) if wire.port == 2 else await asyncio.Future()
+
+    monkeypatch.setattr(_mongodb_members, "_role", role)
+    monkeypatch.setattr(_mongodb_members, "FIND_TIMEOUT", 20.0)
+    members.enter()
+    try:
+        assert await members.pick("primary", Place(2, 0, "failover")) == (1, Hello("primary"))
+    finally:
+        await members.leave()
