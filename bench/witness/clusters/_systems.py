@@ -206,7 +206,7 @@ class MongoDb(InContainers):
     client = _clients.MongoDb
     nodes = [f"172.30.0.1{n}:27017" for n in THREE]
     url = "mongodb://172.30.0.11:27017/?w=majority"
-    fault_seconds = 18
+    fault_seconds = 28
     last_member: ClassVar[Json] = {}
 
     def up(self) -> None:

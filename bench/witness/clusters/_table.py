@@ -92,7 +92,7 @@ def _witnessed(testimony: Testimony, result: Json, service: Json) -> Account:
         injected, rolled_back = zero + faults[0]["injected_at"], zero + faults[0]["healing_at"]
     leaders = []
     if len(testimony.leaders_between(injected - BEFORE, injected)) == 1:
-        leaders = testimony.leaders_between(injected - BEFORE, rolled_back)[:2]
+        leaders = testimony.leaders_between(injected - BEFORE, end)[:2]
     names = {node["address"]: node["name"] for node in service["nodes"]}
     was_read = testimony.acknowledged and testimony.read_at > rolled_back
     return Account(
