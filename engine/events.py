@@ -152,6 +152,7 @@ class WatchedSummary(TypedDict):
     name: str
     depends_on: list[str]
     called: Annotated[NotRequired[bool], "true if the target depends on it"]
+    elects: Annotated[NotRequired[bool], "true if it elects a leader, as Sentinels do, and so has no users"]
 
 
 class Run(TypedDict):

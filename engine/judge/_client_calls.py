@@ -10,9 +10,6 @@ from engine.judge.readings import Flags
 from engine.judge.workload_flow import Flow, Usual
 from engine.samples import WRITE, Outcome, Samples, Status
 
-MIN_PAUSE = NS // 2
-MIN_MISSED = 10  # writes that were due in a pause; a shorter gap may be a run of reads
-
 
 def as_checks(ops: Samples, errors: Sequence[str], timeout: float, *, fails_over: bool) -> dict[str, Samples]:
     """The writes and the reads of `ops.bin`, each in the form of one probe's checks.
@@ -40,9 +37,13 @@ def _moved_on(ops: Samples, answered: Flags) -> Flags:
 
 
 def pauses(writes: Flow, usual: Usual, zero: int, injected: int, end: int) -> list[tuple[int, int]]:
-    """The times after `injected` without an acknowledged write that are clearly longer than those before it."""
+    """The times after `injected` without an acknowledged write that are clearly longer than those before it.
+
+    A pause that lasts exactly until `end` never ended. One of the last open writes may end it later.
+    """
     acknowledged = writes.ended[writes.good & (writes.ended >= zero) & (writes.ended < end)]
     longest_before = int(np.diff(acknowledged[acknowledged <= injected]).max(initial=0))
-    shortest = max(MIN_PAUSE, MIN_MISSED * usual.spacing, 2 * longest_before)
-    times = np.concatenate(([injected], acknowledged[acknowledged > injected], [end]))
+    shortest = max(usual.shortest_pause, 2 * longest_before)
+    last = min(writes.ended[writes.good & (writes.ended > end)], default=end)
+    times = np.concatenate(([injected], acknowledged[acknowledged > injected], [last]))
     return [(int(times[i]), int(times[i + 1])) for i in np.flatnonzero(np.diff(times) > shortest)]

@@ -17,6 +17,8 @@ from engine.samples import WRITE, Outcome, Samples
 SPARE = 0.02  # share of operations that may fail beyond those that did in the baseline
 DEVIATIONS = 3.0  # standard deviations by which that share may differ by chance
 ENOUGH = 5  # operations that must have been due before their absence means something
+MIN_PAUSE = NS // 2
+MIN_MISSED = 10  # operations that were due in a pause; fewer writes may only have made room for reads
 KINDS = ("writes", "reads")
 
 
@@ -67,6 +69,11 @@ class Usual(NamedTuple):
     @property
     def never_worked(self) -> bool:
         return 0 < self.total == self.failed
+
+    @property
+    def shortest_pause(self) -> int:
+        """A shorter time without a success is no pause."""
+        return max(MIN_PAUSE, MIN_MISSED * self.spacing)
 
     def latest(self, flow: Flow, since: int, end: int, stable: int) -> Flow:
         """The operations that show how the flow is at `end`: none that ended before `since`."""

@@ -82,6 +82,9 @@ class Baseline:
         oldest = now - max(self._stable, *(ENOUGH * usual.spacing for usual in self._usual.values()))
         self._ops = ops[ops["scheduled"] + ops["latency"] >= oldest]
         found = flows(self._ops, self._errors)
+        writes = self._usual["writes"]
+        if not (writes.never_worked or found["writes"].between(now - writes.shortest_pause, now).good.any()):
+            return False  # writes that hang have not failed yet
         return all(
             usual.never_worked or usual.is_matched_by(usual.latest(found[kind], since, now, self._stable))
             for kind, usual in self._usual.items()

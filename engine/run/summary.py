@@ -6,7 +6,7 @@ from engine.events import ProbeSummary
 from engine.events import Run as RunSummary
 from engine.experiment import Experiment, SteadyState, journeys
 from engine.experiment.plan import Plan
-from engine.judge._users import user_probes
+from engine.judge._users import user_probes, watched_summary
 from engine.judge.recording import Instrument
 from engine.target import Node, Target
 
@@ -38,10 +38,7 @@ def summary(
         "evidence": True,
     }
     if watched:
-        result["watched"] = [{"name": s.name, "depends_on": list(s.depends_on)} for s in watched]
-        for service in result["watched"]:
-            if service["name"] in target.depends_on:
-                service["called"] = True
+        result["watched"] = [watched_summary(service, target) for service in watched]
     users = user_probes(result).probes
     for probe in result["probes"]:
         if probe["name"] in users:

@@ -68,7 +68,7 @@ TABLE: Table = {
     events.StepPlan: Fields("id fault line start end reach open measured service", visible="nodes cuts"),
     events.CutPlan: Fields("from to both by text"),
     events.ProbeSummary: Fields("name kind every tolerance service users", visible="request entry"),
-    events.WatchedSummary: Fields("name depends_on called"),
+    events.WatchedSummary: Fields("name depends_on called elects"),
     events.Phase: Fields("phase text started_at epoch ns"),
     events.Fault: Fields(
         "id fault line state expires_at due_at active_at text untested untested_cause effect "

@@ -57,8 +57,10 @@ def with_pause(run: Recording, cluster: Cluster | None, met: Result) -> Cluster 
     """Adds the longest pause in writes. `met` tells whether the host may explain it."""
     if cluster is None or not run.write_pauses:
         return cluster
-    start, end = max(run.write_pauses, key=lambda pause: (pause[1] >= run.end, pause[1] - pause[0]))
-    pause = WritePause(run.at(start), round((end - start) / NS, 6), end < run.end, met.user_recovery.in_doubt)
+    start, end = max(run.write_pauses, key=lambda pause: (pause[1] == run.end, pause[1] - pause[0]))
+    pause = WritePause(
+        run.at(start), round((end - start) / NS, 6), end != run.end, met.user_recovery.in_doubt
+    )
     return replace(cluster, pause=pause)
 
 
@@ -102,7 +104,8 @@ def _takeovers(run: Recording, views: Sequence[LeaderView], writes: Samples) -> 
         began = _began(run, fault)
         if (old := _leader(views, began)) is None or old not in victims(run, fault):
             continue
-        ended = fault.ended_at or fault.healing_at or run.at(run.end)
+        ended = run.at(run.end) if fault.healing_at is None else fault.healing_at + fault.own_wait
+        ended = min(ended, fault.ended_at or ended)
         following = min((f.injected_at for f in run.faults if f.injected_at > ended), default=run.at(run.end))
         takeover = Takeover(fault.id, old, round(ended - fault.injected_at, 6))
         claims = (view for view in views if began < view.at < following and view.sees == view.node != old)

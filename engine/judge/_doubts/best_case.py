@@ -15,11 +15,11 @@ import numpy as np
 from engine.clock import NS
 from engine.faults import REGISTRY as FAULTS
 from engine.json_object import Json
-from engine.judge._client_calls import MIN_PAUSE
 from engine.judge._users.impact import merged
 from engine.judge.during_faults import Period, period_of
 from engine.judge.readings import Flags, Integers, Readings, readings
 from engine.judge.recording import Recording
+from engine.judge.workload_flow import MIN_PAUSE
 from engine.samples import OVERLOADS_FILE, LineTail, Samples, Status
 
 ANSWERED = (Status.OK, Status.STANDBY)

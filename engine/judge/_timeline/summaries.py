@@ -20,7 +20,7 @@ def with_pauses(state: str, pauses: Iterable[tuple[float, float]], end: float) -
     since = 0.0
     for start, stop in sorted(sorted(pauses, key=lambda pause: pause[0] - pause[1])[:MAX_PERIODS]):
         yield Period(state, since, start)
-        yield Period("stopped", start, stop)
+        yield Period("stopped", start, min(stop, end))
         since = stop
     if since < end:
         yield Period(state, since, end)

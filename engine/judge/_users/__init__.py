@@ -1,6 +1,6 @@
 """What users met during a run: who stands for them, the impact on them, its limits, and the words for it."""
 
-from engine.judge._users.audience import user_probes
+from engine.judge._users.audience import user_probes, watched_summary
 from engine.judge._users.basis import (
     HEALTH_CHECKS,
     MOSTLY_TIMEOUTS,
@@ -54,6 +54,7 @@ __all__ = [
     "user_probes",
     "victims",
     "waited",
+    "watched_summary",
     "when",
     "with_outage_end",
     "words_of",

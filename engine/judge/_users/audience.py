@@ -3,8 +3,10 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from engine.events import WatchedSummary
 from engine.journeys import KIND as JOURNEY
 from engine.probes import REGISTRY as PROBES
+from engine.target import Target
 
 Dependencies = Mapping[str, Sequence[str]]  # by watched service
 
@@ -12,6 +14,15 @@ Dependencies = Mapping[str, Sequence[str]]  # by watched service
 class Audience(NamedTuple):
     source: str  # journeys, entry or target
     probes: tuple[str, ...]
+
+
+def watched_summary(service: Target, target: Target) -> WatchedSummary:
+    summary: WatchedSummary = {"name": service.name, "depends_on": list(service.depends_on)}
+    if service.name in target.depends_on:
+        summary["called"] = True
+    if service.connection.sentinel:
+        summary["elects"] = True
+    return summary
 
 
 def user_probes(summary: Mapping[str, Any]) -> Audience:
@@ -23,7 +34,8 @@ def user_probes(summary: Mapping[str, Any]) -> Audience:
     if journeys := tuple(probe["name"] for probe in probes if probe["kind"] == JOURNEY):
         return Audience("journeys", journeys)
     direct = [p for p in probes if p["kind"] not in PROBES or not PROBES.get(p["kind"]).indirect]
-    answering = {probe.get("service", "") for probe in direct}
+    electors = {service["name"] for service in summary.get("watched", ()) if service.get("elects")}
+    answering = {probe.get("service", "") for probe in direct} - electors
     needs = {service["name"]: service["depends_on"] for service in summary.get("watched", ())}
     callers = _callers(summary.get("target", ""), needs) & answering
     if not callers:

@@ -70,7 +70,7 @@ def _recovery(run: Recording) -> Recovery:
 
 
 def _outage(run: Recording, start: int, end: int, spacing: float) -> Outage:
-    if end >= run.end:
+    if end == run.end:
         return Outage(run.at(start), None, None, spacing)
     return Outage(run.at(start), run.at(end), round((end - start) / NS, 6), spacing)
 

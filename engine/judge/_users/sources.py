@@ -8,7 +8,7 @@ import numpy as np
 from engine.clock import NS
 from engine.json_object import Json
 from engine.judge import probe_recovery
-from engine.judge._users.audience import user_probes
+from engine.judge._users.audience import user_probes, watched_summary
 from engine.judge._users.basis import PROCESS_CHECKS, basis_of, checks_a_process
 from engine.judge._users.clients import with_clients
 from engine.judge._users.totals import measured
@@ -86,10 +86,7 @@ def _summary(run: Recording) -> Json:
     def probe(state: Instrument) -> Json:
         return {"name": state.name, "kind": state.kind, "service": state.service}
 
-    watched = [
-        {"name": s.name, "depends_on": s.depends_on, "called": s.name in run.target.depends_on}
-        for s in run.watched
-    ]
+    watched = [watched_summary(service, run.target) for service in run.watched]
     return {"target": run.target.name, "probes": list(map(probe, run.instruments)), "watched": watched}
 
 

@@ -9,8 +9,9 @@ from engine.assessment._runs.remedies import for_run
 from engine.history import arrow_writer
 from engine.judge import judge
 from engine.judge._cluster import claims, summary_lines
-from engine.judge._users import key_figures, tiles
+from engine.judge._users import key_figures, tiles, user_probes, watched_summary
 from engine.samples import WRITE, Outcome, Status, Writer
+from engine.target import Target
 
 S, END, NODES = 10**9, 30, ("n1", "n2", "n3")
 KILL = {"kill": {"nodes": "leader"}}
@@ -29,12 +30,12 @@ def write_lines(file, rows):
     file.write_text("".join(json.dumps(row) + "\n" for row in rows))
 
 
-def write_operations(folder, node_at, is_lost, workload, is_read):
+def write_operations(folder, node_at, is_lost, workload, is_read, late_writes):
     ops = Writer(folder / "ops.bin", folder / "ops-strings.jsonl")
     f, key = ("add", None) if workload == "set" else ("write", "k0")
     with patch.object(arrow_writer, "now_ns", return_value=S) as clock:
         history, kept = arrow_writer.Writer(folder / arrow_writer.FILE_NAME), []
-        for number in range(END * 20):
+        for number in range(END * 20 + late_writes):
             node, clock.return_value = node_at(number / 20), S + number * S // 20
             outcome = Outcome.OK if node else Outcome.FAIL
             ops.add(clock(), 1000, NODES.index(node or "n1") + 1, WRITE, outcome, "" if node else "refused")
@@ -51,7 +52,8 @@ def write_operations(folder, node_at, is_lost, workload, is_read):
 
 def judged(
     folder, node_at=lambda at: "n1", fault=KILL, hit=("n1",), links=(), lasts=15, elected=None, timeout=8.0,
-    is_lost=lambda at: False, expect=None, workload="set", stall=None, ending="finished", **dataset,
+    is_lost=lambda at: False, expect=None, workload="set", stall=None, ending="finished",
+    restarted=None, late_writes=0, **dataset,
 ):  # fmt: skip
     """n1 is the leader until a fault begins at 5 s. `node_at` gives the node that acknowledges a write, or None."""
     nodes = [{"name": name, "address": f"127.0.0.1:{port}"} for port, name in enumerate(NODES, 1)]
@@ -81,6 +83,7 @@ def judged(
         (0, "fact", {"name": "failover", "value": {"seconds": timeout, "setting": "election-timeout"}}),
         (0, "phase", {"phase": "baseline", "ns": S}),
         *((at, "fault", {**data, "state": state}) for at, state in states),
+        *([(restarted, "note", {"node": "n1", "running": True, "text": ""})] if restarted else []),
         (END, "phase", {"phase": "judging"}),
     ]
     write_lines(
@@ -105,7 +108,7 @@ def judged(
         for node in range(len(NODES)):
             checks.add(S + tenth * S // 10, 1000, 0, node, Status.OK)
     checks.close()
-    write_operations(folder, node_at, is_lost, workload, "gone" not in dataset)
+    write_operations(folder, node_at, is_lost, workload, "gone" not in dataset, late_writes)
     return judge(folder, ending=ending)
 
 
@@ -161,6 +164,11 @@ def test_a_pause_in_a_stall_of_this_host_is_in_doubt(tmp_path):
         ({}, "violated", "No failover within 15.0 s"),
         ({"elected": 20.5}, "violated", "No failover within 15.0 s"),
         ({"timeout": 35}, "unknown", "No failover within 15.0 s: the cluster may need 35.0 s"),
+        (
+            {"timeout": 35, "restarted": 11},
+            "unknown",
+            "within 6.00 s: the supervisor of n1 restarted it first",
+        ),
         ({"timeout": None}, "unknown", "the cluster's timeout is unknown"),
         ({"stall": (8, 16)}, "unknown", "this host was overloaded"),
         ({"elected": 9}, "unknown", "the new leader n2 took no write during the fault"),
@@ -245,3 +253,20 @@ def test_an_abort_keeps_a_different_replica_and_asks_for_no_failover(tmp_path):
 def test_the_nodes_that_got_no_operation_are_named(tmp_path):
     (line,) = claims(judged(tmp_path, lasts=1, serving=NODES))
     assert line.startswith("Operations went only to n1. To test n2 and n3 too")
+
+
+def test_a_write_that_is_acknowledged_after_the_end_ends_the_last_pause(tmp_path):
+    pause = judged(
+        tmp_path, lambda at: None if 28 < at <= END else "n1", lasts=1, late_writes=2
+    ).cluster.pause
+    assert pause.resumed
+    assert pause.duration == pytest.approx(2, abs=0.1)
+
+
+@pytest.mark.parametrize(("connection", "source"), [({"sentinel": "orders"}, "target"), ({}, "entry")])
+def test_sentinels_do_not_stand_for_users(connection, source):
+    service = {"name": "db", "kind": "redis", "nodes": [{"address": "127.0.0.1:1"}]}
+    front = Target.from_dict(service | {"name": "front", "depends_on": ["db"], "connection": connection})
+    probes = [{"name": name, "kind": "redis", "service": name} for name in ("", "front")]
+    watched = [watched_summary(front, Target.from_dict(service))]
+    assert user_probes({"target": "db", "probes": probes, "watched": watched}).source == source
