@@ -60,6 +60,8 @@ def for_limits(result: Result, kind: str, nodes: Collection[str]) -> list[Advice
 
 def is_alone(result: Result, nodes: Collection[str]) -> bool:
     """Whether no other node of the target could take over."""
+    if result.cluster and any(takeover.took_writes for takeover in result.cluster.takeovers):
+        return False  # a partition lists the nodes of both sides
     return len(nodes) == 1 or any(
         nodes and set(f.nodes) >= set(nodes) for f in result.faults if not f.service
     )

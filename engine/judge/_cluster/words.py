@@ -36,7 +36,9 @@ def losses(run: Recording, cluster: Cluster | None, operations: Operations) -> l
 def sentences(run: Recording, cluster: Cluster, operations: Operations | None) -> list[str]:
     """The headline about writes and the leader, with ever fewer details."""
     writes, data = _writes(cluster), _data(operations)
-    first = f"{writes} {when(run, cluster)}"
+    rollback = max(fault.healing_at or run.at(run.end) for fault in run.faults)
+    is_later = cluster.pause and cluster.pause.start > rollback
+    first = f"{writes} {'after the rollback' if is_later else when(run, cluster)}"
     both = (
         ", and ".join(filter(None, [leader, data])) if (leader := _leader(cluster)) else text.capitalize(data)
     )
@@ -67,7 +69,7 @@ def _data(operations: Operations | None) -> str:
         return ""
     if operations.lost:
         return f"{text.count(operations.lost, 'write')} {'was' if operations.lost == 1 else 'were'} lost"
-    return "each key kept its last write" if operations.overwritten else "nothing was lost"
+    return "each key has its last write" if operations.overwritten else "nothing was lost"
 
 
 def of_replica(replica: Replica) -> str:

@@ -49,7 +49,10 @@ def request_tiles(result: Result, last_recovery: str = "") -> dict[str, Tile]:
 def key_figures(result: Result) -> list[str]:
     """The tiles as lines of text, without those that have nothing to tell."""
     lines = []
-    if result.impact:
+    has_lost = result.is_about_cluster and result.operations and result.operations.lost
+    if result.impact == UNAFFECTED and has_lost:
+        lines.append("Impact on users: no errors, but lost writes")
+    elif result.impact:
         words = impact_label(result.impact, result.impact_basis).lower() if result.impact_basis else ""
         lines.append(f"Impact on users: {words or result.slower_for or result.impact}")
     elif result.impact_basis == PROCESS_CHECKS:

@@ -205,6 +205,8 @@ def test_lost_writes_name_the_leader_that_acknowledged_them(tmp_path):
     scene = {"links": cut_from("n2", "n3"), "elected": 9, "is_lost": lambda at: 5 <= at < 10}
     result = judged(tmp_path, lambda at: "n1" if at < 10 else "n2", CUT, NODES, **scene)
     assert result.headline == "100 of 600 acknowledged writes were lost while the leader n1 was cut off"
+    assert "WAIT" in for_run(result, "redis", NODES)[0].words
+    assert key_figures(result)[0] == "Impact on users: no errors, but lost writes"
     assert result.cluster.lost_on == ("n1",)
     assert result.cluster.explanation.startswith("n1 kept accepting writes without its replicas")
 
@@ -220,7 +222,7 @@ def test_all_writes_of_a_stream_that_is_gone_are_lost(tmp_path, expect):
 def test_overwritten_writes_do_not_count_as_checked(tmp_path):
     result = judged(tmp_path, lasts=1, workload="register", expect={"lost_writes": 0})
     assert (result.operations.acknowledged, result.operations.checked) == (600, 1)
-    assert result.headline.endswith("each key kept its last write")
+    assert result.headline.endswith("each key has its last write")
     assert "0 of 1 checked write lost (599 more were overwritten)" in [
         j.headline for j in result.expectations
     ]
@@ -270,3 +272,8 @@ def test_sentinels_do_not_stand_for_users(connection, source):
     probes = [{"name": name, "kind": "redis", "service": name} for name in ("", "front")]
     watched = [watched_summary(front, Target.from_dict(service))]
     assert user_probes({"target": "db", "probes": probes, "watched": watched}).source == source
+
+
+def test_a_pause_after_the_rollback_is_not_told_as_one_during_the_fault(tmp_path):
+    result = judged(tmp_path, lambda at: None if 8 < at < 10 else "n1", lasts=1)
+    assert result.headline.startswith("Writes stopped for 2.00 s after the rollback")
