@@ -172,7 +172,7 @@ def _transactions(finding: Finding, operations: list[ShownOperation]) -> Iterato
         keys = [finding.get("key"), *(edge.get("key") for edge in edges)]
         steps = [step for step in _steps(op) if step[1] in keys] or _steps(op)
         others = [other for other in told if other is not op] if cycle else []
-        parts = [_step(*step, others) for step in steps if step[0] != "r" or op["type"] == "ok"]
+        parts = [_step(f, key, what, others) for f, key, what in steps if f != "r" or op["type"] == "ok"]
         outcome = "" if op["type"] == "ok" else f", {_failure(op)}"
         return f"ran a transaction{on_node(op)} that {text.join(list(dict.fromkeys(parts)) or ['wrote nothing'])}{outcome}"
 

@@ -34,7 +34,9 @@ async def read(node: Node) -> Membership:
         raise Lost(str(error)) from None
     finally:
         await client.close()
-    is_standby, is_managed, scope, started, source, port, standbys = row or [None] * 7
+    if row is None:
+        return Membership()
+    is_standby, is_managed, scope, started, source, port, standbys = row
     if not (is_standby or is_managed or standbys):
         return Membership()
     members = [address_of(host) for host in standbys if host]

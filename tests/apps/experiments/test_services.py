@@ -95,7 +95,7 @@ def test_a_service_without_control_cannot_be_killed(db) -> None:
 
 def test_a_workload_needs_a_client_for_the_kind(db) -> None:
     make_target("web", kind="http")
-    assert "http" in problems(kill_document(target="web", workload={"set": {}}))["workload.set"]
+    assert "http" in problems(kill_document(target="web", workload={"bank": {}}))["workload.bank"]
 
 
 def test_deleting_removes_one_that_never_ran(dies: Experiment) -> None:

@@ -47,7 +47,13 @@ def http(folder: Path) -> Iterator[Scenes]:
         def scene(name: str) -> Scene:
             server = stack.enter_context(key_value_server())
             refuse = partial(server.instead.update, PUT=(500, '{"error": "disk full"}'))
-            return Scene(server.server_port, refuse, "status 500: disk full", client={"value": "items[0]"})
+            client = {
+                "value": "items[0]",
+                "cas": "PUT /{key}",
+                "cas_header": "If-Match: {version}",
+                "version": "header:ETag",
+            }
+            return Scene(server.server_port, refuse, "status 500: disk full", client=client)
 
         yield scene
 
