@@ -4,7 +4,7 @@ from math import inf
 from typing import NamedTuple
 
 from apps.runs.models import Run
-from engine.events import Interval
+from engine.events import Event, Interval
 from engine.json_object import Json
 from engine.judge._timeline import result_so_far
 from engine.judge._users import Tile, live_cluster_tiles, live_tiles, user_probes
@@ -20,7 +20,8 @@ class SoFar(NamedTuple):
 
 def so_far(run: Run, summary: Json) -> SoFar:
     """`summary` is the first event of the run. What happens during the analysis does not count."""
-    events = list(run.events.filter(kind__in=("fault", "leader", "phase", "violation")).order_by("n"))
+    stored = run.events.filter(kind__in=("fault", "leader", "phase", "violation")).order_by("n")
+    events = [Event(row.n, row.at, row.kind, row.data) for row in stored]
     end = next((event.at for event in events if event.data.get("phase") == "judging"), inf)
     views = [
         LeaderView.from_dict({**e.data, "at": e.at}) for e in events if e.kind == "leader" and e.at < end

@@ -17,6 +17,7 @@ DOCUMENT = (ROOT / "docs" / "settings.md").read_text()
 NOT_SET_BY_PEOPLE = {  # by chaosboard itself, for its processes and exported files
     "CHAOSBOARD_OWNER",
     "CHAOSBOARD_RECORD_TESTS",
+    "CHAOSBOARD_STRICT_WORDING",
     "CHAOSBOARD_WAITS",
     "CHAOSBOARD_CA",
     "CHAOSBOARD_GIVEN_",
