@@ -5,7 +5,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from engine import crash, text
+from engine import text
 from engine._alerts import NO_ALERT
 from engine._compatibility import dictionaries
 from engine.crash import wording
@@ -74,7 +74,7 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     seen = judged(run, doubts)
     if seen.verdict is Verdict.HELD and (gap := hidden_failure(run, lambda worst: judged(worst, Doubts()))):
         seen = replace(judged(run, doubts, gap), doubt=doubts.reason)
-    with crash.wording("the timeline"):
+    with wording("the timeline"):
         seen = replace(seen, timeline=_timeline.from_recording(run, cluster, operations))
     return seen
 
