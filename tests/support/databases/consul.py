@@ -1,5 +1,6 @@
 """Three Consul servers, as the service of the guide docs/http-clusters.md."""
 
+import os
 import re
 import shutil
 from collections.abc import Iterator
@@ -31,6 +32,7 @@ def consul(folder: Path) -> Iterator[dict[str, Any]]:
     """Yields the document of the service, once it has a leader."""
     program = shutil.which("consul") or shutil.which("consul", path=ROOT / ".venv/servers/bin")
     if not program:
+        assert os.environ.get("CI") != "true", "consul is not installed"
         pytest.skip("consul is not installed")
     free = ports.choose(9)
     (service,) = example()["targets"]
