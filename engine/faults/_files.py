@@ -26,6 +26,7 @@ from engine.text import count
 
 POLL_INTERVAL = 0.02  # seconds
 BLOCK = 1 << 16
+FOUND_LATER = "{data}"  # the directory of a template, until it is found or entered
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -49,7 +50,7 @@ class OnData(Fault):
 
     def rehearse(self, target: Target) -> None:
         """Checks what holds on any host. A run checks the directory itself when its workload has started."""
-        if not os.path.isabs(self.directory):
+        if self.directory != FOUND_LATER and not os.path.isabs(self.directory):
             raise Refused(f"The directory {self.directory} is not an absolute path.", "Begin it with /.")
 
     def capture(self, driver: Any, node: Node) -> Captured:
