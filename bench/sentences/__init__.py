@@ -1,0 +1,6 @@
+"""Draws sentences for a test of the wording: `python -m bench.sentences --seed N [--root DIR]`.
+
+A reader who has not seen the code restates each sentence, and says whether one reading was enough.
+Pages, errors and guides each supply a third of the sample. A sentence has at least four words and ends with a period or a
+question mark, so labels, headings and messages that the code assembles from fragments are not drawn.
+"""
