@@ -141,11 +141,11 @@ def test_the_changelog_and_the_upgrade_guide_have_each_release() -> None:
     assert rows == {VERSION: ""} | {version: commit[:8] for version, commit in COMMITS.items()}
 
 
-def test_the_readme_lists_each_page() -> None:
-    listed = re.findall(
-        r"\(docs/([\w-]+\.md)\)", (ROOT / "README.md").read_text().partition("## Documentation")[2]
-    )
-    assert sorted(listed) == sorted(page.name for page in (ROOT / "docs").glob("*.md"))
+def test_the_index_of_the_manual_lists_each_page() -> None:
+    table = "".join(re.findall(r"(?m)^\|.*", (ROOT / "docs" / "index.md").read_text()))
+    listed = re.findall(r"\(([\w-]+\.md)\)", table)
+    assert sorted([*listed, "index.md"]) == sorted(page.name for page in (ROOT / "docs").glob("*.md"))
+    assert "(docs/index.md)" in (ROOT / "README.md").read_text()
 
 
 def test_the_changelog_has_at_most_ten_gains_for_a_release() -> None:
