@@ -339,6 +339,9 @@ class Note(TypedDict):
     failed_start: Annotated[NotRequired[bool], "true if chaosboard could not start it again"]
     suspicion: Annotated[NotRequired[bool], "true if the traffic shows a likely weakness"]
     ended_by_overload: Annotated[NotRequired[str], "the evidence, if an overloaded host ended the run"]
+    check_interval: Annotated[
+        NotRequired[float], "seconds between two checks that are expensive for the service"
+    ]
 
 
 class Fact(TypedDict):

@@ -18,7 +18,11 @@ POLL_INTERVAL = 0.05  # seconds
 
 @dataclass(frozen=True)
 class RollingRestart(Fault):
-    """Restart the nodes one after another, as in a careful deployment."""
+    """Restart the nodes one after another, as in a careful deployment.
+
+    The next node restarts when the previous node passes the run's checks and, in a cluster, knows the leader.
+    If a node is not healthy in time, the remaining nodes are left alone.
+    """
 
     wording = Wording(of_nodes="restarted")
     traits = FaultTrait.RESTARTS
@@ -26,8 +30,12 @@ class RollingRestart(Fault):
 
     nodes: list[str] = param(["all"], unit="names", help="Nodes to restart, in the order of the service.")
     grace: float = param(5.0, unit="duration", help="Grace period before SIGKILL.")
-    pause: float = param(1.0, unit="duration", help="Pause between two nodes.")
-    back_within: float = param(30.0, unit="duration", help="Timeout for each restart.")
+    pause: float = param(
+        1.0, unit="duration", help="How long a node must be healthy before the next restart."
+    )
+    back_within: float = param(
+        30.0, unit="duration", help="Timeout for a node to start, and then to become healthy."
+    )
 
     asks: ClassVar[str] = "restart"
     needs: ClassVar[type] = CanRestart

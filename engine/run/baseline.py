@@ -36,7 +36,7 @@ class Baseline:
         self._views_before = list(self._views.values())
         checks = samples.load(directory / "samples.bin")
         before = checks[checks["scheduled"] >= began]
-        self._lanes: list[Lane] = expected_to_work(lanes(experiment, services), before)
+        self.lanes: list[Lane] = expected_to_work(lanes(experiment, services), before)
         self._usual: dict[str, Usual] = {}
         if experiment.workload:
             found = flows(self._ops, self._errors)
@@ -58,7 +58,7 @@ class Baseline:
         `checks` are the latest ones, and `since` is when the last rollback ended, in monotonic ns. `unwanted` are
         the nodes of each service that were scaled away.
         """
-        wanted = [lane for lane in self._lanes if lane.node_name not in unwanted.get(lane.service, ())]
+        wanted = [lane for lane in self.lanes if lane.node_name not in unwanted.get(lane.service, ())]
         return self._has_same_roles() and working(wanted, checks) == wanted and self._workload_works(since)
 
     def _has_same_roles(self) -> bool:

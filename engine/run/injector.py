@@ -21,6 +21,7 @@ from engine.judge.result import lateness
 from engine.run import _first_leader
 from engine.run._comeback import Comeback
 from engine.run._failed_starts import FailedStarts
+from engine.run._readiness import Readiness
 from engine.run._socket_watch import SocketWatch
 from engine.run.heartbeat import Heartbeat
 from engine.run.leader_watch import with_options
@@ -78,6 +79,7 @@ class Injector:
         self._pool = ThreadPoolExecutor(max_workers=8, thread_name_prefix="fault")
         self._heartbeat = Heartbeat(state)
         self.failed_starts = FailedStarts()
+        self.readiness: Readiness | None = None  # from the end of the baseline
         self.services: Sequence[Target] = ()  # all of the run, which may call the one that gets a fault
         self._socket_watches: dict[str, SocketWatch] = {}  # by the id of each window that became active
         self._comeback: Comeback | None = None  # of the last rollback, until the next fault begins
@@ -495,7 +497,7 @@ class Injector:
 
     def _inject_one_by_one(self, window: FaultWindow) -> None:
         for record in window.records:
-            if window.over:
+            if window.over or window.stopped_because:
                 window.missed.append(record.node_name)
                 continue
             try:
@@ -504,6 +506,8 @@ class Injector:
                 over = window.over or undo.remaining(record) <= 0
                 if not (over and undo.is_clean(self.state, record)):
                     raise  # else the fault ended in the middle of a slow restart, and the node is back
+            if self.readiness and record is not window.records[-1]:
+                window.stopped_because = self.readiness.wait(window, record.node_name)
 
     def _heal(self, window: FaultWindow) -> None:
         self._change(window, "healing", window.early_end)
@@ -528,7 +532,7 @@ class Injector:
             if late := lateness((window.due or 0) / 1e9, (window.injected_at or 0) / 1e9):
                 parts.append(f"{seconds(late)} late{', waited for an earlier fault' if window.delay else ''}")
             if window.missed:
-                parts.append(f"too short for {join(window.missed)}")
+                parts.append(window.why_missed)
             others = [*self.services, *filter(None, [window.step.destination])]
             self._socket_watches[window.id] = SocketWatch(window.step.fault, self._service(window), others)
             self._change(window, "active", "; ".join(parts))

@@ -22,12 +22,21 @@ from engine.inspection._dependencies import failover
 from engine.inspection.checks import TIMEOUT, NodeSeen, unreachable
 from engine.judge.result import Result
 from engine.probes import Probe
-from engine.run import _exited_nodes, _host_watch, _own_resets, _rehearsal, refusals, unused_addresses
+from engine.run import (
+    _check_cost,
+    _exited_nodes,
+    _host_watch,
+    _own_resets,
+    _rehearsal,
+    refusals,
+    unused_addresses,
+)
 from engine.run._alert_watch import AlertWatch
 from engine.run._call_sweep.conducting import Conductor
 from engine.run._idle import Idle
 from engine.run._left_down import LeftDown
 from engine.run._pace_watch import PaceWatch
+from engine.run._readiness import Readiness
 from engine.run.aborts import why_abort
 from engine.run.balance_watch import why_not_readable
 from engine.run.baseline import Baseline
@@ -205,7 +214,8 @@ class _Run:
         )
         self.services = (target, *self.watched)
         self.victims = [s for s in self.watched if s.name in experiment.fault_services]  # beside the target
-        self.experiment = experiment
+        self.expensive_checks = [] if files.halted(state) else _check_cost.find(experiment, self.services)
+        self.experiment = experiment = _check_cost.slowed(experiment, self.expensive_checks)
         self.directory = directory
         self.state = state
         self.stop = stop
@@ -313,6 +323,10 @@ class _Run:
         self.lock_target()
         if halt := files.halted(self.state):
             raise _Ended("halted", capitalize(str(halt)))
+        for check in self.expensive_checks:
+            self.report.emit(
+                "note", level="warn", text=check.text, service=check.service, check_interval=check.every
+            )
         self.load.refuse_missing()
         self.alerts.start(has_webhook=self.has_webhook)
         if self.experiment.fails_each_call and not self.experiment.journeys:
@@ -470,6 +484,7 @@ class _Run:
         if unsteady := self.unsteady_without_stall(over):
             raise self.refusal("did not stay in steady state before the fault", unsteady, over)
         self.before.refuse_failing_workload()
+        self.injector.readiness = Readiness(self.directory, self.target.name, self.before.lanes)
         self.redirects.refuse_encrypted(self.experiment)
         self.load.refuse_ended()
         self.journeys.announce_faults()
@@ -488,6 +503,7 @@ class _Run:
 
     def refusal(self, what: str, unsteady: list[str], over: float) -> EngineError:
         reason = f"{self.target.name} {what}: {'; '.join(unsteady)}."
+        reason = " ".join([reason, *(check.text for check in self.expensive_checks if check.overloads)])
         return refusals.not_steady(reason, over, self.metrics, self.services, self.directory)
 
     def faults(self) -> None:

@@ -47,6 +47,7 @@ class FaultWindow:
         default_factory=set
     )  # ids of records whose node the injection could not start
     left_out: str = ""  # why it is never injected
+    stopped_because: str = ""  # why a rolling restart left its remaining nodes alone
 
     @property
     def nodes(self) -> list[str]:
@@ -158,12 +159,18 @@ class FaultWindow:
     def _not_counting(self) -> list[Sampler]:
         return [s for s in self.samplers if s.figure is None or s.figure.hits is None]
 
+    @property
+    def why_missed(self) -> str:
+        if self.stopped_because:
+            return f"stopped before {join(self.missed)}, because {self.stopped_because}"
+        return f"too short for {join(self.missed)}"
+
     def why_not_held(self) -> str:
         """Why the fault was not in place for long enough on every node; "" if it was."""
         if unhurt := [sampler.node for sampler in self.samplers if sampler.never_held]:
             return Reason(f"no effect on {join(list(dict.fromkeys(unhurt)))}", Cause.NEVER_ACTIVE)
         if self.missed:
-            return f"too short for {join(self.missed)}"
+            return self.why_missed
         reasons = [
             (sampler.node, sampler.why_too_short(self.ends, self._expected)) for sampler in self.samplers
         ]
