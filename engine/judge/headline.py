@@ -1,6 +1,7 @@
 """The result of a run in one sentence: the worst that happened to users or their data."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from engine import _alerts, text
 from engine._causes import Cause, aborts, cause_of
@@ -27,10 +28,10 @@ CLUSTER_LENGTH = 120  # characters at most: the headline of a cluster has a seco
 RANKS = (  # of what is wrong, from the worst; OTHER stands for all that are not named
     "clean",
     "host not blocked",
-    "leaders",
-    "one leader",
     "effects",
     "lost writes",
+    "leaders",
+    "one leader",
     _cluster.REPLICAS,
     "consistency",
     "staleness",
@@ -143,11 +144,17 @@ def missed(result: Result) -> list[Judgement]:
 def reasons(result: Result) -> list[str]:
     """Returns the limits that a failed run missed, or the evidence that an inconclusive one lacks."""
     if result.verdict is Verdict.VIOLATED:
-        return list(dict.fromkeys(map(_with_limit, missed(result))))
+        return list(dict.fromkeys(_with_limit(_as_sentence(each, result)) for each in missed(result)))
     if result.verdict is Verdict.UNKNOWN and result.ending == "finished":
         unknown = _unknown([*result.expectations, *result.checks])
-        return list(dict.fromkeys(j.headline for j in unknown if j.counted))
+        return list(dict.fromkeys(_as_sentence(j, result).headline for j in unknown if j.counted))
     return []
+
+
+def _as_sentence(judgement: Judgement, result: Result) -> Judgement:
+    """Checkers write in lower case. Other judgements begin with a capital, or with a name that must stay as it is."""
+    is_of_checker = any(check.headline == judgement.headline for check in result.checks)
+    return replace(judgement, headline=text.capitalize(judgement.headline)) if is_of_checker else judgement
 
 
 def _with_limit(judgement: Judgement) -> str:
