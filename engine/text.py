@@ -59,11 +59,13 @@ WORDS = {
 
 EXPECTATIONS = {  # whose names are not those of what is measured
     "alert": "Time to alert",
+    "calls per pass": "Calls per journey",
+    "passes": "Requests during faults",
     "clean": "Rollback",
     "detects": "Time to detect",
     "gives up": "Longest wait for a call",
     "in effect": "Faults in effect",
-    "instruments": "Instruments work",
+    "instruments": "Checks worked before the fault",
     "effect": "Fault took effect",
     "promise": "Expectations met",
     "recovery": "Everything recovered",
@@ -87,6 +89,8 @@ def shown(value: str) -> str:
 def expectation(name: str) -> str:
     """`recovers` -> `Recovery time`, `shop: lost writes` -> `shop: Lost writes`."""
     service, colon, own = name.rpartition(": ")
+    if own.startswith("effect "):
+        return f"{service}{colon}Data check “{own.removeprefix('effect ')}”"
     return f"{service}{colon}{EXPECTATIONS.get(own) or capitalize(own)}"
 
 

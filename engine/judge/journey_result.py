@@ -202,7 +202,7 @@ class OwnLoad(JsonObject):
 
 def marks_title(marks: Iterable[WrongMark]) -> str:
     has_partial = any(mark.kind == PARTIAL for mark in marks)
-    return "Lost, duplicated and partial marks" if has_partial else "Lost and duplicated marks"
+    return "Lost, duplicated and partial writes" if has_partial else "Lost and duplicated writes"
 
 
 def wrong_marks(journeys: Iterable[JourneyResult]) -> list[str]:

@@ -156,7 +156,7 @@ class Recovery(JsonObject):
     worst_outage: Annotated[float | None, "the longest duration; null also where one did not end"] = None
     uncertainty: Annotated[float | None, "of the times above: the time between two checks"] = None
     request: Annotated[str, "what the probe asks, as in `GET /health`"] = ""
-    own_wait: Annotated[float, "of the outages: chaosboard waited for a supervisor. No recovery time"] = 0.0
+    own_wait: Annotated[float, "of the outages: chaosboard waited for a supervisor. Not recovery time"] = 0.0
     journey: Annotated[bool, "whether `probe` is the name of a journey, whose checks are its passes"] = False
     entry: Annotated[str, "the entry address at which it was measured; empty: at the nodes"] = ""
     node: Annotated[str, "empty unless these are the figures of one node"] = ""
@@ -164,13 +164,16 @@ class Recovery(JsonObject):
     in_doubt: Annotated[bool, "whether a gap or an overloaded host may explain the outage or its length"] = (
         False
     )
+    at_least: Annotated[float | None, "the part of a recovery time in doubt that is certain"] = None
 
     @property
     def in_words(self) -> str:
-        """The recovery time as people read it: `11.0 s`, `No outage`, `Not recovered` or `Not measured`."""
-        if self.in_doubt:
-            return "Can't tell"
+        """The recovery time as people read it: `11.0 s`, `≥ 11.0 s`, `No outage`, `Not recovered` or `Not measured`."""
         took, measured = self.time_to_recover_from_injected, self.availability is not None
+        if self.at_least:
+            return f"≥ {text.seconds(self.at_least)}"
+        if self.in_doubt:
+            return f"≤ {text.seconds(took)}" if took else "Can't tell"
         return text.recovery_time(took, broken=self.broken, measured=measured)
 
     @property

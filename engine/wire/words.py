@@ -48,6 +48,8 @@ def error_of(body: bytes, sent: Mapping[str, str], secrets: Iterable[str] = ()) 
             text = _error_pages.message(text) or html.unescape(
                 re.sub(r"<[^<>]*>", " ", _secrets.Masker()(text))
             )
+        else:  # a template may escape plain text too
+            text = re.sub(r"&#?\w+;", lambda entity: html.unescape(entity[0]), text)
     return excerpt(text, sent, secrets)
 
 

@@ -32,7 +32,7 @@ TABLE: Table = {
     result.Recovery: Fields(
         "service probe broken time_to_detect time_to_recover_from_injected "
         "time_to_recover_from_healed availability outages worst_outage uncertainty own_wait "
-        "journey recovered_at in_doubt",
+        "journey recovered_at in_doubt at_least",
         visible="request entry node",
     ),
     result.Outage: Fields("start end duration uncertainty"),
