@@ -1,6 +1,6 @@
 """Which passes of a journey lost an effect, which had one twice, and which had one without another."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from datetime import datetime, timedelta
 from itertools import repeat
@@ -19,7 +19,15 @@ from engine.judge._journey_words import as_done as as_done
 from engine.judge._journey_words import described
 from engine.judge._journey_words import is_participle as is_participle
 from engine.judge._partial_effects import partial_passes
-from engine.judge.journey_result import DUPLICATED, LOST, MAX_MARKS, PARTIAL, EffectResult, WrongMark
+from engine.judge.journey_result import (
+    DUPLICATED,
+    LOST,
+    MAX_MARKS,
+    PARTIAL,
+    EffectResult,
+    JourneyResult,
+    WrongMark,
+)
 from engine.judge.recording import Recording
 from engine.verdict import Judgement, Verdict
 
@@ -149,6 +157,7 @@ def _count(
         usual_delay=delays.usual,
         within=effect.within,
         why_not_counted=why if undecided else "",
+        store=(effect.service or run.target.name) if effect.store_key else "",
     )
     return Counted(result, marks.due(lost), marks.due(twice), (*losses, *repeats))
 
@@ -211,6 +220,17 @@ def judgement(run: Recording, journey: str, result: EffectResult) -> Judgement:
     expected += f", and only with {' or '.join(result.requires)}" if result.partial else ""
     measured = "not tested" if result.verdict is Verdict.UNKNOWN else measured
     return Judgement(f"{journey}: {NAME}{result.name}", result.verdict, result.headline, expected, measured)
+
+
+def _repeating(journeys: Iterable[JourneyResult]) -> Iterator[str]:
+    """Yields the names of the judgements that repeat an earlier one: the same writes are wrong in another table."""
+    for journey in journeys:
+        seen = set()
+        for effect in journey.effects:
+            wrong = effect.wrong, frozenset((mark.kind, mark.mark) for mark in effect.marks)
+            if effect.marks and wrong in seen:
+                yield f"{journey.name}: {NAME}{effect.name}"
+            seen.add(wrong)
 
 
 def is_of_effect(judgement: Judgement) -> bool:

@@ -80,7 +80,8 @@ class EffectResult(JsonObject):
     )
     missing_since: Annotated[int, "acknowledged passes after that one"] = 0
     vanished: Annotated[
-        int | None, "lost passes that it had listed before the first fault; null without that reading"
+        int | None,
+        "lost passes that it had listed before the first fault, or that its `store` had later; null without such a reading",
     ] = None
     still_arriving: Annotated[bool, "whether missing marks still arrived when the time was over"] = False
     requires: Annotated[tuple[str, ...], "the effects of which one must list each of its marks"] = ()
@@ -99,6 +100,7 @@ class EffectResult(JsonObject):
     usual_delay: Annotated[float | None, "as `least_delay`, before the first fault"] = None
     within: Annotated[float | None, "its own limit, if it has one"] = None
     why_not_counted: Annotated[str, "empty where it was read to the end"] = ""
+    store: Annotated[str, "the service whose database it reads; empty for a request or a command"] = ""
 
     @property
     def wrong(self) -> int:
