@@ -13,6 +13,7 @@ class Nats(Kind):
     schemes = {"nats": Scheme(4222)}
     options = ("stream", "management_port")
 
+    has_pub_sub = True
     ports = (4222,)
     membership = {"": "engine.probes._membership.nats:read"}
     programs = ("nats-server",)

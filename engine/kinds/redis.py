@@ -24,6 +24,7 @@ class Redis(Kind):
     }
     options = ("slot",)
 
+    has_pub_sub = True
     ports = (6379,)
     membership = {"": "engine.probes._membership.redis:read"}
     programs = ("redis-server", "valkey-server", "redis-sentinel", "valkey-sentinel", "keydb-server")
