@@ -170,10 +170,14 @@ def _cause(source: Source, logs: Sequence[Source]) -> str:
         return f"{text.count(row['count'], 'request')} in the slow log waited{place}." if place else ""
     if not source.quote:
         return ""
-    others = (log.row for log in logs if log.row["node"] != row["node"] and log.location == source.location)
-    count = row["count"] + sum(other["count"] for other in others if other["pattern"] == row["pattern"])
+    count = sum(log.row["count"] for log in logs if _is_same_message(log, source))
     times = f" {count:,} times" if count > 1 else ""
     return f"{row['service']} logged “{source.quote}”{times}{place}."
+
+
+def _is_same_message(log: Source, other: Source) -> bool:
+    is_of_peer = log.row["node"] != other.row["node"] and log.row["pattern"] == other.row["pattern"]
+    return log.location == other.location and (is_of_peer or log.quote == other.quote)
 
 
 def _missing(finding: Finding, observation: Observation, source: Source | None) -> str:
@@ -188,6 +192,10 @@ def _missing(finding: Finding, observation: Observation, source: Source | None) 
     collectors = ("stacks", "logs") if observation.has(Trait.SILENT) else ("logs",)
     reasons = (row.get("missing") for name in collectors for row in _logged.rows(observation, name, service))
     silent = f"{service} logged no traceback for this. Log the errors of its calls with their stack."
+    if any(log.trace for log in _logged.logs(observation, service)):
+        silent = (
+            f"{service} logged errors, but none of its tracebacks is about this. The run's report lists them."
+        )
     return next(filter(None, reasons), silent)
 
 
