@@ -9,8 +9,8 @@ from engine.installation import INSTALLED
 
 OF_BOARD = {
     "up": "start the dashboard",
-    "demo": "start the dashboard and demo systems, and run experiments on them",
-    "manage": "run a command of the dashboard, such as run_experiment; `manage help` lists them",
+    "demo": "start the dashboard, and test three sample systems",
+    "manage": "run a dashboard command; `manage help` lists them",
     "mcp": "serve MCP on standard input and output, for assistants",
 }
 FILE_ENDINGS = (".yaml", ".yml", ".json")
@@ -40,7 +40,8 @@ def main() -> int:
         os.environ["PYTHONPATH"] = os.pathsep.join(map(os.path.abspath, entries.split(os.pathsep)))
     if name == "assess" and (for_service := _of_stored_service(arguments)):
         return _board("manage", [name, *for_service])
-    if name in OF_BOARD:
+    asks_for_mcp_help = name == "mcp" and arguments in (["-h"], ["--help"])  # it has no parser of its own
+    if name in OF_BOARD and not asks_for_mcp_help:
         return _board(name, arguments)
     crash.exit_inconclusive()
     os.environ["CHAOSBOARD_STATE"] = str(_state_of_board())

@@ -36,6 +36,7 @@ from typing import TYPE_CHECKING, Any
 from engine import VERSION, extras, state
 from engine import text as words
 from engine._recording import options as init_options
+from engine._terminal import help_text
 from engine.errors import BadInput, EngineError, Problem
 from engine.installation import ENGINE
 from engine.run import assess_arguments
@@ -104,16 +105,22 @@ def _parser(
 ) -> argparse.ArgumentParser:
     """Some commands need imports to declare their arguments. With `typed` words, only the chosen one does so."""
     chosen = next((word for word in typed if not word.startswith("-")), "")
-    parser = argparse.ArgumentParser(prog=prog, description="Inject faults, measure recovery, verify data.")
+    parser = argparse.ArgumentParser(
+        prog=prog,
+        usage="%(prog)s COMMAND [OPTIONS]",
+        epilog="Run `%(prog)s COMMAND --help` for its options and exit codes.",
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
     parser.add_argument("--version", action="version", version=f"chaosboard {VERSION}")
-    commands = parser.add_subparsers(required=True, metavar="COMMAND")
+    commands = parser.add_subparsers(required=True, metavar="COMMAND", prog=prog, help=argparse.SUPPRESS)
+    usual_codes = help_text.exit_codes("done", "", "internal error", "bad input or refused")
     for name, about in (others or {}).items():
-        commands.add_parser(name, help=about)
+        commands.add_parser(name, help=about, description=about)
 
     def command(
         name: str, do: Callable[[Any], int], help: str, add_arguments: Callable[[Any], None] | None = None
     ) -> argparse.ArgumentParser:
-        added = commands.add_parser(name, help=help, description=help)
+        added = commands.add_parser(name, help=help, description=help, epilog=usual_codes)
         added.add_argument(
             "--state", type=Path, default=state.root(), help="the state directory (CHAOSBOARD_STATE)"
         )
@@ -122,36 +129,25 @@ def _parser(
             add_arguments(added)
         return added
 
-    command(
-        "run",
-        _run,
-        "run an experiment file; exit status: 0 passed, 1 failed, 2 inconclusive, 3 bad input",
-        _arguments_of_run,
-    )
-    command(
-        "search",
-        _search,
-        "find the fewest faults of an experiment that make it fail; exit status: 0 none found, 1 found, 3 bad input",
-        _arguments_of_search,
-    )
-    assess_arguments.add_arguments(
-        command(
-            "assess",
-            assess,
-            "find where an application breaks; exit status: 0 no new finding, 1 findings, 2 inconclusive, 3 bad input",
-        )
-    )
-    statuses = init_options.STATUSES
-    sub = command("init", init, f"write a file for `assess`, from an address and a recording; {statuses}")
-    init_options.add_to_init(sub)
+    verdicts = help_text.exit_codes("passed", "failed", "inconclusive", "bad input")
+    command("run", _run, "run an experiment file", _arguments_of_run).epilog = verdicts
     sub = command(
-        "record", record, "record journeys in Chromium or from your tests, and continue as `init` does"
+        "search", _search, "find the fewest faults that make an experiment fail", _arguments_of_search
     )
+    sub.epilog = help_text.exit_codes("no failure found", "failure found", "internal error", "bad input")
+    sub = command("assess", assess, "find where an application or cluster breaks")
+    sub.epilog = help_text.exit_codes("no new finding", "new findings", "inconclusive", "bad input")
+    assess_arguments.add_arguments(sub)
+    sub = command("init", init, "write a file for `assess`, from an address and a recording")
+    sub.epilog = help_text.exit_codes(*init_options.STATUSES)
+    init_options.add_to_init(sub)
+    sub = command("record", record, "record journeys in Chromium or from your tests, for `assess`")
+    sub.epilog = help_text.exit_codes(*init_options.STATUSES)
     init_options.add_to_record(sub)
-    sub = command("import", import_, "convert an experiment of Chaos Toolkit, Chaos Mesh or Litmus to YAML")
+    sub = command("import", import_, "convert a Chaos Toolkit, Chaos Mesh or Litmus experiment")
     sub.add_argument("file", type=Path)
-    command("check", _check, "analyze an operation history; exit status as for run", _arguments_of_check)
-    sub = command("discover", discover, "list running services, or those of a compose file, manifest or URL")
+    command("check", _check, "analyze an operation history", _arguments_of_check).epilog = verdicts
+    sub = command("discover", discover, "find services on this host, in a file or at an address")
     sub.add_argument(
         "source",
         nargs="?",
@@ -163,22 +159,27 @@ def _parser(
     sub.add_argument("--env-file", type=Path, metavar="FILE", help="variables in place of .env", **many)
     sub.add_argument("--profile", help="compose profile to enable, or * for all", **many)
     sub.add_argument("--json", action="store_true")
-    sub = command("heal", heal, "roll back the faults of dead runs; exits 0 if no fault is left, else 1")
+    sub = command("heal", heal, "roll back the faults that crashed runs left behind")
+    sub.epilog = help_text.exit_codes("no fault is left", "a fault is left", "internal error", "bad input")
     sub.add_argument("--all", action="store_true", help="also roll back faults of active runs")
     sub.add_argument("--json", action="store_true")
-    sub = command("halt", halt, "stop all runs, roll back all faults, block new runs until `resume`")
+    sub = command("halt", halt, "stop all runs, roll back all faults and block new runs")
+    sub.epilog = help_text.exit_codes(
+        "halted", "a fault is left or the halt was not stored", "internal error", "bad input"
+    )
     sub.add_argument("--reason", required=True, help="reason, shown to everyone")
     sub.add_argument("--by", default=getpass.getuser(), help="your name; default: the system user")
     command("resume", resume, "allow new runs after a halt")
-    command(
-        "list", list_, "list faults, probes, drivers, workloads, checkers and collectors", _arguments_of_list
+    sub = command(
+        "list", list_, "list the available faults, probes, drivers and other plug-ins", _arguments_of_list
     )
-    sub = command("doctor", _doctor, "list the faults that this host can inject, and what the others need")
+    sub.epilog = help_text.exit_codes("done", "a plug-in failed to load", "internal error", "bad input")
+    sub = command("doctor", _doctor, "show which faults work on this host, and what is missing")
     sub.add_argument("--json", action="store_true", help="print JSON")
     command(
         "lab",
         lambda arguments: BAD_INPUT,
-        "local test clusters with a network of their own",
+        "start and stop local test clusters",
         _arguments_of_lab,
     )
     sub = command("links", links, "list the links of the link proxy")
@@ -193,16 +194,13 @@ def _parser(
         help="address of the HTTP API, or none; default: 127.0.0.1:8474",
     )
     sub.add_argument("--stay", action="store_true", help="take over when the current proxy ends")
-    sub = command(
-        "exec",
-        exec_,
-        "run a command so that faults with `to` reach its calls without root; exit status: the command's",
-    )
+    sub = command("exec", exec_, "run a command so that faults can reach its outgoing calls")
+    sub.epilog = "Exit codes: the same as for the command that you run."
     sub.add_argument(
         "--trust", metavar="HOST", help="let faults decrypt its HTTPS calls to this host", **many
     )
     sub.add_argument("words", nargs="+", metavar="-- COMMAND", help="the command and its arguments")
-    sub = command("trust", _trust, "let faults decrypt HTTPS calls to these hosts for 7 days, without `exec`")
+    sub = command("trust", _trust, "let faults decrypt HTTPS calls to chosen hosts for 7 days")
     sub.add_argument("hosts", nargs="*", metavar="HOST", help="host or host:port; without any, list them")
     sub.add_argument("--revoke", action="store_true", help="end the consent, and delete its key")
     sub = command("warden", watch, "roll back expired and orphaned faults")
@@ -210,9 +208,11 @@ def _parser(
     command(
         "chaostoolkit",
         lambda arguments: BAD_INPUT,
-        "called by experiments that were exported to Chaos Toolkit",
+        "run a step of an experiment exported to Chaos Toolkit",
         _arguments_of_chaos_toolkit,
-    )
+    ).epilog = "Exit codes: 0 if the step succeeded, and another code if it did not."
+    listed = help_text.command_list({name: sub.description or "" for name, sub in commands.choices.items()})
+    parser.description = f"Inject faults, measure recovery, verify data.\n{listed}"
     return parser
 
 
@@ -276,6 +276,8 @@ def _commands_of(parser: argparse.ArgumentParser, name: str) -> Iterator[str]:
             rows.append("| " + " | ".join(cell.strip().replace("|", "\\|") for cell in cells) + " |\n")
     if name:
         yield f"\n## `{name}`\n\n{words.capitalize(parser.description or '')}.\n"
+        if parser.epilog:
+            yield f"{parser.epilog}\n"
         if rows:
             yield "\n| argument | description |\n|---|---|\n" + "".join(rows)
     for word, command in below:

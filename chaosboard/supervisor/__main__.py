@@ -9,12 +9,16 @@ from chaosboard.paths import STATE
 from chaosboard.supervisor.board import Board
 from chaosboard.supervisor.preparation import CannotStart
 from engine import _terminal, utf8_mode
+from engine._terminal import help_text
 
 
 def parser_of(prog: str) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog=prog,
         description="Start the dashboard. Ctrl-C rolls back all faults and stops it.",
+        epilog=help_text.exit_codes(
+            "stopped cleanly", "an error, or a fault or process is left", "unknown option"
+        ),
     )
     parser.add_argument("--demo", action="store_true", help="also start the demo")
     parser.add_argument(

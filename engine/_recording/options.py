@@ -4,7 +4,7 @@ from argparse import PARSER, ArgumentParser
 from pathlib import Path
 
 OUTPUT = Path("app.yaml")
-STATUSES = "exit status: 0 ready, 1 the journey failed, 2 it was not played, 3 bad input"
+STATUSES = ("ready", "the journey failed", "the journey was not played", "bad input")
 
 
 def add_to_init(parser: ArgumentParser) -> None:

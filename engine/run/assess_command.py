@@ -37,6 +37,7 @@ from engine.run.assess_progress import (
 )
 from engine.run.assess_progress import print_plan as print_plan
 from engine.run.run_command import perform, service_of
+from engine.target._labels import NodeLabels
 from engine.undo._restarts import exited_nodes
 from engine.verdict import Verdict
 
@@ -300,8 +301,10 @@ def _run(
         known = tuple(exited_nodes.with_known_nodes(state, service) for service in definition.targets)
         definition = replace(definition, targets=known)
     print_faults = printing_faults(step, verbose=verbose)
+    labels = NodeLabels(described.services)
 
     def listen(events: list[Event]) -> None:
+        events = labels.in_events(events)
         print_faults(events)
         for event in events:
             live.follow(event.kind, event.data)

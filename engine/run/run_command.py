@@ -24,6 +24,7 @@ from engine.events import Event
 from engine.experiment import Experiment, destinations, journeys, plan, sizes
 from engine.installation import FILES, INSTALLED
 from engine.target import Target, why_too_many_nodes
+from engine.target._labels import NodeLabels
 from engine.text import expectation, shown, verdict_line
 from engine.undo._restarts import exited_nodes
 from engine.verdict import Judgement, Verdict
@@ -65,7 +66,10 @@ def run(arguments: Any) -> int:
 def _run_and_report(definition: Experiment, target: Target, arguments: Any) -> int:
     from engine.judge.result import with_reason
 
-    result, directory = perform(definition, target, arguments.state.absolute(), print_events)
+    labels, state = NodeLabels([*definition.targets, target]), arguments.state.absolute()
+    result, directory = perform(
+        definition, target, state, lambda events: print_events(labels.in_events(events))
+    )
     if result.started:
         with wording("the result"):
             _print_findings(result, *_findings_and_gaps(definition, target, result, directory))

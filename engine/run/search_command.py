@@ -10,6 +10,7 @@ from engine.errors import BadInput, Problem
 from engine.experiment.plan import problems_of
 from engine.experiment.search import Try, in_words, next_schedule, weakest, why_not_searchable
 from engine.run.run_command import perform, read, service_of, with_found_nodes
+from engine.target._labels import NodeLabels
 from engine.text import count, verdict_line
 from engine.verdict import Verdict
 
@@ -31,6 +32,7 @@ def search(arguments: Any) -> int:
     planned = with_found_nodes(definition)
     seed = arguments.seed or secrets.token_hex(4)
     print(f"Up to {count(arguments.tries, 'run')} of {definition.name}, seed {seed}")
+    labels = NodeLabels([*definition.targets, target])
     tries: list[Try] = []
     while len(tries) < arguments.tries and not _terminal.is_closed():
         schedule = next_schedule(
@@ -44,13 +46,13 @@ def search(arguments: Any) -> int:
         attempt = replace(definition, faults=schedule, seed=definition.seed or seed)
         result, _ = perform(attempt, target, arguments.state.absolute(), lambda events: None)
         tries.append(Try(schedule, result.verdict is Verdict.VIOLATED))
-        print(f"{len(tries):>3}  {in_words(schedule, target)}")
+        print(f"{len(tries):>3}  {labels.in_text(in_words(schedule, target))}")
         print(f"     {verdict_line(result.verdict, result.headline)}", flush=True)
     smallest = weakest(tries)
     if smallest is None:
         print(f"None of {count(len(tries), 'run')} failed.")
         return 0
-    print(f"Weakest point: {in_words(smallest, target)}")
+    print(f"Weakest point: {labels.in_text(in_words(smallest, target))}")
     if arguments.save:
         found = replace(definition, faults=smallest, seed=definition.seed or seed)
         arguments.save.write_text(document.dump(found.to_document()), "utf-8")

@@ -50,6 +50,7 @@ def main(arguments: Sequence[str], link: MakeLink = relay.Relay) -> int:
         print(
             f"usage: {ENGINE} exec [--trust HOST]... -- COMMAND [ARGUMENT ...]\n\n{HELP}\n{_trusting.HELP}",
             _preloading.HELP,
+            "\nExit codes: the same as for COMMAND, or 3 bad input, 126 not executable, 127 not found.",
             sep="\n",
             file=None if asked else sys.stderr,
         )

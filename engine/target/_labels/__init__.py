@@ -1,0 +1,37 @@
+"""Names the services in progress lines. Stored data calls a node without a name by its address."""
+
+import re
+from collections.abc import Iterable
+from dataclasses import replace
+
+from engine.events import Event
+from engine.target import Target
+
+_ADDRESS = re.compile(r"(?:\[[^\s\]]+\]|[\w.-]+):\d+")
+
+
+class NodeLabels:
+    def __init__(self, services: Iterable[Target]) -> None:
+        self._labels = {
+            node.name: service.name if len(service.nodes) == 1 else f"{service.name} ({node.address})"
+            for service in services
+            for node in service.nodes
+            if node.name == node.address
+        }
+
+    def in_text(self, text: str) -> str:
+        return _ADDRESS.sub(lambda found: self._labels.get(found[0], found[0]), text)
+
+    def in_events(self, events: Iterable[Event]) -> list[Event]:
+        """Returns copies for display. Quoted errors keep their addresses, since these help to find a cause."""
+        return [replace(event, data=event.data | self._labeled(event)) for event in events]
+
+    def _labeled(self, event: Event) -> dict[str, str]:
+        data = event.data
+        labeled = {
+            key: self.in_text(data[key]) for key in ("line", "node", "sees") if isinstance(data.get(key), str)
+        }
+        if isinstance(text := data.get("text"), str):
+            subject, colon, details = text.partition(": ")
+            labeled["text"] = self.in_text(subject) + colon + details
+        return labeled
