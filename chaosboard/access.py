@@ -37,6 +37,7 @@ FORMS = ("/add", "/delete", "/discovery", "/edit", "/import", "experiments/start
 ADMINISTRATION = {"services/collisions", "services/environments/*"}
 OF_THE_BOARD = {  # what belongs to no team: a role in a team does not change it
     "demo",
+    "demo/delete",
     "retention",
     "runs/retention",
     "schedules/calendars/*/delete",

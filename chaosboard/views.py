@@ -29,7 +29,7 @@ def moved(request: HttpRequest, old: str, rest: str) -> HttpResponse:
 def start_demo(request: HttpRequest) -> HttpResponse:
     """Asks the supervisor to start the demo systems and their experiments."""
     (settings.CHAOSBOARD_STATE / demo.REQUEST_FILE).touch()
-    messages.success(request, "Starting the demo. Its services appear here within a minute.")
+    messages.success(request, "Starting the demo. Its progress appears here in a few seconds.")
     return redirect("home")
 
 

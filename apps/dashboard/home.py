@@ -154,7 +154,7 @@ def upcoming(each: int) -> list[dict[str, Any]]:
     """The next starts: of the schedules that start first, so many of `each`."""
     now, freezes = timezone.now(), permitted.freezes()
     schedules = Schedule.objects.filter(enabled=True).select_related("experiment__target__environment")
-    schedules = schedules.only(
+    schedules = schedules.exclude(experiment__target__demo="off").only(
         "cron",
         "timezone",
         "window",

@@ -16,6 +16,7 @@ from django.template.loader import render_to_string
 
 from apps.accounts import visibility
 from apps.dashboard import _overview, board_state, home, service_map
+from apps.dashboard._demo.views import banner as demo_banner
 from apps.runs import active_faults
 from apps.runs.filters import number
 from apps.runs.injections import ActiveRow
@@ -98,6 +99,7 @@ PARTS: dict[str, tuple[str, Callable[[QueryDict], dict[str, Any]]]] = {
     "banners": ("parts/banners.html", status),
     "indicator": ("parts/fault_indicator.html", status),
     "board": ("dashboard/_board.html", board_state.context),
+    "demo": ("dashboard/demo/banner.html", demo_banner),
     "incidents": ("dashboard/overview/incidents.html", _overview.of_page),
     "figures": ("dashboard/overview/figures.html", _overview.of_page),
     "changed": ("dashboard/overview/changes.html", _overview.of_page),

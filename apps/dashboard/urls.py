@@ -1,6 +1,7 @@
 from django.urls import path
 
 from apps.dashboard import _overview, _setup_views, documentation, views
+from apps.dashboard._demo import views as demo_views
 
 urlpatterns = [
     path("", views.home, name="home"),
@@ -9,6 +10,7 @@ urlpatterns = [
     path("overview/shares/<int:pk>/revoke/", _overview.views.revoke, name="revoke_overview"),
     path("shared/overview/<str:token>/", _overview.views.shared, name="shared_overview"),
     path("shared/overview/<str:token>/<slug:form>", _overview.views.shared, name="shared_overview_file"),
+    path("demo/delete/", demo_views.delete, name="delete_demo"),
     path("board/", views.board, name="board"),
     path("services/map/", views.world_map, name="map"),
     path("services/address/add/", _setup_views.add, name="add_address"),

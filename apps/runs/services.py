@@ -12,6 +12,7 @@ from apps.accounts.visibility import everything
 from apps.audit.log import record
 from apps.audit.models import Entry
 from apps.audit.origin import acting
+from apps.experiments._demo import needs_stopped_demo
 from apps.experiments._faults import other_services
 from apps.runs import _results, agents, approvals, injections, lost_hosts, metrics, transitions
 from apps.runs.execution import execute, reap, why_waiting
@@ -74,6 +75,8 @@ def request_run(
         raise Refused(f"{experiment.name} has no version.", "Save it first.")
     with everything():  # also the services of other teams, whoever starts the run
         definition, document = version.to_engine(), experiment.target.to_engine().to_dict()
+        if needs_stopped_demo(experiment):
+            raise Refused("Run not started: the demo is off.", "Start the demo on the Overview.")
     others = other_services.checked(version, experiment.target)
     if trigger.startswith(("schedule ", "search ")):
         other_services.refuse_lost_role(others, experiment.target, by)

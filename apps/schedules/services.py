@@ -14,6 +14,7 @@ from django.utils import timezone
 from apps import hours, sites
 from apps.assessments.planning import Planned
 from apps.audit.origin import acting
+from apps.experiments._demo import needs_stopped_demo
 from apps.experiments._faults import other_services
 from apps.experiments.models import Experiment
 from apps.monitors.models import Incident
@@ -198,6 +199,10 @@ def _tick(schedule: Schedule, now: datetime) -> list[Slot]:
     if not due.times:
         return []
     *older, newest = due.times
+    if needs_stopped_demo(schedule.experiment):  # this is expected, so no notification is sent
+        skipped = {"state": Slot.State.SKIPPED, "reason": "The demo is off."}
+        slot, is_new = schedule.slots.get_or_create(fire_time=newest, defaults=skipped)
+        return [slot] if is_new else []
     missed = [_missed_slot(schedule, time, now) for time in older]
     if now - newest <= MAX_DELAY or schedule.catch_up == Schedule.CatchUp.NEWEST:
         made = _start(schedule, newest, assessing.prepare(schedule) if schedule.assesses else None)

@@ -161,6 +161,7 @@ def _shown(incident: Incident, names: dict[int, str]) -> ShownIncident:
 def _planned(names: dict[int, str], now: datetime) -> list[PlannedExperiment]:
     """The next start of each scheduled experiment."""
     schedules = Schedule.objects.filter(enabled=True, experiment__target__in=names, next_at__lt=now + AHEAD)
+    schedules = schedules.exclude(experiment__target__demo="off")
     nearest = list(
         schedules.select_related("experiment__target__environment").order_by("next_at")[:MAX_LISTED]
     )

@@ -96,6 +96,7 @@ def watched_by(experiment: Experiment, target: Target) -> list[EngineTarget]:
     if missing := [name for name in experiment.watched if name not in known]:
         raise BadInput([Problem("watch", f"Unknown service “{name}”.") for name in missing])
     found = dependents(target) if experiment.watches_dependents else []
+    found = [other for other in found if other.demo != Target.Demo.OFF]
     found += [known[name] for name in experiment.watched if known[name] not in found]
     return [other.to_engine() for other in found]
 

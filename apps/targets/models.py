@@ -70,6 +70,10 @@ class Environment(models.Model):
 class Target(models.Model):
     """A registered service."""
 
+    class Demo(models.TextChoices):
+        ON = "on"
+        OFF = "off"
+
     name = models.CharField(max_length=100, unique=True)
     kind = models.CharField(max_length=40)
     environment = models.ForeignKey(Environment, on_delete=models.PROTECT, related_name="targets")
@@ -135,6 +139,14 @@ class Target(models.Model):
         help_text="the team's own, see apps.targets.dashboard",
     )
     paused = models.BooleanField(default=False, db_default=False, help_text="whether monitoring is off")
+    demo = models.CharField(
+        max_length=3,
+        choices=Demo,
+        default="",
+        db_default="",
+        editable=False,
+        help_text="whether the demo runs its servers; empty for a user's own service",
+    )
     maintenance_until = models.DateTimeField(null=True, help_text="until then, nothing counts as an incident")
     site = models.CharField(
         max_length=20, blank=True, db_default="", help_text="that local drivers mean by “this host”"

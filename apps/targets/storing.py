@@ -46,6 +46,8 @@ def store(
         target.team = own["team"]
     if target.site in sites.here() or target.site not in sites.others():
         _, target.site = sites.here()
+    if target.demo and not target.nodes.filter(address__in=[n.address for n in described.nodes]).exists():
+        target.demo = ""  # it now stands for other servers, so it is the user's own
     target.save()
     _store_dependencies(target, described, own)
     stored = {node.name: node for node in target.nodes.all()}

@@ -2,6 +2,7 @@
 
 All processes of `make up` count, with its Redis. The peer is another version of chaosboard, on the same libraries.
 A start lasts until all parts are up. Memory is measured on a new board, and again after four runs at once and their pages.
+With `--from-nothing ROUNDS`, it compares the first start of `make demo` with that of `make up` instead.
 """
 
 import argparse
@@ -17,6 +18,7 @@ from pathlib import Path
 
 import psutil
 
+from bench.overhead import _first_start
 from chaosboard import ports, processes
 from engine import ROOT
 from engine.inspection.sources.processes import PORTS
@@ -164,8 +166,10 @@ def checkout(peer: str, folder: Path) -> Path:
     return folder
 
 
-def main(seconds: float = 60.0, peer: str = "") -> int:
+def main(seconds: float = 60.0, peer: str = "", from_nothing: int = 0) -> int:
     os.environ.setdefault(PORTS, "1")  # the overview would connect to every local port
+    if from_nothing:
+        return _first_start.compare(from_nothing)
     with tempfile.TemporaryDirectory(prefix="chaosboard-idle-") as folder:
         theirs = measure(checkout(peer, Path(folder, "code")), Path(folder, "peer"), seconds) if peer else {}
         ours = measure(ROOT, Path(folder, "ours"), seconds)
@@ -188,4 +192,7 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("seconds", nargs="?", type=float, default=60.0, help="of measuring processor time")
     parser.add_argument("--peer", default="", help="a commit, or the directory of a checkout")
+    parser.add_argument(
+        "--from-nothing", type=int, default=0, metavar="ROUNDS", help="time make demo and make up"
+    )
     sys.exit(main(**vars(parser.parse_args())))

@@ -1,5 +1,6 @@
 """The demo's services, its experiments and its assessment on the board."""
 
+import json
 import time
 from collections.abc import Callable
 from functools import partial
@@ -7,19 +8,22 @@ from pathlib import Path
 from typing import TypeVar
 
 import redis
+from django.conf import settings
 
 from apps.assessments import services as assessments
 from apps.assessments.models import Assessment
+from apps.dashboard._demo import progress, services
 from apps.experiments.models import Experiment
-from apps.experiments.services import save_experiment
+from apps.experiments.services import free_name, save_experiment
 from apps.runs.bulk_actions import archive
 from apps.runs.models import Run
 from apps.runs.services import request_run
 from apps.targets.models import Target
-from apps.targets.services import register
+from apps.targets.services import register as register
 from chaosboard.demo import _sentinels
 from engine.assessment.plan_parts import DEFECTS, Options
 from engine.errors import EngineError
+from engine.experiment import load
 from engine.target import TargetDocument
 from engine.text import verdict_line
 
@@ -27,7 +31,7 @@ HERE = Path(__file__).parent
 FILES = {"etcd demo": "etcd.yaml", "valkey demo": "valkey.yaml", "shop demo": "shop.yaml"}
 RUN_TIMEOUT = 150.0  # seconds
 ASSESSMENT_TIMEOUT = 300.0  # seconds
-BY = "the demo"
+BY = services.BY
 SHOP = "shop demo"
 VALKEY = "valkey demo"
 STEPS = tuple(
@@ -42,7 +46,10 @@ T = TypeVar("T")
 def experiment_for(system: str) -> Experiment:
     text = (HERE / FILES[system]).read_text(encoding="utf-8")
     name = text.split("name:", 1)[1].splitlines()[0].strip()
-    return save_experiment(text, by=BY, instance=Experiment.objects.filter(name=name).first())
+    target = load(text)[0]["target"]
+    earlier = Experiment.objects.filter(created_by=BY, target__name=target, name__startswith=name).first()
+    own_name = earlier.name if earlier else free_name(name)  # a user's experiment may have the usual name
+    return save_experiment(text.replace(name, json.dumps(own_name), 1), by=BY, instance=earlier)
 
 
 def run_all(systems: dict[str, list[TargetDocument]], url: str, began: float, say: Say) -> bool:
@@ -59,7 +66,7 @@ def run_all(systems: dict[str, list[TargetDocument]], url: str, began: float, sa
     }
     ended = [run is not None and _wait(run, system, url, say) for system, run in runs.items()]
     assessment = _attempt(SHOP, say, partial(_assess, systems[SHOP], url, say)) if SHOP in systems else None
-    if VALKEY in systems:
+    if runs.get(VALKEY):
         ended.append(bool(_attempt(VALKEY, say, partial(_run_with_worse_setting, systems[VALKEY], url, say))))
     if SHOP in systems:
         ended.append(assessment is not None and _wait_for_findings(assessment, url, say))
@@ -73,14 +80,20 @@ def _attempt(system: str, say: Say, action: Callable[[], T]) -> T | None:
         return action()
     except (EngineError, redis.RedisError) as error:
         say(f"{system}: {error}")
+        _report(system, progress.Stage.ERRORED, str(error))
         return None
 
 
+def _report(system: str, stage: progress.Stage, text: str, path: str = "") -> None:
+    progress.report(settings.CHAOSBOARD_STATE, system, stage, text, path)
+
+
 def _start(system: str, documents: list[TargetDocument], url: str, say: Say, version: str = "") -> Run:
-    register(_sentinels.on_map(documents))
+    services.turn_on(_sentinels.on_map(documents))
     experiment = experiment_for(system)
     run = request_run(experiment, by=BY, trigger="demo", target_version=version)
     say(f"{system}: running “{experiment.name}”  {url}/runs/{run.pk}/")
+    _report(system, progress.Stage.TESTING, experiment.name, run.get_absolute_url())
     return run
 
 
@@ -97,22 +110,23 @@ def _wait(run: Run, system: str, url: str, say: Say) -> bool:
     while run.state != "done":
         if time.monotonic() > deadline:
             say(f"{system}: no verdict after {RUN_TIMEOUT:.0f} s  {url}/runs/{run.pk}/")
+            _report(system, progress.Stage.DONE, "The run takes longer than usual", run.get_absolute_url())
             return False
         time.sleep(0.25)
         run.refresh_from_db()
     say(f"{system}: {verdict_line(run.verdict, run.headline)}  {url}/runs/{run.pk}/report/")
+    _report(system, progress.Stage.DONE, "Open report", f"/runs/{run.pk}/report/")
     return True
 
 
 def _assess(documents: list[TargetDocument], url: str, say: Say) -> Assessment:
     """Starts a few steps of the shop's assessment. Its experiment is left for the user to run."""
-    register(_sentinels.on_map(documents))
+    services.turn_on(_sentinels.on_map(documents))
     experiment_for(SHOP)
     shop = Target.objects.get(name=SHOP)
-    for earlier in shop.assessments.filter(state__in=Assessment.ACTIVE):  # of a demo that was interrupted
-        assessments.stop(earlier, BY)
     assessment = assessments.begin(shop, Options(only=STEPS, fail_on=DEFECTS), by=BY, trigger="demo")
     say(f"{SHOP}: assessing three of its dependencies  {url}{assessment.get_absolute_url()}")
+    _report(SHOP, progress.Stage.TESTING, "Assessment of three dependencies", assessment.get_absolute_url())
     return assessment
 
 
@@ -128,4 +142,5 @@ def _wait_for_findings(assessment: Assessment, url: str, say: Say) -> bool:
         say(f"  {finding.title}: {finding.text}")
         if finding.location:
             say(f"    Location: {finding.location}")
+    _report(SHOP, progress.Stage.DONE, "Open assessment", assessment.get_absolute_url())
     return is_done

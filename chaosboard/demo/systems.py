@@ -12,6 +12,7 @@ from pathlib import Path
 
 import psutil
 
+from apps.dashboard._demo import progress
 from chaosboard import processes
 from engine.errors import EngineError
 from engine.lab import CannotRun, fetching, programs
@@ -20,6 +21,7 @@ from engine.lab.programs import Program
 from engine.lab.systems import REGISTRY
 from engine.lab.systems.shop import Shop
 from engine.state import PART
+from engine.text import join
 
 PORTS = {
     "etcd": (23791, 23792, 23793, 23801, 23802, 23803),
@@ -40,6 +42,7 @@ class Demo:
         self.began = time.time()
         self._starting: dict[Future[None], Cluster] = {}
         self._started: list[Cluster] = []
+        self._listed: list[Cluster] = []
         self._experiments: subprocess.Popen[bytes] | None = None
         self._stopping = threading.Event()
 
@@ -54,35 +57,65 @@ class Demo:
         pool.shutdown(wait=False)
 
     def _start(self, system: Cluster, lacks: list[Program], fetched: Future[dict[Program, str]]) -> None:
+        if lacks:
+            names = join([program.name for program in lacks])
+            self._report(system, progress.Stage.FETCHING, f"Downloading {names}. This happens only once.")
         if reasons := [fetched.result()[program] for program in lacks if program in fetched.result()]:
             raise CannotRun(f"{system.name}: {' '.join(reasons).removesuffix('.')}")
         if not self._stopping.is_set():
+            self._report(system, progress.Stage.STARTING)
             system.start()
+
+    def _report(self, system: Cluster, stage: progress.Stage, text: str = "") -> None:
+        progress.report(self.state, system.name, stage, text)
+
+    def has_failed(self) -> bool:
+        return all(system.stage == progress.Stage.ERRORED for system in progress.read(self.state))
 
     def systems_started(self) -> bool:
         return not self._starting
 
     def check(self) -> None:
         """Reports the systems that started or failed since the last call."""
+        laid_out = [system for system in self.systems if system.servers]
+        if self._starting and laid_out != self._listed:
+            with suppress(OSError):
+                self._list(laid_out)  # after kill -9, the next start closes the links in this list
+        self._check_experiments()
         for future in [f for f in self._starting if f.done()]:
             system = self._starting.pop(future)
             try:
                 future.result()
             except (EngineError, OSError) as error:
                 self.say(f"  {error}. Continuing without it.")
+                self._report(system, progress.Stage.ERRORED, f"{error}.".removeprefix(f"{system.name}: "))
                 system.stop()
             else:
                 self._started.append(system)
-                where = ", ".join(f"{node.name} {node.address}" for node in system.nodes)
-                self.say(f"  {system.name:<16}up: {where}")
+                self._report(system, progress.Stage.WAITING, "The servers are up.")
+                self.say(f"  {system.name:<16}up: {', '.join(server.name for server in system.servers)}")
+
+    def _check_experiments(self) -> None:
+        if not self._experiments or self._experiments.poll() is None:
+            return
+        self._experiments = None
+        for system in progress.read(self.state):
+            if not system.has_ended:
+                why = "The demo stopped before this test ended. See its terminal for the cause."
+                progress.report(self.state, system.system, progress.Stage.ERRORED, why)
+
+    def _list(self, systems: list[Cluster]) -> Path:
+        file = progress.systems_file(self.state)
+        documents = {system.name: system.documents() for system in systems}
+        file.write_text(json.dumps(documents, indent=1), encoding="utf-8")
+        self._listed = systems
+        return file
 
     def start_experiments(self) -> None:
         if not self._started:
             self.say("No demo system can run on this machine. chaosboard is running.")
             return
-        file = self.state / "demo" / "systems.json"
-        documents = {system.name: system.documents() for system in self.systems if system in self._started}
-        file.write_text(json.dumps(documents, indent=1), encoding="utf-8")
+        file = self._list([system for system in self.systems if system in self._started])
         self._experiments = processes.launch(
             [sys.executable, "-m", "chaosboard.demo", str(file), self.url, str(self.began)],
             state=self.state,
@@ -108,7 +141,7 @@ def _system(name: str, state: Path) -> Cluster:
     is_shop = name == "shop"
     return Cluster(
         Shop(weak=list(WEAK)) if is_shop else REGISTRY.get(name)(),
-        state / "demo" / name,
+        progress.folder(state) / name,
         state,
         name=f"{name} demo",
         environment="demo",

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from chaosboard import environment, ports, processes
 from chaosboard.demo import REQUEST_FILE
-from chaosboard.supervisor import _address, fork_server, links, parts, preparation
+from chaosboard.supervisor import _address, _demo_links, fork_server, links, parts, preparation
 from chaosboard.supervisor.forks import ForkServer
 from chaosboard.supervisor.part import GivenUp, Keeper
 from chaosboard.supervisor.preparation import CannotStart
@@ -43,7 +43,8 @@ class Board:
         self.say = say
         self.url = parts.url_of(host, port)
         self.keepers: list[Keeper] = []
-        self.demo = self._new_demo() if demo else None
+        self.demo: Demo | None = None
+        self._with_demo = demo
         self._demo_starting = False
         self.stopping = threading.Event()
         self.forks = ForkServer(self.stopping)
@@ -59,6 +60,8 @@ class Board:
             (self.state / "supervisor.pid").write_text(f"{os.getpid()}\n", encoding="utf-8")
             for line in preparation.clear_leftovers(self.state, HOME):
                 self.say(line)
+            _demo_links.close(self.state)
+            (self.state / REQUEST_FILE).unlink(missing_ok=True)  # meant for an earlier start
             preparation.check_port(self.host, self.port)
             try:
                 status = self._start()
@@ -76,16 +79,11 @@ class Board:
             self._redis(environ)
             password = self._prepare(environ)
             self.keepers.append(links.LinkKeeper(links.part(self.state), self.state, HOME, {}, self.say))
-            proxy = self.keepers[-1]
             self._add(parts.board(self.state, self.host, self.port), environ)
-            if self.demo:
-                self._run_until(lambda: proxy.up)  # the shop would start a second one for its links
-                self.demo.start_systems()
             self._run_until(self._all_up)
             self._report_start(password, linked)
-            if self.demo:
-                self._run_until(self.demo.systems_started)
-                self.demo.start_experiments()
+            if self._with_demo and not self.stopping.is_set():
+                self._start_demo()
             self._keep_running()
         except (GivenUp, CannotStart) as error:
             self.say(f"Stopping: {error}")
@@ -116,21 +114,24 @@ class Board:
     def _check_demo_request(self) -> bool:
         """Starts the demo if the overview requested it. Always False, so that `_run_until` goes on."""
         asked = self.state / REQUEST_FILE
-        if self.demo is None and asked.exists():
+        if asked.exists():
             asked.unlink()
-            self.say("Starting the demo.")
-            self.demo = self._new_demo()
-            self.demo.start_systems()
-            self._demo_starting = True
+            if self.demo is None or self.demo.has_failed():
+                self._start_demo()
         if self.demo and self._demo_starting and self.demo.systems_started():
             self._demo_starting = False
             self.demo.start_experiments()
         return False
 
-    def _new_demo(self) -> "Demo":
+    def _start_demo(self) -> None:
         from chaosboard.demo.systems import Demo  # not above: the lab's modules double this process
 
-        return Demo(self.state, HOME, self.url, self.say)
+        if self.demo:
+            self.demo.stop_systems()
+        self.say("Starting the demo. The Overview shows its progress.")
+        self.demo = Demo(self.state, HOME, self.url, self.say)
+        self.demo.start_systems()
+        self._demo_starting = True
 
     def _environ(self) -> dict[str, str]:
         environ = parts.environment(self.state)

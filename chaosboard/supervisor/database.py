@@ -20,6 +20,7 @@ def main() -> None:
     from django.db import OperationalError, connection
 
     from apps.accounts.services import ensure_admin
+    from apps.dashboard._demo import services as demo_services
 
     try:
         connection.ensure_connection()
@@ -31,6 +32,7 @@ def main() -> None:
     if errors:
         sys.exit(" ".join(f"{error.msg} {error.hint or ''}".strip() for error in errors))
     call_command("migrate", interactive=False, verbosity=0)
+    demo_services.turn_off()
     warnings = [f"{check.msg} {check.hint or ''}".strip() for check in checks if not check.is_silenced()]
     print(json.dumps({"password": ensure_admin(), "warnings": warnings}))
 

@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from apps.dashboard._demo import progress
 from apps.experiments.models import Experiment
 from apps.targets.models import Node, Target
 from chaosboard.demo import board
@@ -12,6 +13,7 @@ from chaosboard.demo.systems import Demo
 from engine.lab import CannotRun
 from engine.lab.cluster import Cluster
 from engine.lab.systems.etcd import Etcd
+from tests.support.rows import factories
 
 
 def as_the_demo_has_them(system: Cluster) -> list[dict[str, Any]]:
@@ -70,3 +72,15 @@ def test_what_the_machine_cannot_run_is_said_and_the_demo_goes_on(
     assert lines[0].strip() == "etcd demo: there is no etcd for this machine. Continuing without it."
     demo.start_experiments()
     assert lines[-1] == "No demo system can run on this machine. chaosboard is running."
+    assert progress.read(tmp_path)[0][:3] == ("etcd demo", "errored", "there is no etcd for this machine.")
+    assert demo.has_failed()
+
+
+@pytest.mark.django_db
+def test_the_demo_leaves_a_users_experiment_with_the_same_name_alone() -> None:
+    own = factories.experiment(name="Leader failure under load")
+    service = factories.target("etcd demo")
+    Target.objects.filter(pk=service.pk).update(kind="etcd")
+    names = {board.experiment_for("etcd demo").name for _ in range(2)}
+    own.refresh_from_db()
+    assert (names, own.target.name, own.versions.count()) == ({"Leader failure under load 2"}, "orders", 1)

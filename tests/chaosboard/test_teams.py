@@ -43,6 +43,7 @@ NAME = "crimson"  # is in all that the team has
 ROLES = (pytest.param(Role.VIEWER, marks=pytest.mark.sweep), Role.OPERATOR, Role.OWNER)
 OF_THE_BOARD = (  # for whose changes no role in a team counts
     "/demo/",
+    "/demo/delete/",
     "/runs/retention/",
     f"{API}retention",
     "/schedules/freezes/add/",

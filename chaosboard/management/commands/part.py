@@ -6,6 +6,7 @@ from typing import Any
 from django.conf import settings
 from django.core.management.base import BaseCommand, CommandError, CommandParser
 
+from apps.dashboard._demo import progress
 from chaosboard.supervisor import links, parts, preparation
 from engine import ROOT
 from engine.state import OWNER, PART
@@ -32,6 +33,10 @@ class Command(BaseCommand):
             lock = preparation.take_lock(state, name, shared=True)
         except preparation.CannotStart as error:
             raise CommandError(str(error)) from None
+        if name in ("monitor", "beat") and progress.folder(state).exists():
+            from apps.dashboard._demo import services  # other parts must start without this large import
+
+            services.turn_off()  # the lock shows that no supervisor runs the demo
         os.set_inheritable(lock.fileno(), True)  # held as long as the part runs
         # The directory of this version, not a link to it that an upgrade changes while the part runs
         sys.executable = str(Path(sys.executable).parent.resolve() / Path(sys.executable).name)
