@@ -314,7 +314,7 @@ class Draft:
         result["journeys"] = deepcopy(self.base.get("journeys", []))
         result |= {
             key: deepcopy(self.base[key])
-            for key in ("stored_journeys", "surge", "pace", "exited")
+            for key in ("stored_journeys", "surge", "pace", "exited", "burst")
             if key in self.base
         }
         if values.get("load-command", "").strip():

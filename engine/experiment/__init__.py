@@ -63,6 +63,7 @@ class Experiment:
     surge: Surge | None = None
     pace: Pace | None = None
     exited: str = ""  # `remember` how to start its nodes, or also `start` those that have exited since
+    burst: str = ""  # `jobs` or `requests`, which extra passes keep in progress when a fault begins
 
     @property
     def rate_factor(self) -> float:
@@ -187,6 +188,8 @@ class Experiment:
             result["pace"] = {**cap, "measure": pace.measure, "few_logins": pace.few_logins}
         if self.exited:
             result["exited"] = self.exited
+        if self.burst:
+            result["burst"] = self.burst
         if self.surge:
             result["surge"] = {"factor": self.surge.factor, "hold": shown(self.surge.hold)}
         result["baseline"] = shown(self.baseline)

@@ -88,5 +88,6 @@ class ExperimentDocument(TypedDict, total=False):
     load: Json
     stored_journeys: bool
     exited: str
+    burst: str
     surge: Json  # factor, hold
     pace: Json  # max_rate, measure, few_logins

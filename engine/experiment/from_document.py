@@ -78,6 +78,7 @@ class ExperimentReader(Reader):
         "surge",
         "pace",
         "exited",
+        "burst",
     )
 
     def experiment(self, raw: object, make: Callable[..., T]) -> T:
@@ -141,10 +142,16 @@ class ExperimentReader(Reader):
             surge=None if data.get("surge") is None else self.surge(data["surge"], recovery),
             pace=None if data.get("pace") is None else self.pace(data["pace"]),
             exited=self.exited(data.get("exited")),
+            burst=self.burst(data.get("burst")),
         )
         if self.problems:
             raise BadInput(self.problems)
         return result
+
+    def burst(self, raw: object) -> str:
+        if raw not in (None, "jobs", "requests"):
+            self.bad("burst", f"{raw!r} is unknown. Use jobs or requests.")
+        return str(raw or "")
 
     def exited(self, raw: object) -> str:
         if raw not in (None, "remember", "start"):

@@ -109,6 +109,17 @@ class Fault(JsonObject):
 
 
 @dataclass(frozen=True)
+class OpenWork(JsonObject):
+    """With `burst`: the work of one journey that was in progress when a fault began."""
+
+    fault: Annotated[str, "its id"]
+    journey: str
+    has_requests: Annotated[bool, "whether requests were open"] = False
+    waiting: Annotated[tuple[str, ...], "the effects that still lacked an acknowledged pass"] = ()
+    in_progress: Annotated[tuple[str, ...], "those of them whose worker was partway through its backlog"] = ()
+
+
+@dataclass(frozen=True)
 class FailedStart(JsonObject):
     """A node that chaosboard could not start again. No later fault of the run or of its assessment ends it."""
 
@@ -521,6 +532,10 @@ class Result(JsonObject):
     alerting: Annotated[Alerting | None, "null if no alert arrived and none was expected"] = None
     cluster: Cluster | None = None
     timeline: WorkloadTimeline | None = None
+    open_work: tuple[OpenWork, ...] = ()
+    not_running: Annotated[
+        tuple[str, ...], "of a run without faults: the services with a node whose process was gone at the end"
+    ] = ()
 
     @property
     def user_recovery(self) -> Recovery:

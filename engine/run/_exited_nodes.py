@@ -1,7 +1,8 @@
-"""`exited: start`: before its baseline, a run starts the nodes of its target that have exited."""
+"""Nodes that have exited before the baseline. With `exited: start`, a run starts those of its target."""
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from engine import undo
@@ -34,3 +35,12 @@ def start(
             end_if_stopped()
             time.sleep(POLL_INTERVAL)
         yield f"{node.name} had exited and was started again: {now.text}"
+
+
+def find(services: Sequence[Target]) -> Iterator[tuple[str, str]]:
+    """Yields the service and the name of each node whose driver finds no process."""
+    for service in services:
+        for node in service.nodes:
+            with suppress(EngineError, OSError):  # a driver that can't tell blames no node
+                if exited_nodes.is_down(node):
+                    yield service.name, node.name

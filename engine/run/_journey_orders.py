@@ -24,6 +24,7 @@ class JourneyOrder(TypedDict, total=False):
     faults_changed: list[int]  # the times of one fault's injection and rollback
     patient: bool  # see `engine.journeys.patience`
     paused: bool  # whether passes that are due are left out
+    burst: str  # starts a burst of `jobs` or `requests`; "" ends it
     rate_factor: float  # multiplies the rate of each journey
     each_call: SweepOrder
     stop_sweep: str  # why no further call can be tried

@@ -53,6 +53,11 @@ class EffectWatch:
             self.arrivals.note(found, began, now_ns())
         return found
 
+    async def look_for(self, numbers: set[int]) -> set[int]:
+        """Returns the passes that the effect lists now, and asks only for these where it can. Raises Failure."""
+        async with self._turn:
+            return set(await self._reader.read(only=numbers))
+
     async def prove(self, numbers: Sequence[int], journey: str) -> None:
         """Raises EngineError unless the effect lists each of these passes in time, and as often as it should."""
         effect, failures = self._effect, 0

@@ -27,13 +27,14 @@ from engine.experiment import Pace
 from engine.experiment import journeys as documents
 from engine.garbage import keep_pauses_short
 from engine.journeys import TIMEOUT, Journey, recorded
-from engine.journeys._passes import capacity_search, logins, rate_limits, timeouts, trails
+from engine.journeys._passes import burst_log, capacity_search, logins, rate_limits, timeouts, trails
 from engine.journeys.player import Pass, Progress
 from engine.journeys.recorded import ACKNOWLEDGED, UNMEASURED, RequestCost
 from engine.journeys.sending import User
 from engine.json_object import Json
 from engine.proxy import file_limit
 from engine.run import _own_resets
+from engine.run._burst import sending
 from engine.run._journey_orders import JourneyOrder, SweepOrder
 from engine.run._resend import Resender
 from engine.run._track import Track
@@ -95,13 +96,14 @@ class JourneyGenerator:
                 reader.at_once = 1
         self._writer = Writer(directory / recorded.PASSES, directory / recorded.ERRORS)
         self._loop = asyncio.get_running_loop()
-        self._open: dict[asyncio.Task[None], int] = {}  # with the time at which each was due
+        self._open: dict[asyncio.Task[Pass], int] = {}  # with the time at which each was due
         self._awake = now_ns()  # when this process last ran
         self._stalled = 0  # ns, in all
         self._gaps: list[tuple[int, int]] = []  # times without passes that are not written yet
         self._rolled_back: int | None = None  # once the run is over; see `JourneyProcess.ask_to_stop`
         self._hurry = False
         self._is_paused = False
+        self._bursts: list[sending.Burst] = []
         self._early: asyncio.Task[None] | None = None
         self._sweep: Sweep | None = None
         self._sweeping: asyncio.Task[None] | None = None
@@ -148,6 +150,8 @@ class JourneyGenerator:
         elif "faults_begin" in message:
             for track in self._tracks:
                 track.player.sites.is_calm = False
+        elif "burst" in message:
+            self._switch_burst(message["burst"])
         elif "paused" in message:
             self._is_paused = message["paused"]
         elif "patient" in message:
@@ -174,6 +178,7 @@ class JourneyGenerator:
             self._flush(min([*self._open.values(), *(ticker.next for ticker in self._tickers)]))
         for ticker in self._tickers:
             ticker.stop()
+        self._switch_burst("")
         if self._sweeping:  # it still runs if the run was aborted
             self._sweeping.cancel()
         await self._end(self._rolled_back)
@@ -195,6 +200,28 @@ class JourneyGenerator:
         if self._open:
             await asyncio.wait(self._open, timeout=(now_ns() - began) / NS)
         say("listed")
+
+    def _switch_burst(self, kind: str) -> None:
+        """The passes of a burst of jobs count only for the effects, so they change no figure about users."""
+        for burst in self._bursts:
+            burst.stop()
+        for track in self._tracks:
+            journey = track.player.journey
+            if kind == burst_log.REQUESTS:
+                send, effects = partial(self._extra_pass, track), {}
+            elif kind == burst_log.JOBS and journey.effects:
+                send = partial(self._unscheduled, track)
+                effects = {e.name: watch for e, watch in zip(journey.effects, track.effects, strict=True)}
+            else:
+                continue
+            self._bursts.append(sending.Burst(journey.name, send, effects, self._directory))
+
+    async def _extra_pass(self, track: Track) -> tuple[int, Pass]:
+        """Performs a pass that counts like a scheduled one. Returns its number and its outcome."""
+        due = track.unique_now()
+        task = self._loop.create_task(self._play(track, due))
+        self._open[task] = due
+        return track.marks.number(due), await task
 
     async def _sweep_step(self, order: SweepOrder) -> None:
         assert self._sweep
@@ -377,7 +404,7 @@ class JourneyGenerator:
         elif not self._gaps or scheduled > self._gaps[-1][1]:
             self._gaps.append((scheduled, self._awake - MAX_STALL_NS))
 
-    async def _play(self, track: Track, scheduled: int) -> None:
+    async def _play(self, track: Track, scheduled: int) -> Pass:
         stalled = self._stalled
         mark = track.marks.mark(track.marks.number(scheduled))
         trail = trails.Trail(trails.trace_id_of(mark), steps=[] if track.answers.takes(scheduled) else None)
@@ -394,6 +421,7 @@ class JourneyGenerator:
             if track in self._resenders:
                 self._resenders[track].add(scheduled, outcome, trail, progress)
             track.failures.add(scheduled, scheduled + took, outcome, trail)
+        return outcome
 
     def _record(self, track: Track, due: int, took: int, outcome: Pass, flags: int) -> None:
         flags |= outcome.request | (ACKNOWLEDGED if outcome.acknowledged else 0)
@@ -416,7 +444,7 @@ class JourneyGenerator:
         self._writer.flush(complete_before)
 
     async def _end(self, rolled_back: int) -> None:
-        await self._wait_for(asyncio.gather(*self._open))
+        await self._wait_for(asyncio.gather(*self._open, *(burst.task for burst in self._bursts)))
         self._flush(now_ns())
         passes = samples.load(self._directory / recorded.PASSES)
         readings = [

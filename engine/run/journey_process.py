@@ -153,6 +153,11 @@ class JourneyProcess:
         if self._child:
             _tell(self._child, {"paused": on})
 
+    def burst(self, kind: str) -> None:
+        """Starts a burst of that kind, or ends it with ""."""
+        if self._child:
+            _tell(self._child, {"burst": kind})
+
     def end_surge(self) -> bool:
         """Returns the journeys to their own rates. False where they have these already."""
         if not self._child or self._rate_factor == 1:

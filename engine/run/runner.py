@@ -32,6 +32,7 @@ from engine.run import (
     unused_addresses,
 )
 from engine.run._alert_watch import AlertWatch
+from engine.run._burst import timing
 from engine.run._call_sweep.conducting import Conductor
 from engine.run._idle import Idle
 from engine.run._left_down import LeftDown
@@ -289,6 +290,8 @@ class _Run:
             self.injector.close()
         if reason and self.report.started is not None:  # else the headline has it
             self.report.emit("note", level="error" if ending == "failed" else "warn", text=reason)
+        if ending == "failed" and self.experiment.exited and not self.faults_began:
+            self.report_exited()
         self.alerts.close()
         self.report.phase("judging", "checking written data")
         self.end_observers(finished=ending == "finished")
@@ -417,6 +420,12 @@ class _Run:
         for service in (self.target, *self.watched) if self.experiment.exited else ():
             exited_nodes.remember(self.state, service)
 
+    def report_exited(self) -> None:
+        """Tells an assessment which nodes to start, when they have exited between two runs."""
+        for service, node in _exited_nodes.find(self.services):
+            text = f"{node} is not running"
+            self.report.emit("note", level="warn", text=text, node=node, service=service, running=False)
+
     def wait_until_reachable(self) -> None:
         """Gives nodes that were just started time to come up; all others must answer soon.
 
@@ -527,9 +536,11 @@ class _Run:
         self.injector.release(began)
         watches: dict[str, UntilWatch] = {}
         idle = Idle(self.journeys, self.observers, self.directory)
+        bursts = timing.Bursts(self.experiment, self.journeys, self.directory)
         while not self.injector.settled():
             self.journeys.be_patient(on=self.injector.awaits_timeouts)
             idle.follow(self.injector.windows, began)
+            bursts.follow(self.injector.windows, began)
             self.injector.tick(began)
             self.journeys.follow_faults(self.injector.windows)
             self.tick()
@@ -542,6 +553,7 @@ class _Run:
             time.sleep(EMIT_INTERVAL if self.injector.calm_for(EMIT_INTERVAL) else TICK_INTERVAL)
         for text in self.injector.drop_missed():
             self.report.emit("note", level="warn", text=text)
+        bursts.stop()
         idle.pause(on=False)
         self.journeys.be_patient(on=False)
         self.rolled_back = now_ns()

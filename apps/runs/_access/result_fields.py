@@ -16,10 +16,11 @@ TABLE: Table = {
         "unmeasured recovery services time_to_alert phases_measured leadership leader_changes "
         "split_brain convergence load versions operations checks expectations clean clean_text "
         "evidence probes causes started journeys health_only calls measurements own_load impact "
-        "users nodes traced_arrows failed_starts stopped doubt impact_basis outage_ended_by "
+        "open_work not_running users nodes traced_arrows failed_starts stopped doubt impact_basis outage_ended_by "
         "service_recovery_time outage_end_text alerting cluster timeline",
         signed_in="load_output traced_calls",
     ),
+    result.OpenWork: Fields("fault journey has_requests waiting in_progress"),
     result.Phase: Fields("name start end"),
     result.Fault: Fields(
         "id name line state text injected_at healing_at healed_at due_at untested effect own_wait "

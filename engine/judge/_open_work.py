@@ -1,0 +1,35 @@
+"""The work that was in progress when each fault of a run with `burst` began."""
+
+from collections.abc import Iterator
+
+from engine.clock import NS
+from engine.journeys._passes import burst_log
+from engine.judge.recording import Recording
+from engine.judge.result import OpenWork
+from engine.samples import LineTail
+
+MAX_DISTANCE = NS  # between a sample and the injection that it stands for
+
+
+def measured(run: Recording) -> Iterator[OpenWork]:
+    """The samples on both sides of an injection must agree. A fault on the store may prevent the second one."""
+    if not run.experiment.burst:
+        return
+    samples: list[burst_log.Sample] = LineTail(run.directory / burst_log.FILE).read()
+    for fault in run.faults:
+        injected = run.ns(fault.injected_at)
+        near = [each for each in samples if abs(each["at"] - injected) < MAX_DISTANCE]
+        for journey in run.experiment.journeys:
+            own = [each for each in near if each["journey"] == journey.name]
+            before = next((each for each in reversed(own) if each["at"] <= injected), None)
+            if before is None:
+                yield OpenWork(fault.id, journey.name)
+                continue
+            after = next((each for each in own if each["at"] > injected), before)
+            yield OpenWork(
+                fault.id,
+                journey.name,
+                has_requests=bool(before["requests"] and after["requests"]),
+                waiting=tuple(name for name in before["waiting"] if name in after["waiting"]),
+                in_progress=tuple(name for name in before["in_progress"] if name in after["in_progress"]),
+            )
