@@ -5,7 +5,7 @@ import json
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from apps.reports import contents, figures, journeys, junit, pdf
+from apps.reports import _summary, contents, figures, journeys, junit, pdf
 from apps.runs.models import Run
 from apps.spreadsheet import Sheet
 from engine.judge.result import Fault
@@ -78,6 +78,13 @@ def as_html(run: Run) -> str:
 
 
 def as_pdf(run: Run) -> bytes:
+    """The summary, on at most three pages."""
+    return pdf.first_pages(
+        "reports/summary.html", _summary.shortened(contents.context(run)), _summary.MAX_PAGES
+    )
+
+
+def as_full_pdf(run: Run) -> bytes:
     return pdf.as_pdf(contents.context(run))
 
 
@@ -107,6 +114,7 @@ FORMATS = {
     form.name: form
     for form in (
         Format("pdf", as_pdf, "application/pdf", ".pdf", "PDF"),
+        Format("pdf-full", as_full_pdf, "application/pdf", "-full.pdf", "PDF (full evidence)"),
         Format("html", as_html, "text/html; charset=utf-8", ".html", "HTML"),
         Format("json", as_json, "application/json", ".json", "JSON"),
         Format("csv", as_csv, "text/csv; charset=utf-8", ".csv", "CSV (metrics)"),

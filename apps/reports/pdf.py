@@ -53,11 +53,15 @@ table.grid tbody th { min-width: 0; }
 .every table { table-layout: fixed; }
 .every td.num { white-space: normal; overflow-wrap: anywhere; }
 .every td { padding-top: 2px !important; padding-bottom: 2px !important; }
-.every td small { display: inline; margin-left: 6px; }
 """
 END = "end-of-document"  # the id of an anchor
 FEW_LINES = 160  # pixels from the top edge of a page
 TIGHTER = "@page { margin: 8mm 13mm 10mm; } :root { font-size: 9.6px; }"
+_CUT_SHORT = """
+.paper .card { break-inside: auto; }
+@page { @bottom-right { content: counter(page); } }
+@page :nth(%d) { @bottom-right { content: "The export “PDF (full evidence)” has everything else."; } }
+"""
 WITHOUT = "Can't create PDF: Pango is missing. Install libpango."
 REMEDY = "Install libpango-1.0-0 and libpangoft2-1.0-0 (Debian), pango (Fedora, Homebrew), or print the page."
 PENDING = {
@@ -76,6 +80,14 @@ def as_html(context: dict[str, object]) -> str:
 def as_pdf(context: dict[str, object]) -> bytes:
     """A4, light; raises Refused where the machine lacks the libraries that lay text out."""
     return bytes(laid_out("reports/standalone.html", context).write_pdf())
+
+
+def first_pages(template: str, context: dict[str, object], most: int) -> bytes:
+    """A PDF of at most so many pages. If there would be more, the last one says that."""
+    document = laid_out(template, context)
+    if len(document.pages) > most:
+        document = laid_out(template, context, _CUT_SHORT % most)
+    return bytes(document.copy(document.pages[:most]).write_pdf())
 
 
 def laid_out(template: str, context: dict[str, object], more_style: str = "") -> "Document":

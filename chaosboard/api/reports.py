@@ -63,7 +63,7 @@ def _run(pk: int) -> Run:
 
 @router.get(
     "/runs/{int:pk}/report/{form}",
-    summary="Export the report: pdf, html, json, csv, intervals, junit",
+    summary="Export the report: pdf, pdf-full, html, json, csv, intervals, junit",
 )
 def report(request: HttpRequest, pk: int, form: str) -> Any:
     run = _run(pk)

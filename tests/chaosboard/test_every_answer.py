@@ -108,7 +108,7 @@ def of_routes(client: Client, runs: list[Run], shared: str) -> Answers:
         path = path.replace("/shared/x/", shared).replace("/status/x/", f"/status/page{OWN}/")
         rows = real.get(section, ()) if path.split(f"/{PK}")[0].endswith(section) else ()
         for key, form in product([OWN, *(row.pk for row in rows)], [*FORMATS, "markdown"]):
-            if form != "pdf" or key == (runs[0].pk if section == "runs" else OWN):  # each takes a second
+            if "pdf" not in form or key == (runs[0].pk if section == "runs" else OWN):  # each takes a second
                 named = path.replace(str(PK), str(key), 1).replace(str(PK), "1")
                 calls.append((method, re.sub("/x$", f"/{form}", named)))
     for method, path in dict.fromkeys(calls):

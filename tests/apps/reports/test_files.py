@@ -24,7 +24,7 @@ from tests.support.rows import factories
 from tests.support.servers.addresses import state
 
 __all__ = ["state"]
-EXPORTED = ("json", "csv", "junit", "html", "pdf")
+EXPORTED = ("json", "csv", "junit", "html", "pdf-full")
 
 
 def performed(**parts: Any) -> Run:
@@ -62,8 +62,8 @@ def test_every_file_of_a_real_run_has_the_figures_of_the_database(
     for form in EXPORTED:
         call_command("export_report", run.pk, format=form, output=str(tmp_path / f"run.{form}"))
     assert list(report_files.differences(run.result, tmp_path)) == []
-    assert report_files.pages_of_pdf(tmp_path / "run.pdf", tmp_path)
-    assert report_files.letters_alone(tmp_path / "run.pdf") == []
+    assert report_files.pages_of_pdf(tmp_path / "run.pdf-full", tmp_path)
+    assert report_files.letters_alone(tmp_path / "run.pdf-full") == []
     assert undo.records(tmp_path) == []
     assert FAULTS.get("pause")
 

@@ -32,7 +32,7 @@ def read(client: Client, *addresses: str) -> str:
 
 def by_link(run) -> str:
     link = share(run, 7, "eva")
-    files = (f"{link.get_absolute_url()}{form}" for form in FORMATS.keys() - {"pdf"})
+    files = (f"{link.get_absolute_url()}{form}" for form in FORMATS.keys() - {"pdf", "pdf-full"})
     return read(Client(), link.get_absolute_url(), *files)
 
 

@@ -28,6 +28,7 @@ from engine.wire.words import error_of
         (b"<title>Wartung</title>", "Wartung"),
         (b"bad token s3cret-token in /a?api_key=abc&page=2", "bad token … in /a?api_key=…&page=2"),
         (b"can't reach postgres://app:pw@db/shop\r\n\x1b", "can't reach postgres://…@db/shop"),
+        (b"no server at &quot;db&quot; for a&copy=1", 'no server at "db" for a&copy=1'),
         (b"x" * 500, "x" * 99 + "…"),
     ],
 )
