@@ -9,7 +9,7 @@ from engine.judge import _alerting, _cluster, _journey_words, _users
 from engine.judge._passed_headline import passed
 from engine.judge.anomalies import plain_headline
 from engine.judge.expectations import NOT_RECOVERED, lost_writes
-from engine.judge.journey_effects import is_of_effect
+from engine.judge.journey_effects import _repeating, is_of_effect
 from engine.judge.recording import Recording
 from engine.judge.result import (
     HEADLINE_LENGTH,
@@ -144,7 +144,9 @@ def missed(result: Result) -> list[Judgement]:
 def reasons(result: Result) -> list[str]:
     """Returns the limits that a failed run missed, or the evidence that an inconclusive one lacks."""
     if result.verdict is Verdict.VIOLATED:
-        return list(dict.fromkeys(_with_limit(_as_sentence(each, result)) for each in missed(result)))
+        repeated = set(_repeating(result.journeys))
+        distinct = (each for each in missed(result) if each.name not in repeated)
+        return list(dict.fromkeys(_with_limit(_as_sentence(each, result)) for each in distinct))
     if result.verdict is Verdict.UNKNOWN and result.ending == "finished":
         unknown = _unknown([*result.expectations, *result.checks])
         return list(dict.fromkeys(_as_sentence(j, result).headline for j in unknown if j.counted))
