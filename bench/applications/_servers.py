@@ -16,6 +16,7 @@ events {{}}
 http {{
     include /etc/nginx/mime.types;
     access_log {folder}/access.log;
+    {upstreams}
     server {{
         listen 80;
 {site}
@@ -24,16 +25,18 @@ http {{
 """
 
 
-def nginx(stack: Stack, site: str) -> None:
-    conf = stack.write("nginx.conf", NGINX_CONF.format(user=WEB_USER, folder=stack.folder, site=site))
+def nginx(stack: Stack, site: str, upstreams: str = "") -> None:
+    conf = stack.write(
+        "nginx.conf", NGINX_CONF.format(user=WEB_USER, folder=stack.folder, site=site, upstreams=upstreams)
+    )
     stack.start("nginx", f"{NGINX.get()} -c {conf}", at=80)
 
 
-def postgres(stack: Stack, sql: str) -> Path:
+def postgres(stack: Stack, sql: str, login: str = "scram-sha-256") -> Path:
     """Returns the folder of its Unix socket. As in Debian, that trusts the peer, and TCP needs a password."""
     programs = Path(POSTGRES.get()).parent
     data, sockets = stack.directory("pg", "postgres"), stack.directory("postgresql", "postgres")
-    stack.run(f"{programs}/initdb -N --auth-local peer --auth-host scram-sha-256 -E UTF8 {data}", "postgres")
+    stack.run(f"{programs}/initdb -N --auth-local peer --auth-host {login} -E UTF8 {data}", "postgres")
     stack.start("postgres", f"{programs}/postgres -D {data} -k {sockets}", at=5432, user="postgres")
     until(lambda: "ready to accept" in (stack.folder / "postgres.log").read_text())
     stack.run(f"{programs}/psql -h {sockets} -v ON_ERROR_STOP=1", "postgres", stdin=sql)
