@@ -1,40 +1,40 @@
-"""The pages that lead from an address to the plan of an assessment."""
+"""The pages that lead from an address to a first experiment or assessment."""
 
 from typing import Any, cast
 
 from django import forms
+from django.contrib import messages
 from django.contrib.auth.models import User
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_http_methods
 
-from apps.dashboard import _setups
-from apps.targets.dependencies import dependencies
+from apps.dashboard import _setup_stores, _setups
+from apps.dashboard.models import Setup
+from apps.experiments._start import first_experiment
+from apps.journeys.services import definition_of
+from apps.targets._applications import applications, with_workers
 from apps.targets.models import Target
-from engine.errors import BadInput, EngineError, Problem
+from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.exchange.journeys import MAX_BYTES
+from engine.text import count
 
 CODE = {"class": "mono", "spellcheck": "false", "autocapitalize": "off", "autocomplete": "off"}
 
 
-class AddressForm(forms.Form):
-    url = forms.CharField(
-        label="Address",
-        max_length=2000,
-        help_text="A page of your application.",
-        error_messages={"required": "Enter the address of your application."},
-        widget=forms.TextInput(CODE | {"placeholder": "http://localhost:8000", "inputmode": "url"}),
-    )
+class RecordingForm(forms.Form):
     recording = forms.FileField(
         label="Recording",
         required=False,
-        help_text="A HAR file or a Postman collection, with a login and one action.",
+        help_text="In place of curl commands: a HAR file or a Postman collection.",
     )
     text = forms.CharField(
         label="curl commands",
         required=False,
-        help_text="In your browser's network tab, use “Copy as cURL”.",
-        widget=forms.Textarea(CODE | {"rows": 6}),
+        help_text="A request that stores data, after its login if it needs one. Browsers offer “Copy as cURL”.",
+        widget=forms.Textarea(
+            CODE | {"rows": 4, "placeholder": "curl http://localhost:8000/orders -d note=hello"}
+        ),
     )
 
     def clean(self) -> dict[str, Any]:
@@ -48,37 +48,100 @@ class AddressForm(forms.Form):
     def blame(self, error: EngineError) -> None:
         for problem in error.problems if isinstance(error, BadInput) else [Problem("url", str(error))]:
             field = problem.where.partition(".")[0]
-            field = "text" if field == "recording" and self.cleaned_data.get("text") else field
+            if field == "text":  # discovery's name for the address
+                field = "url"
+            elif field == "recording" and self.data.get("text"):
+                field = "text"
             self.add_error(field if field in self.fields else None, problem.message)
+
+
+class AddressForm(RecordingForm):
+    url = forms.CharField(
+        label="Address",
+        max_length=2000,
+        help_text="Your application's URL, or one node of a cluster, such as redis://localhost:6379.",
+        error_messages={"required": "Enter the address of your application or cluster."},
+        widget=forms.TextInput(CODE | {"placeholder": "http://localhost:8000", "inputmode": "url"}),
+    )
 
 
 @require_http_methods(["GET", "HEAD", "POST"])
 def add(request: HttpRequest) -> HttpResponse:
     form = AddressForm(request.POST, request.FILES) if request.method == "POST" else AddressForm()
     if form.is_valid():
+        url, source = form.cleaned_data["url"], form.cleaned_data["source"]
         try:
-            setup = _setups.begin(
-                form.cleaned_data["url"], form.cleaned_data["source"], cast("User", request.user)
-            )
-            return redirect("setup", setup.target_id)
+            if not source and _setup_stores.is_store(url):
+                return _add_cluster(request, url)
+            return redirect("setup", _setups.begin(url, source, cast("User", request.user)).target_id)
         except EngineError as error:
             form.blame(error)
     form.fields["url"].widget.attrs["autofocus"] = True
     return render(request, "dashboard/address.html", {"form": form}, status=400 if form.is_bound else 200)
 
 
+def _add_cluster(request: HttpRequest, url: str) -> HttpResponse:
+    cluster, notes = _setup_stores.add_cluster(url, cast("User", request.user))
+    found = f"Found {cluster.name} with {count(cluster.nodes.count(), 'node')}."
+    messages.success(request, f"{found} Review this experiment, and select Start.")
+    for note in notes:
+        messages.warning(request, note)
+    return redirect(first_experiment([cluster], checks_data=False).url)
+
+
 @require_http_methods(["GET", "HEAD", "POST"])
 def detail(request: HttpRequest, pk: int) -> HttpResponse:
-    """The choice of requests, the progress or the result. A POST starts the chosen requests."""
+    """The choice of requests, the progress or the result. A POST starts the requests, or completes the result."""
     target = get_object_or_404(Target, pk=pk)
     if not (setup := _setups.latest(target, cast("User", request.user))):
         return redirect("targets:detail", pk)
+    form = RecordingForm(request.POST, request.FILES) if "text" in request.POST else RecordingForm()
+    context: dict[str, object] = {"target": target, "setup": setup, "form": form, "name": _name(target)}
     if request.method == "POST":
-        chosen = set(request.POST.getlist("request"))
         try:
-            _setups.start(setup, {i for i in range(len(setup.requests)) if str(i) in chosen})
+            _continue(request, setup, form)
             return redirect("setup", pk)
+        except BadInput as error:
+            context["refusal"] = error.problems[0].message
         except EngineError as error:
-            setup.error = str(error)
-    context = {"target": target, "setup": setup, "services": [] if setup.is_busy else dependencies(target)}
+            context["refusal"] = str(error)
+    if setup.state == Setup.State.DONE:
+        context |= _result(setup)
     return render(request, "dashboard/setup.html", context, status=400 if request.method == "POST" else 200)
+
+
+def _continue(request: HttpRequest, setup: Setup, form: RecordingForm) -> None:
+    if setup.state != Setup.State.DONE:
+        chosen = set(request.POST.getlist("request"))
+        _setups.start(setup, {i for i in range(len(setup.requests)) if str(i) in chosen})
+    elif form.is_bound:
+        if not (form.is_valid() and form.cleaned_data["source"]):
+            raise Refused("Paste curl commands or choose a recording, but not both.")
+        _setups.repeat(setup, form.cleaned_data["source"])
+    else:
+        locked = {str(row.pk): row for row in _setup_stores.without_login(with_workers(setup.target))}
+        if store := locked.get(request.POST.get("store", "")):
+            _setup_stores.save_login(store, request.POST.get("url", ""), cast("User", request.user))
+            _setups.repeat(setup)
+
+
+def _name(target: Target) -> str:
+    rows = with_workers(target)
+    found = applications({row.pk: row.name for row in rows}, {row.pk: row.kind for row in rows})
+    return next((one.label for one in found if one.entry == target.pk), target.name)
+
+
+def _result(setup: Setup) -> dict[str, object]:
+    """A journey without a data check needs the login of a store, or else other requests."""
+    services = with_workers(setup.target)
+    journey = definition_of(setup.journey.document) if setup.journey else None
+    checks_data = bool(journey and journey.effects)
+    writes = bool(journey and any(step.changes_data for step in journey.steps))
+    locked = _setup_stores.without_login(services) if writes and not (checks_data or setup.error) else []
+    return {
+        "services": services,
+        "checks_data": checks_data,
+        "writes": writes,
+        "locked": [(row, _setup_stores.example_url(row.kind, row.nodes.all()[0].address)) for row in locked],
+        "first": first_experiment(services, checks_data=checks_data),
+    }

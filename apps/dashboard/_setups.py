@@ -26,9 +26,11 @@ from apps.audit.models import Entry
 from apps.audit.origin import acting
 from apps.dashboard.models import LOST_AFTER, Setup
 from apps.journeys import services as journeys
+from apps.journeys.models import Journey
 from apps.live.answers import BROKER_ERRORS
 from apps.targets import calls, discovery
-from apps.targets.dependencies import complete, dependencies
+from apps.targets._applications import with_workers
+from apps.targets.dependencies import complete
 from apps.targets.models import Target
 from engine import credentials
 from engine._recording import front_page, survey
@@ -74,19 +76,30 @@ def begin(url: str, source: bytes | None, by: User) -> Setup:
     if (earlier := latest(target, by)) and earlier.is_busy:
         raise Refused(f"A recording of {target.name} is being played.", "Wait until that ends.")
     Setup.objects.filter(target=target, requested_by=by.username).delete()
-    requests = _listed(paste) if paste else []
-    recording = credentials.seal(base64.b64encode(zlib.compress(source, 1)).decode()) if source else ""
-    setup: Setup = Setup.objects.create(
+    setup = Setup(
         target=target,
         requested_by=by.username,
         path=(plain.service.connection.path or "/") if cluster.services else "",
-        recording=recording,
-        requests=requests,
         notes=notes,
     )
-    if not any(request["changes_data"] for request in requests):
-        start(setup, range(len(requests)))
+    _offer(setup, source, paste)
     return setup
+
+
+def repeat(setup: Setup, source: bytes | None = None) -> None:
+    """Replaces the journey of a finished set-up by a recording, or else searches for its data again."""
+    paste = _read(source, setup.target.to_engine()) if source else None
+    setup.state, setup.error, setup.notes = State.CHOOSING, "", []
+    _offer(setup, source, paste)
+
+
+def _offer(setup: Setup, source: bytes | None, paste: Paste | None) -> None:
+    """Starts at once, unless the recording has a request that changes data."""
+    setup.requests = _listed(paste) if paste else []
+    setup.recording = credentials.seal(base64.b64encode(zlib.compress(source, 1)).decode()) if source else ""
+    setup.save()
+    if not any(request["changes_data"] for request in setup.requests):
+        start(setup, range(len(setup.requests)))
 
 
 def _save_workloads(
@@ -193,7 +206,11 @@ def perform(pk: int) -> None:
         ):
             if not (by and (target := complete().filter(pk=setup.target_id).first())):
                 raise Refused("You may no longer change this service.")
-            result = _play(setup, target, by, held)
+            if setup.journey and not setup.recording:
+                held.update(progress="Looking for the stored data")
+                result = _search_again(setup.journey, target, by)
+            else:
+                result = _play(setup, target, by, held)
         held.update(state=State.DONE, recording="", **result)
     except BadInput as error:  # its places are those of a journey that the person has not seen
         held.update(state=State.CHOOSING, error="\n".join(problem.message for problem in error.problems))
@@ -233,11 +250,28 @@ def _play(setup: Setup, target: Target, by: User, held: QuerySet[Setup]) -> dict
     played, _ = survey.play(
         page, paste, named, _learning(target, by), lambda text: held.update(progress=text)
     )
-    journey, taken = None, set(target.journeys.values_list("name", flat=True))
+    journey, taken = None, {row.name for row in target.journeys.all() if row != setup.journey}
     if played.journey and (paste or not taken):
         name = free_name(played.journey["name"], taken)
-        journey = journeys.save(played.journey | {"name": name}, target, by)
-    return {"journey": journey, "error": played.error, "notes": [*setup.notes, *played.notes]}
+        journey = journeys.save(played.journey | {"name": name}, target, by, setup.journey)
+    logged = journeys.logged_errors(journey.document, target, by) if journey and not played.error else ()
+    return {
+        "journey": journey,
+        "error": played.error,
+        "notes": [*setup.notes, *played.notes],
+        "log_errors": logged,
+    }
+
+
+def _search_again(journey: Journey, target: Target, by: User) -> dict[str, object]:
+    checked = journeys.check(journeys.documents([journey])[0], target, by)
+    proof = journeys.prove(checked, target, is_proposed=True, by=by)
+    journeys.save(proof.document, target, by, journey)
+    return {
+        "error": proof.error,
+        "notes": list(map(str, proof.notes)),
+        "log_errors": proof.trials[-1].log_errors,
+    }
 
 
 def _chosen(setup: Setup, service: EngineTarget) -> Paste:
@@ -255,4 +289,4 @@ def _learning(target: Target, by: User) -> Iterator[survey.Behind]:
         with calls.watching(target):
             yield behind
         behind.notes += calls.add_all(target, by, only=lambda call: call.is_on_this_host)
-        behind.services += [each.to_engine() for each in (target, *dependencies(target))]
+        behind.services += [each.to_engine() for each in with_workers(target)]

@@ -32,6 +32,7 @@ class Setup(models.Model):
     progress = models.CharField(max_length=120, blank=True)
     error = models.TextField(blank=True)
     notes = models.JSONField(default=list)
+    log_errors = models.JSONField(default=list, db_default=models.Value([], models.JSONField()))
     journey = models.ForeignKey("journeys.Journey", models.SET_NULL, null=True, related_name="+")
     heard_at = models.DateTimeField(default=timezone.now)
 

@@ -23,9 +23,11 @@ def home(request: HttpRequest) -> HttpResponse:
     period = _overview.period_of(request.GET)
     links = _overview.sharing.links_of(request.user).filter(revoked_at=None, ends_at__gt=Now())
     load_roles([link.user for link in links])
-    any_service, query = Target.objects.exists(), f"?{request.GET.urlencode()}" if request.GET else ""
+    demo_states = set(Target.objects.order_by().values_list("demo", flat=True).distinct())
+    any_service, query = bool(demo_states), f"?{request.GET.urlencode()}" if request.GET else ""
     context = {
         "any_service": any_service,
+        "has_only_demo": all(demo_states),
         # Rendering these here keeps the stack shallow: see `engine.garbage.on_large_stack`.
         "parts": {name: parts.for_new_page(name + query) for name in OVERVIEW_PARTS if any_service},
         "period": period,

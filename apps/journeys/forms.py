@@ -14,7 +14,7 @@ from engine.experiment.journey_reader import BODIES
 from engine.journeys import METHODS, store_labels, templates
 from engine.json_object import Json
 
-PARTS = {"setup": "Login", "steps": "Step", "effects": "Effect"}
+PARTS = {"setup": "Login", "steps": "Step", "effects": "Data check"}
 SOURCES = {
     **{method: method.upper() for method in METHODS},
     "grpc": "gRPC",
@@ -105,15 +105,19 @@ class RequestForm(forms.Form):
     headers = _text("Headers", "One on each line, as in Authorization: Bearer {token}.", rows=3)
     keep = _text("Keep from the answer", "One on each line, as in token: data.token.", rows=3)
     kind = _choice("Body format", KINDS)
-    body = _text("Body", "Write {mark} to insert a test ID that is new each time.", rows=5, strip=False)
+    body = _text(
+        "Body", "{mark} inserts the test ID. {uuid} and {hex32} insert a new random ID.", rows=5, strip=False
+    )
     redirects_to = _text("Redirects to", "A path such as /orders/*.")
     poll = _text("Poll for", "Repeats the request until its answer is good, for example 30s.")
     by = _text("Kept id", "A kept value to look for instead of the test ID, for example id.")
-    name = _text("Effect name", "The outcome that this checks, for example charged.")
-    times = _choice("Each mark arrives", TIMES)
+    name = _text("Name of the check", "The outcome that this checks, for example charged.")
+    times = _choice("Each test ID arrives", TIMES)
     find = _text("Entries in the answer", "JMESPath, for example items[].ref.", "The whole list")
     within = _text("Arrives within", example="10s")
-    requires = _text("Requires effect", "Another effect that must also have happened, for example stored.")
+    requires = _text(
+        "Requires check", "Another data check that must also find the test ID, for example stored."
+    )
     rest = _rest()
 
     def __init__(self, *args: Any, services: dict[str, str], **kwargs: Any) -> None:
@@ -201,7 +205,7 @@ def _facts(request: Json) -> list[str]:
     sent = {key: value for key, value in request.items() if key in (*METHODS, "headers", *BODIES)}
     fields = fields_of(request.get("json") or request.get("form") or request.get("multipart"))
     carrier = next((f" in {path}" for path, text in fields.items() if "{mark}" in text), "")
-    used = [name for name in dict.fromkeys(templates.names(sent)) if name != "uuid"]
+    used = dict.fromkeys(templates.names(sent))
     facts = [f"Sends {{{name}}}{carrier if name == 'mark' else ''}" for name in used]
     facts += [f"Keeps {{{name}}}" for name in request.get("keep", ())]
     facts += [f"Polls for {request['poll']}"] if request.get("poll") else []

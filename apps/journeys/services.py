@@ -11,10 +11,11 @@ from django.utils import timezone
 
 from apps import rights
 from apps.accounts.visibility import all_that_is_seen
+from apps.journeys import _logs
 from apps.journeys.models import Journey
 from apps.rights import By
 from apps.targets import calls
-from apps.targets.dependencies import dependencies
+from apps.targets._applications import with_workers
 from apps.targets.hidden import neutral
 from apps.targets.models import Target
 from apps.targets.services import complete
@@ -24,6 +25,7 @@ from engine.document import Lines, check_size, line_of
 from engine.errors import BadInput, Problem, Unreachable
 from engine.experiment import journeys
 from engine.experiment.from_document import MAX_JOURNEYS
+from engine.inspection._dependencies import call_traffic
 from engine.journeys import Effect, Request, trial
 from engine.journeys import Journey as Definition
 from engine.json_object import Json
@@ -195,15 +197,17 @@ def with_journeys(services: Iterable[EngineTarget]) -> list[EngineTarget]:
     return [replace(service, journeys=tuple(stored.get(service.name, ()))) for service in services]
 
 
-def try_once(checked: Checked, target: Target) -> trial.Trial:
+def try_once(checked: Checked, target: Target, *, by: By | None = None) -> trial.Trial:
     """Sends one pass, and looks for its effects. Raises an EngineError where that can't be done."""
     services = [service.to_engine() for service in (target, *checked.others)]
     extras.install(service.kind for service in services)
+    logging = _logs.services_to_read(checked.definition, target, by)
     with calls.watching(target), suppress(TimeoutError):
-        tried = asyncio.run(asyncio.wait_for(trial.perform(checked.definition, services), MAX_TRY))
+        with _logs.watching(logging, checked.definition, target) as errors:
+            tried = asyncio.run(asyncio.wait_for(trial.perform(checked.definition, services), MAX_TRY))
         if tried.ok:
             _end_pause(checked.definition, target)
-        return tried
+        return replace(tried, log_errors=tuple(errors))
     raise Unreachable(f"The journey did not end within {MAX_TRY:g} s.", "Lower its timeout.")
 
 
@@ -216,22 +220,40 @@ def _end_pause(working: Definition, target: Target) -> None:
             tell_monitor(target)
 
 
-def prove(checked: Checked, target: Target, *, is_proposed: bool = False) -> replay.Proof:
+def prove(
+    checked: Checked, target: Target, *, is_proposed: bool = False, by: By | None = None
+) -> replay.Proof:
     """Sends several passes, corrects the journey and searches its effects. Raises an EngineError as `try_once` does."""
     service, document = target.to_engine(), checked.definition.to_dict()
     others = [row.to_engine() for row in dict.fromkeys([*checked.others, *_stores(target)]) if row != target]
     extras.install(other.kind for other in others)
+    proof = None
     with calls.watching(target), suppress(TimeoutError):
         proving = replay.prove_document(document, service, others, is_proposed=is_proposed)
         proof = asyncio.run(asyncio.wait_for(proving, MAX_PROOF))
-        return replace(proof, document=proof.document | _monitoring(checked.every))
-    raise Unreachable(f"The passes did not end within {MAX_PROOF:g} s.", "Use fewer requests.")
+    if proof is None:
+        raise Unreachable(f"The test did not end within {MAX_PROOF:g} s.", "Use fewer requests.")
+    *earlier, last = proof.trials
+    if last.ok or last.effects:  # its requests succeeded
+        last = replace(last, log_errors=logged_errors(proof.document, target, by))
+    return replace(proof, document=proof.document | _monitoring(checked.every), trials=(*earlier, last))
+
+
+def logged_errors(document: Json, target: Target, by: By | None) -> tuple[str, ...]:
+    """Sends a proved journey once more if there is a log to read. Earlier errors may be from before a correction."""
+    journey = definition_of(document)
+    if not (logging := _logs.services_to_read(journey, target, by)):
+        return ()
+    services = [row.to_engine() for row in (target, *complete().filter(name__in=journey.services))]
+    with _logs.watching(logging, journey, target) as errors:
+        call_traffic.send(services[0], [journey], services, writes=True)
+    return tuple(errors)
 
 
 def _stores(target: Target) -> list[Target]:
-    """Those that the service needs, or else those of its environment. Only such as the caller may change."""
+    """Those that the service or its workers need, or else those of its environment. Only such as the caller may change."""
     stores = [row for row in complete() if kinds.of(row.kind).stores]
-    needed = dependencies(target)
+    needed = with_workers(target)[1:]
     near = [row for row in stores if row in needed] or [
         r for r in stores if r.environment == target.environment
     ]

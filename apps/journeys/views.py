@@ -104,11 +104,18 @@ def _try_stored(request: HttpRequest, row: Journey) -> HttpResponse:
     """Try on the page of the service sends one pass, and corrects nothing."""
     editor = Editor(row.target, stored := services.documents([row])[0])
     try:
-        tried = services.try_once(services.check(stored, row.target, request.user), row.target)
+        checked = services.check(stored, row.target, request.user)
+        tried = services.try_once(checked, row.target, by=request.user)
     except EngineError as error:
         editor.problems += str(error).splitlines()
         return _show(request, row.target, row, editor, status=400)
-    return _show(request, row.target, row, editor, tried=tried)
+    return _show(request, row.target, row, editor, tried=tried, is_unverified=_is_unverified(stored))
+
+
+def _is_unverified(document: Json) -> bool:
+    """Whether it changes data that it does not check."""
+    journey = services.definition_of(document)
+    return any(step.changes_data for step in journey.steps) and not journey.effects
 
 
 def _act(request: HttpRequest, target: Target, row: Journey | None) -> HttpResponse:
@@ -129,7 +136,7 @@ def _act(request: HttpRequest, target: Target, row: Journey | None) -> HttpRespo
         checked = services.check(data, target, request.user, editor.lines)
         if action != "try":
             return _show(request, target, row, Editor(target, checked.document()))
-        proof = services.prove(checked, target, is_proposed="proposed" in request.POST)
+        proof = services.prove(checked, target, is_proposed="proposed" in request.POST, by=request.user)
         return _show_proof(request, target, row, proof, as_yaml=editor.as_yaml)
     except BadInput as error:
         editor.blame(error.problems)
@@ -171,6 +178,7 @@ def _show_proof(
         proof.notes,
         tried=proof.trials[-1],
         proof=proof,
+        is_unverified=_is_unverified(proof.document),
         found=_offered(proof.found, ticked=is_proposed or not own),
         is_proposed=is_proposed and not proof.ok,
     )

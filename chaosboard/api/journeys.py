@@ -139,7 +139,9 @@ def read(request: HttpRequest, pk: int) -> Any:
 def prove(request: HttpRequest, pk: int, proposed: bool = False) -> Any:
     """With `proposed`, as for a document of `read`, its effects, mark and rate may change too. It is not stored."""
     target = get_object_or_404(Target, pk=pk)
-    proof = services.prove(services.check(body(request), target, request.user), target, is_proposed=proposed)
+    proof = services.prove(
+        services.check(body(request), target, request.user), target, is_proposed=proposed, by=request.user
+    )
     return {name: getattr(proof, name) for name in ("ok", "error", "document")} | {
         "found": [effect["name"] for effect in proof.found],
         "notes": list(map(str, proof.notes)),
@@ -173,7 +175,7 @@ def delete(request: HttpRequest, pk: int) -> Any:
 def try_once(request: HttpRequest, pk: int) -> Any:
     row = get_object_or_404(_all(), pk=pk)
     checked = services.check(services.documents([row])[0], row.target, request.user)
-    return services.try_once(checked, row.target).to_dict()
+    return services.try_once(checked, row.target, by=request.user).to_dict()
 
 
 def _journeys(rows: list[Row]) -> list[Json]:

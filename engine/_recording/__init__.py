@@ -4,4 +4,4 @@
 Other packages import only the modules listed here. They load on demand, so that other commands start fast.
 """
 
-__all__ = ["commands", "front_page", "options", "replay", "survey"]
+__all__ = ["commands", "front_page", "log_errors", "options", "replay", "survey"]

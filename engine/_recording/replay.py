@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from itertools import chain, islice, takewhile
 
+from engine import kinds
 from engine._causes import Cause, Reason, cause_of
 from engine._recording.answers import likeness
 from engine._recording.corrections import by_answers, referers, token_sources, unique
@@ -16,7 +17,7 @@ from engine._recording.effects import arrivals as arriving
 from engine._recording.passes import Passes, Played
 from engine._recording.script import Script, Seen
 from engine.errors import Problem
-from engine.exchange.journeys import proposal
+from engine.exchange.journeys import marking, proposal
 from engine.exchange.journeys.calls import Paste
 from engine.experiment import journeys
 from engine.journeys import RATE, TIMEOUT
@@ -24,11 +25,12 @@ from engine.journeys._passes import timeouts
 from engine.journeys.trial import Trial
 from engine.json_object import Json
 from engine.target import Target
-from engine.text import join
+from engine.text import count, join
 
 MAX_CHOICES = 5  # of values, that are tried for one refusal
 MAX_CARRIERS = 3  # further fields in which the mark is tried
 MAX_FIELDS = 10  # the same, after a field has refused it
+MAX_KEYS = 2  # fixed IDs that are varied where no data is found
 SLOW_PASS = 0.2  # seconds
 SEPARATE_USERS = 20
 Stores = Callable[[], Sequence[Target]]
@@ -116,7 +118,7 @@ async def prove_document(
 
 
 def sent_note(passes: int) -> Reason:
-    return Reason(f"Sent {passes} {'pass' if passes == 1 else 'passes'}.", Cause.PASSES_SENT)
+    return Reason(f"Sent the journey {count(passes, 'time')}.", Cause.PASSES_SENT)
 
 
 class _Replay:
@@ -149,7 +151,7 @@ class _Replay:
                 if len(self._good) == 2:
                     return ""
             elif not self._passes.may_go_on:
-                return played.trial.error or "The journey still needed corrections after its last pass."
+                return played.trial.error or "The journey still needed corrections after the last attempt."
             elif notes := notes or by_answers.loosened(script, seen, mark):
                 self._good.clear()
                 self._adopt(script, notes)
@@ -199,7 +201,7 @@ class _Replay:
         self._passes.begin_anew()
         self.document, self.notes = (
             recorded,
-            [Problem(draft.line, "The service refuses the mark in its usual field.")],
+            [Problem(draft.line, "The service refuses the test ID in its usual field.")],
         )
         if await self.play_twice():
             self.document, self.notes = document, notes
@@ -232,7 +234,10 @@ class _Replay:
         for choice in islice(unique.carriers(Script(self.document), in_url=True), 2):
             script = Script(self.document)
             changes.append(
-                (script, choice._replace(why="since passes would disturb each other").apply(script))
+                (
+                    script,
+                    choice._replace(why="since simultaneous requests would disturb each other").apply(script),
+                )
             )
         if await self._adopt_if_overlap_works(changes):
             return await self.play_twice()
@@ -242,17 +247,17 @@ class _Replay:
             scripts = ((Script(self.document), choice) for choice in choices)
             if await self._adopt_if_overlap_works([(own, choice.apply(own)) for own, choice in scripts]):
                 return await self.play_twice()
-            return f"Two passes at the same time fail. {seen.error}"
+            return f"The journey fails when it is sent twice at once. {seen.error}"
         if (await self._passes.two(self.document, at_once=False)).failed is not None:
             script, notes = changes[0]
             if not notes or (await self._passes.two(script.document(), at_once=False)).failed is not None:
-                return f"A second pass with the same login fails. {seen.error}"
+                return f"The journey fails when it is repeated with the same login. {seen.error}"
             self._adopt(script, notes)
             if error := await self.play_twice():
                 return error
         users = max(self.document.get("users", 0), SEPARATE_USERS)
         self.document |= {"users": users, "rate": "1/s"}
-        why = "Passes of one user disturb each other, as in a shared cart."
+        why = "Simultaneous journeys of one user disturb each other, as in a shared cart."
         self.notes.append(Problem("", f"{why} The journey now has {users} users, and the rate 1/s."))
         return ""
 
@@ -287,7 +292,7 @@ class _Replay:
                 else:
                     line = script.drafts[choice.position].line
                     self.notes.append(
-                        Problem(line, "Both passes got the same id. Check that each makes a change.")
+                        Problem(line, "Two requests got the same ID. Check that each stores new data.")
                     )
 
     async def lighten(self) -> None:
@@ -298,7 +303,7 @@ class _Replay:
         script.steps = [draft for draft in script.steps if draft not in spare]
         if spare and self._took >= SLOW_PASS and (good := await self._two_good(script.document())):
             lines = join([draft.line for draft in spare])
-            self._adopt(script, [Problem("", f"Left out to make a pass faster: {lines}.")])
+            self._adopt(script, [Problem("", f"Left out to make the journey faster: {lines}.")])
             self._good = good
 
     def pace(self) -> None:
@@ -306,7 +311,9 @@ class _Replay:
         rate = next(rate for rate in (RATE, 2, 1) if rate * self._took <= 1 or rate == 1)
         if rate < RATE and journeys.read(self.document).rate == RATE:
             self.document |= {"rate": f"{rate}/s"}
-            self.notes.append(Problem("", f"A pass takes {self._took:.2g} s, so the rate is now {rate}/s."))
+            self.notes.append(
+                Problem("", f"The journey takes {self._took:.2g} s, so the rate is now {rate}/s.")
+            )
 
     async def _search(self) -> arriving.Arrivals:
         """Looks whether a full list still grows. Where no place shows the mark, tries it in other fields."""
@@ -317,7 +324,7 @@ class _Replay:
             arrivals = await arriving.search(self.document, self._passes, good)
             self._good = good
         script = Script(self.document)
-        keys = islice(unique.keys(script), 1) if not arrivals.effects else ()
+        keys = islice(unique.keys(script), MAX_KEYS) if not arrivals.effects else ()
         for choice in (*keys, *islice(unique.carriers(script), MAX_CARRIERS)) if self._is_proposed else ():
             if arrivals.shows_marks:
                 break
@@ -328,24 +335,51 @@ class _Replay:
                     arrivals, self._good = other._replace(notes=[*notes, *other.notes]), good
         return arrivals
 
+    async def _renew_own_ids(self) -> None:
+        """Where no data shows whether a worker drops repeats, the name of an ID decides."""
+        for choice in islice(unique.keys(Script(self.document)), MAX_KEYS):
+            script, (value,) = Script(self.document), choice.values
+            draft = script.drafts[choice.position]
+            if not unique.is_own_id(value, draft):
+                continue
+            if not self._is_proposed:
+                advice = f"If it must be unique, replace its value with {marking.unique(value)}."
+                self.notes.append(Problem(draft.line, f"{value.name} is the same in every request. {advice}"))
+                continue
+            notes = choice.apply(script)
+            if good := await self._two_good(script.document()):
+                self._adopt(script, notes)
+                self._good = good
+
+    def _why_no_effect(self) -> str:
+        if stores := [each.name for each in self._passes.services if kinds.of(each.kind).stores]:
+            return (
+                f"No data check was added: the test data was not found in {join(stores)}. "
+                "Check that the application stores these requests."
+            )
+        return (
+            "No data check was added. Add the database with its login, or a request that lists the results."
+        )
+
     async def find_effects(self) -> str:
         """Adds the places that show the passes, and checks all effects by one more. Returns the error of that."""
         document, found, notes = await self._search()
         own, self.found = arriving.joined(document.pop("effects", []), found, are_guesses=self._is_proposed)
         self.document, self.notes = document, [*self.notes, *notes]
         if not own and not self.found:
+            await self._renew_own_ids()
             self._show(self._good[-1])
             if any(draft.writes for draft in Script(document).steps):
-                self.notes.append(
-                    Problem("", "No effect was found. Add the database, or a request that lists the results.")
-                )
+                self.notes.append(Problem("", self._why_no_effect()))
             return ""
         whole = document | {"effects": [*own, *self.found]}
         trial = (await self._passes.one(whole, effects=True, again=not self._is_proposed)).trial
         errors = {seen.name: seen.error for seen in trial.effects if seen.error}
         doubtful = [effect["name"] for effect in (*own * self._is_proposed, *self.found)]
         if errors and errors.keys() <= {*doubtful} and len(errors) < len(trial.effects):
-            self.notes += [Problem(f"Effect {name}", f"Left out: {error}.") for name, error in errors.items()]
+            self.notes += [
+                Problem(f"Data check {name}", f"Left out: {error}.") for name, error in errors.items()
+            ]
             own, self.found = (
                 [e for e in effects if e["name"] not in errors] for effects in (own, self.found)
             )

@@ -19,7 +19,7 @@ from engine.exchange.journeys import Call, Paste, proposal
 from engine.experiment import journeys
 from engine.host.processes import is_local
 from engine.inspection import Discovered, Discovery
-from engine.inspection._dependencies import call_learning, served_url
+from engine.inspection._dependencies import call_learning, call_traffic, served_url
 from engine.inspection._workloads import serving
 from engine.inspection.discovery import free_name
 from engine.journeys import trial
@@ -102,7 +102,7 @@ def read(
     paste = proposal.for_service(pastes.read(source, variables), service, others)
     if paste.kind == "openapi":
         message = (
-            "An OpenAPI document is no recording. Use a HAR file, curl commands or a Postman collection."
+            "An OpenAPI document is not a recording. Use a HAR file, curl commands or a Postman collection."
         )
         raise BadInput([Problem("", message)])
     return paste
@@ -130,8 +130,9 @@ def play(
 
         @cache
         def stores() -> list[Target]:
+            time.sleep(call_traffic.JOB_TIME)  # a worker may connect only once it has a job
             watched.close()
-            tell("Looking for effects")
+            tell("Looking for the stored data")
             return [each for each in behind.services if not each.connection.port_only]
 
         tell("Playing the journey" if paste else "Watching the calls")
@@ -168,7 +169,7 @@ def _lacking(services: Sequence[Target]) -> list[str]:
     notes = []
     if locked := [each.name for each in services if needs_login(each)]:
         notes.append(
-            f"Without a login, only the port of {join(locked)} is checked, and no effect is read there."
+            f"Without a login, only the port of {join(locked)} is checked, and its data is not read."
         )
     if idle := [each.name for each in services if not all(node.control for node in each.nodes)]:
         notes.append(f"No process or container of {join(idle)} was found, so its nodes get no fault.")

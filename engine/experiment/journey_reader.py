@@ -72,7 +72,7 @@ class JourneyReader(Reader):
         known = list(BUILT_IN)
         setup = self.requests(data.get("setup"), f"{where}.setup", known)
         steps = self.requests(data.get("steps"), f"{where}.steps", known)
-        for_effects = [*PLACEHOLDERS, *(name for name in known if name != "uuid")]
+        for_effects = [*PLACEHOLDERS, *MARKS, *known[len(BUILT_IN) :]]
         if not data.get("steps"):
             self.bad(f"{where}.steps", "Add at least one request, such as {get: /orders}.")
         listed = self.at_most(MAX_EFFECTS, data.get("effects"), f"{where}.effects")
@@ -309,7 +309,7 @@ class JourneyReader(Reader):
     def keep(self, raw: object, where: str) -> dict[str, str]:
         data = self.mapping(raw, where, ())
         for name in data:
-            if not templates.NAME.fullmatch(name) or name in BUILT_IN:
+            if not templates.NAME.fullmatch(name) or name in (*MARKS, "uuid"):
                 self.bad(
                     f"{where}.{name}",
                     "Use a name of letters, digits, - and _, other than mark, mark_number and uuid.",

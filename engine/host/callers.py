@@ -22,7 +22,7 @@ def callers() -> list[Server]:
         with suppress(psutil.Error, OSError):  # it has ended, or belongs to another user
             if calls := ports.held_by([pid], peers):
                 main = _main(psutil.Process(pid))
-                caller = found.setdefault(main.pid, Server(main.pid, main.name(), tuple(main.cmdline())))
+                caller = found.setdefault(main.pid, listening.of_process(main.pid))
                 caller.calls.update(calls)
     own_space = processes.link("/proc/self/ns/pid")
     return [

@@ -70,7 +70,11 @@ def _elders(pid: int) -> list[int]:
 def of_process(pid: int) -> Server:
     try:
         process = psutil.Process(pid) if pid else None
-        return Server(pid, process.name(), tuple(process.cmdline())) if process else Server(0, "", ())
+        return (
+            Server(pid, processes.whole_name(process), tuple(process.cmdline()))
+            if process
+            else Server(0, "", ())
+        )
     except psutil.Error:
         return Server(pid, "", ())
 

@@ -126,7 +126,7 @@ def describe(pid: int) -> str:
 def short(pid: int) -> str:
     """`pid 4711 (etcd)`."""
     try:
-        return f"pid {pid} ({psutil.Process(pid).name()})"
+        return f"pid {pid} ({whole_name(psutil.Process(pid))})"
     except psutil.Error:
         return f"pid {pid}"
 
@@ -379,3 +379,12 @@ def send(process: Identity, signal_number: signal.Signals) -> None:
         raise Refused(
             f"{describe(process['pid'])} belongs to another user.", "Run chaosboard as that user."
         ) from None
+
+
+def whole_name(process: psutil.Process) -> str:
+    """The kernel keeps 15 bytes of a name. The rest of a script's name stands after its interpreter."""
+    name = process.name()
+    if len(os.fsencode(name)) != 15:
+        return name
+    words = (os.path.basename(word) for part in process.cmdline() for word in part.split())
+    return next((word for word in words if word.startswith(name)), name)

@@ -10,6 +10,7 @@ from typing import Any
 from engine import kinds, units
 from engine.host.commands import CommandLine
 from engine.journeys import templates
+from engine.journeys._passes import random_ids
 from engine.json_object import Json
 from engine.parameters import Privilege, dump, privileges
 from engine.wire import _grpc
@@ -21,7 +22,7 @@ GRPC = "GRPC"  # in place of the method of HTTP
 SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
 ONCE, AT_LEAST_ONCE, AT_MOST_ONCE = TIMES = ("once", "at-least-once", "at-most-once")
 MARKS = ("mark", "mark_number")
-BUILT_IN = (*MARKS, "uuid")  # placeholders of every request
+BUILT_IN = (*MARKS, *random_ids.FORMATS)  # placeholders of every request
 PLACEHOLDERS = ("prefix", "page", "offset", "next")  # of an effect, beside what the setup keeps
 REDIS_READS = (
     "GET", "HGET", "HGETALL", "HKEYS", "HMGET", "HVALS", "KEYS", "LRANGE", "MGET", "SMEMBERS", "SORT_RO", "XRANGE",

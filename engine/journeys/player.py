@@ -2,7 +2,6 @@
 
 import asyncio
 import math
-import uuid
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -14,7 +13,7 @@ from engine._causes import Cause, Reason, reworded
 from engine.clock import NS, now_ns
 from engine.journeys import BUILT_IN, Journey, Request
 from engine.journeys._login_form import LoginForm, sends_password
-from engine.journeys._passes import rate_limits
+from engine.journeys._passes import random_ids, rate_limits
 from engine.journeys._passes.trails import TRAIL, Trail, trace_id_of
 from engine.journeys.expiry import REDIRECTS, login_paths, names_login
 from engine.journeys.marks import Marks, as_integer
@@ -110,7 +109,7 @@ class Player:
         self._steps = self._senders(journey.steps, (*BUILT_IN, *self.kept_by_setup), bool(journey.setup))
         self.traces = all(step.traces for step in self._steps)  # no step has a `traceparent` of its own
         self._acknowledging = journey.acknowledging_step
-        self._wants_uuid = journey.sends("uuid")
+        self._random_ids = list(filter(journey.sends, random_ids.FORMATS))
         self._wants_number = journey.sends("mark_number")
         self._setup_marks = Marks.new()
 
@@ -166,7 +165,7 @@ class Player:
         try:
             if self._setup and not user.logged_in:
                 await self.log_in(user, trail)
-            values |= {**user.values, "mark": mark, "uuid": str(uuid.uuid4()) if self._wants_uuid else ""}
+            values |= {**random_ids.new(self._random_ids), **user.values, "mark": mark}
             if self._wants_number:
                 values["mark_number"] = as_integer(mark)
             values = progress.values = values | progress.values | user.values | {TRAIL: trail}
@@ -254,7 +253,7 @@ class Player:
         """Starts without cookies: many login pages redirect a visitor who still has a session."""
         mark, visitor = self._setup_marks.next(), User(user.number, is_visitor=True)
         trail = Trail(trace_id or trace_id_of(mark))
-        values = {TRAIL: trail, "mark": mark, "mark_number": as_integer(mark), "uuid": str(uuid.uuid4())}
+        values = {TRAIL: trail, "mark": mark, "mark_number": as_integer(mark), **random_ids.new()}
         began = now_ns()
         try:
             for i, sender in enumerate(self._setup):

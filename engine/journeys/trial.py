@@ -64,6 +64,7 @@ class Trial(JsonObject):
     effects: tuple[EffectTrial, ...] = ()
     error: Annotated[str, "the first one, after its request or effect; empty if all went well"] = ""
     passes: Annotated[int, "2 where a second one showed whether passes overwrite each other"] = 1
+    log_errors: Annotated[tuple[str, ...], "new errors and warnings in the logs, as `service: line`"] = ()
 
     @property
     def ok(self) -> bool:

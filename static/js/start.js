@@ -5,6 +5,7 @@ import { drawPicker } from './target-picker.js'
 const TYPING_PAUSE = 400 // ms
 const form = document.getElementById('start')
 const part = (id) => document.getElementById(id)
+const drawMaps = () => part('picker').querySelectorAll('.picker').forEach(drawPicker)
 let pending = new AbortController()
 let isTargetNew = false // then the defaults of the other fields change too
 let isImpactChosen = 'impactChosen' in part('choices').dataset // until then, the server proposes one
@@ -26,7 +27,7 @@ function show(answer) {
   for (const id of [...changed, 'summary']) part(id).replaceWith(answer.getElementById(id))
   if (allowed) form.elements.allowed.value = allowed
   isTargetNew = false
-  drawPicker(part('picker'))
+  drawMaps()
   if (focused) part(focused)?.focus({ preventScroll: true })
   part('to-templates').search = `target=${Number.parseInt(new FormData(form).get('target')) || ''}`
 }
@@ -61,10 +62,10 @@ form.addEventListener('input', ({ target }) => {
   isTargetNew ||= ['action', 'target'].includes(target.name)
   update(target.type === 'text' ? TYPING_PAUSE : 0)
 })
-addEventListener('resize', () => drawPicker(part('picker')))
+addEventListener('resize', drawMaps)
 addEventListener('pageshow', () => {
   if ('checked' in part('choices').dataset || !part('picker').querySelector(':checked')) setBusy(false)
   else update()
 })
-drawPicker(part('picker'))
+drawMaps()
 setBusy(true)

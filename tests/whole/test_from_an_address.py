@@ -70,7 +70,7 @@ def test_six_clicks_lead_to_a_running_assessment(
     assert all(word in result for word in ("Works", "stored in redis")), result
     expect(page.locator("#seen-calls")).to_contain_text(notes.provider)
     look("result")
-    click(page.get_by_role("link", name="Next: review the faults"))
+    click(page.get_by_role("link", name="Review assessment"))
     expect(page.locator("#choices")).to_contain_text(f"{notes.provider}, which is not among")
     look("plan")
     plan = page.url

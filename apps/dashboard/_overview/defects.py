@@ -4,6 +4,7 @@ from dataclasses import dataclass, replace
 
 from apps.assessments import veiled
 from apps.assessments.models import Finding
+from apps.targets._applications import with_short_name
 from engine.wire._errors import quoted_bodies
 
 
@@ -20,11 +21,13 @@ class DefectRow:
 
 def describe(row: Finding, calls: int = 1, *, is_public: bool) -> DefectRow:
     found = veiled.public(row.shown) if is_public else row.shown
+    where = row.where if calls == 1 else f"on {calls:,} calls of {found.service}"
+    text = quoted_bodies.without_bodies(found.text) if is_public else found.text
     return DefectRow(
         found.severity,
         found.title,
-        row.where if calls == 1 else f"on {calls:,} calls of {found.service}",
-        quoted_bodies.without_bodies(found.text) if is_public else found.text,
+        with_short_name(where, found.dependency, found.service),
+        with_short_name(text, found.dependency, found.service),
         found.location,
         replace(found, location=None).hint,
         row.get_absolute_url(),

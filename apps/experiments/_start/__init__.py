@@ -1,5 +1,6 @@
 """The page New experiment, which makes an ordinary experiment from a few choices."""
 
+from apps.experiments._start.first import first_experiment
 from apps.experiments._start.views import page, summary
 
-__all__ = ["page", "summary"]
+__all__ = ["first_experiment", "page", "summary"]

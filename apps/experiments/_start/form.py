@@ -8,7 +8,7 @@ from django import forms
 
 from apps.experiments._risk import is_store
 from apps.experiments._start import outages
-from apps.experiments._start.actions import ACTIONS, ALERTS, CUT, DATA, KILL
+from apps.experiments._start.actions import ACTIONS, ALERTS, CUT, DATA, KILL, PAUSE, RESTART
 from apps.experiments._start.application import Application
 from apps.targets._applications import objectives
 from apps.targets.models import Target
@@ -125,7 +125,7 @@ class StartForm(forms.Form):
         self._unused = unused | ({"delay"} if self.action.key != "slow" else set())
 
     def _usual_impact(self) -> str:
-        if self.objectives.downtime is not None and self.action in (KILL, CUT, DATA):
+        if self.objectives.downtime is not None and self.action in (KILL, PAUSE, RESTART, CUT, DATA):
             return "outage"
         return "errors" if self.why_outage_lasts else self.action.allowed
 

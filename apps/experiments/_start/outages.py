@@ -1,6 +1,6 @@
 """Whether a service is gone for the whole fault, so that users can only recover after it."""
 
-from apps.experiments._start.actions import CUT, KILL, Action
+from apps.experiments._start.actions import CUT, KILL, PAUSE, Action
 from apps.experiments._start.application import Application
 from apps.targets import calls
 from apps.targets.models import Target
@@ -20,6 +20,8 @@ def why_lasting(
         return f"{service.name} can't reach {called.name} until the fault ends."
     if action == CUT:
         return f"No other node takes over, so {gone.name} is out of reach until the fault ends."
+    if action == PAUSE:
+        return f"No other node takes over, so {gone.name} hangs until the fault ends."
     watchable = calls._watchable(service).nodes if action == KILL else ()
     reasons = [restarters.why_left_down(node) for node in watchable]
     if reasons and all(reasons):

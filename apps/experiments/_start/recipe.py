@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from apps.experiments._start.actions import ALERTS, CUT, DATA, KILL, SLOW, Action
+from apps.experiments._start.actions import ALERTS, CUT, DATA, KILL, PAUSE, RESTART, SLOW, Action
 from apps.experiments._start.application import Application
 from apps.experiments._start.form import JOURNEYS, STALE_READS, StartForm
 from apps.targets.models import Target
@@ -113,6 +113,8 @@ class Recipe:
         where = {"nodes": [self.values["nodes"]], **({"to": self.called.name} if self.called else {})}
         if self.kills:
             return {"kill": where}
+        if self.action in (PAUSE, RESTART):
+            return {self.action.key: where}
         if self.action == ALERTS and self.values["fault"] != "cut":
             return {self.values["fault"]: where}
         if self.action == SLOW:

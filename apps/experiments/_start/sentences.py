@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from django.utils.html import format_html
 from django.utils.safestring import SafeString
 
-from apps.experiments._start.actions import ALERTS, SLOW
+from apps.experiments._start.actions import ALERTS, PAUSE, RESTART, SLOW
 from apps.experiments._start.recipe import Recipe
 from engine import drivers, kinds
 from engine._alerts import alertmanager
@@ -28,6 +28,10 @@ def describe(recipe: Recipe) -> Iterator[str]:
     if recipe.kills:
         verb = "Stops" if _stops_gracefully(recipe) else "Kills"
         yield format_html("{} {}. After {}, chaosboard restarts what is still down.", verb, subject, lasts)
+    elif recipe.action == PAUSE:
+        yield format_html("Freezes {} for {}. Its connections stay open, but get no answer.", subject, lasts)
+    elif recipe.action == RESTART:
+        yield format_html("Stops {} gracefully, and starts it again at once.", subject)
     elif recipe.action == ALERTS and recipe.values["fault"] != "cut":
         yield format_html(
             "{} {} for {}.", "Stops" if recipe.values["fault"] == "stop" else "Freezes", subject, lasts
@@ -57,6 +61,8 @@ def describe(recipe: Recipe) -> Iterator[str]:
 
 def data_outside_stores(recipe: Recipe) -> str:
     """What happens to data where no node of a store ends."""
+    if recipe.action == RESTART:
+        return "Data in memory is lost, but no file is deleted."
     if recipe.kills or (recipe.action == ALERTS and recipe.values["fault"] == "stop"):
         return "Requests in progress and data in memory are lost, but no file is deleted."
     if recipe.service.leader and recipe.values["nodes"] != "all" and len(recipe.service.nodes.all()) > 1:
@@ -71,14 +77,14 @@ def warning(recipe: Recipe, why_outage_lasts: str) -> str:
         return "" if alertmanager.is_set() else NO_API
     if not recipe.has_users:
         return why_outage_lasts
-    if values["allowed"] == "outage" and values["outage"] >= values["duration"]:
+    if recipe.action != RESTART and values["allowed"] == "outage" and values["outage"] >= values["duration"]:
         return (
             "The allowed outage is no shorter than the fault, so the run can pass with users down throughout."
         )
     if not why_outage_lasts or recipe.service.kind == WORKER:
         return why_outage_lasts
     if values["allowed"] == "errors":
-        return f"{why_outage_lasts} So the limit starts after the fault."
+        return f"{why_outage_lasts} Recovery is timed from the {'restart' if recipe.kills else 'end of the fault'}."
     return f"{why_outage_lasts} If users notice that, the run fails with this limit."
 
 

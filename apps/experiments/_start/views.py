@@ -9,7 +9,7 @@ from django.urls import reverse
 from django.views.decorators.http import require_http_methods, require_POST
 
 from apps.experiments import _risk, outgoing, services
-from apps.experiments._start import sentences, users
+from apps.experiments._start import groups, sentences, users
 from apps.experiments._start.actions import ACTIONS, DATA
 from apps.experiments._start.application import Application
 from apps.experiments._start.form import DEFAULTS, StartForm
@@ -104,7 +104,8 @@ def _rehearsed(recipe: Recipe, document: Json, by: By) -> Definition:
     service = recipe.service
     if recipe.action == DATA and not (recipe.has_workload or recipe.producers):
         raise _NeedsJourney(
-            f"Can't check the data of {service.name}: no journey has an effect that may need it.", "Add one."
+            f"Can't check the data of {service.name}: no journey checks the results of its jobs.",
+            "Add a journey with a data check.",
         )
     if recipe.has_workload and service.connection.get("port_only"):
         raise Refused(f"Can't write to {service.name} without a login.", "Add one to the service.")
@@ -177,8 +178,7 @@ def _context(form: StartForm) -> dict[str, object]:
     return {
         "form": form,
         "actions": ACTIONS.values(),
-        "services": [(row, str(row.pk), form.accepts(row)) for row in rows],
-        "calls": [(row, to, f"{row.pk}-{to.pk}") for row in rows for to in application.dependencies(row)],
+        "groups": groups.of(form),
         "has_target": any(map(form.accepts, rows)),
         "entry": form.service and application.entry(form.service),
         "new_journey": _new_journey(application, service) if service and lacks_journey else "",

@@ -1,8 +1,13 @@
 """Applications follow from the service map, and get their names from its projects."""
 
 from apps.targets._applications import objectives
-from apps.targets._applications.names import Application, applications
-from apps.targets._applications.service_map import ServiceMap, entries_by_service, in_applications_of
+from apps.targets._applications.names import Application, applications, is_proxy, short_name, with_short_name
+from apps.targets._applications.service_map import (
+    ServiceMap,
+    entries_by_service,
+    in_applications_of,
+    with_workers,
+)
 
 __all__ = [
     "Application",
@@ -10,5 +15,9 @@ __all__ = [
     "applications",
     "entries_by_service",
     "in_applications_of",
+    "is_proxy",
     "objectives",
+    "short_name",
+    "with_short_name",
+    "with_workers",
 ]

@@ -7,7 +7,14 @@ from typing import NamedTuple
 
 from apps.targets._applications.projects import projects
 from apps.targets._applications.service_map import ServiceMap
-from apps.targets.dependencies import needed_by
+from apps.targets.dependencies import dependent_keys, needed_by
+from engine.target import WORKER
+
+_PROXY = re.compile(
+    r"(.*[-_./ ])?(nginx|openresty|haproxy|envoy|traefik|caddy|apache2?|httpd|lighttpd|varnishd?|kong"
+    r"|proxy|ingress|balancer|lb)[-_]?\d*",
+    re.IGNORECASE,
+)
 
 
 class Application(NamedTuple):
@@ -26,16 +33,63 @@ def applications(names: Mapping[int, str], kinds: Mapping[int, str]) -> list[App
     callers = {caller for keys in arrows.values() for caller in keys}
     members = ServiceMap(kinds, arrows).applications()
     homes = {entry: _home(entry, keys, callers, project_of) for entry, keys in members.items()}
-    wanted = Counter(home or names[entry] for entry, home in homes.items())
+    titles = {
+        entry: homes[entry] or _title(entry, {key: names[key] for key in keys}, kinds, arrows)
+        for entry, keys in members.items()
+    }
+    wanted = Counter(titles.values())
     found = []
     for entry, keys in members.items():
-        home = homes[entry]
-        labels = _without_prefix(home or names[entry], {key: names[key] for key in keys})
-        is_ambiguous = home and wanted[home] > 1
-        label = f"{home}/{labels[entry]}" if is_ambiguous else home or names[entry]
+        home, title = homes[entry], titles[entry]
+        labels = _without_prefix(title, {key: names[key] for key in keys})
+        is_ambiguous = wanted[title] > 1 and (home or title != names[entry])
+        label = f"{title}/{labels[entry]}" if is_ambiguous else title
         guests = {key for key in keys if project_of.get(key, home) != home}
         found.append(Application(entry, label, labels, guests))
     return found
+
+
+def is_proxy(name: str) -> bool:
+    """Discovery names a proxy after its program, and people name it after its job."""
+    return bool(_PROXY.fullmatch(name))
+
+
+def _title(
+    entry: int, names: Mapping[int, str], kinds: Mapping[int, str], arrows: Mapping[int, list[int]]
+) -> str:
+    """The name of the outermost service with the application's own code, or the start that most names share with it."""
+    own = entry
+    if is_proxy(names[entry]):
+        coded = [key for key in names if kinds[key] in ("http", "grpc", WORKER) and not is_proxy(names[key])]
+        own = min(
+            coded,
+            key=lambda key: (kinds[key] == WORKER, len(dependent_keys(key, arrows)), key),
+            default=entry,
+        )
+    name = names[own]
+    for start in _starts(name):
+        sharing = sum(bool(re.match(rf"{re.escape(start)}([-_ ]|$)", other)) for other in names.values())
+        if sharing > 1 and 2 * sharing >= len(names):
+            return start
+    return name
+
+
+def _starts(name: str) -> list[str]:
+    """`my shop api`, `my shop` and `my` for the first of these."""
+    separators = re.finditer(r"(?<=.)[-_ ](?=[^\W\d_])", name)
+    return [name, *reversed([name[: separator.start()] for separator in separators])]
+
+
+def short_name(name: str, beside: str) -> str:
+    """`db` for `shop-db`, where the reader also sees `shop-api` or `shop`."""
+    shared = next((start for start in _starts(name) if start in _starts(beside)), name)
+    rest = name[len(shared) + 1 :]
+    return rest if len(rest) > 1 else name
+
+
+def with_short_name(text: str, name: str, beside: str) -> str:
+    """The text with the `short_name` of a service, except where its name is part of an address or of another name."""
+    return re.sub(rf"(?<!\S){re.escape(name)}(?=[.,]?(\s|$))", lambda _: short_name(name, beside), text)
 
 
 def _home(entry: int, keys: Collection[int], callers: Collection[int], project_of: Mapping[int, str]) -> str:

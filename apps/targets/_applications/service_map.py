@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Mapping
 
-from apps.targets.dependencies import dependent_keys
+from apps.targets.dependencies import complete, dependencies, dependent_keys
 from apps.targets.models import Target
 from engine.target import WORKER
 
@@ -67,6 +67,13 @@ def in_applications_of(services: Iterable[int], needed_by: Mapping[int, list[int
     entries = entries_by_service(needed_by)
     wanted = {entry for key in services for entry in entries.get(key, ())}
     return {key for key, own in entries.items() if own & wanted}
+
+
+def with_workers(service: Target) -> list[Target]:
+    """The service, all that it depends on, the workers that share any of those, and what these depend on."""
+    own = [service, *dependencies(service)]
+    workers = list(complete().filter(kind=WORKER, depends_on__in=own).distinct())
+    return list(dict.fromkeys([*own, *workers, *(row for worker in workers for row in dependencies(worker))]))
 
 
 def _sharing_most(applications: Mapping[int, set[int]], services: set[int]) -> list[int]:

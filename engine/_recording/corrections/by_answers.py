@@ -109,6 +109,9 @@ def fetched_anew(script: Script, seen: Seen) -> list[Problem]:
                     draft.replace(value, value.text.replace(f"{{{name}}}", new))
             script.steps.insert(script.steps.index(draft), again)
             return [
-                Problem(again.line, "Each pass now fetches this page, since its token is good only once.")
+                Problem(
+                    again.line,
+                    "The journey now fetches this page each time, since its token is good only once.",
+                )
             ]
     return []

@@ -11,17 +11,20 @@ from engine._recording.answers.reply import Reply, is_random
 from engine._recording.script import Script, Seen
 from engine.errors import Problem
 from engine.exchange.journeys import marking
-from engine.exchange.journeys.calls import Paste
+from engine.exchange.journeys.calls import Paste, words_of
 from engine.exchange.journeys.draft import Draft, Value, spelling
+from engine.journeys._passes import random_ids
 from engine.journeys.expiry import names_login
-from engine.journeys.templates import is_secret_field
+from engine.journeys.templates import PLACEHOLDER, is_secret_field
 from engine.json_object import Json
 from engine.text import join
 
 CONFLICTS = (400, 409, 412, 422, 500)  # a database's unique index often ends in a 500
 REFUSED = "since the service refuses it a second time"
-CARRIES = "so that each pass can be found"
-REPEATS = "since the service takes a pass with the same one as a repeat"
+CARRIES = "so that its data can be found"
+REPEATS = "since the service may ignore a request that repeats it"
+_ID = re.compile(r"\b(id|uid|uuid|guid|key|nonce)$")
+_OWN_ID = r"(client )?((event|message|msg|job|task|request|transaction|txn|insert|delivery|dedup\w*|{noun}) )?(uu|gu)?id"
 _IDENTIFIES = re.compile(
     r"(mail|name|login|user|slug|code|sku|key|identifier|number|no|title|handle|phone|isbn|^id)$"
 )
@@ -39,7 +42,9 @@ class Choice(NamedTuple):
         for value in self.values:
             marking.put(script.part_of(draft), draft, value)
         names = ["the end of the path" if value.where == "path" else value.name for value in self.values]
-        return [Problem(draft.line, f"Each pass now sends its own value for {join(names)}, {self.why}.")]
+        return [
+            Problem(draft.line, f"The request now sends a new value for {join(names)} each time, {self.why}.")
+        ]
 
 
 def choices(script: Script, seen: Seen) -> Iterator[Choice]:
@@ -105,15 +110,24 @@ def _marked_fields(draft: Draft) -> list[str]:
 
 
 def keys(script: Script) -> Iterator[Choice]:
-    """The UUIDs by which a service may know a request again, and only repeat its first answer."""
+    """The fixed IDs by which a service may recognize a request as a repeat, the likeliest first."""
     for draft in reversed([draft for draft in script.steps if draft.writes]):
-        for value in dict.fromkeys(draft.values()):
-            if (
-                value.where != "path"
-                and marking.unique(value) == "{uuid}"
-                and not is_secret_field(value.name)
-            ):
-                yield Choice(script.drafts.index(draft), (value,), REPEATS)
+        ids = [value for value in dict.fromkeys(draft.values()) if _is_fixed_id(value, draft)]
+        for value in sorted(ids, key=lambda value: not is_own_id(value, draft)):
+            yield Choice(script.drafts.index(draft), (value,), REPEATS)
+
+
+def is_own_id(value: Value, draft: Draft) -> bool:
+    """Whether its name says that it identifies what the request creates, as `event_id` does and `user_id` does not."""
+    pattern = _OWN_ID.format(noun=re.escape(marking.noun(draft)))
+    return draft.call.method == "POST" and bool(re.fullmatch(pattern, " ".join(words_of(value.name))))
+
+
+def _is_fixed_id(value: Value, draft: Draft) -> bool:
+    if value.where == "path" or is_secret_field(value.name) or PLACEHOLDER.search(value.text):
+        return False
+    is_named = _ID.search(" ".join(words_of(value.name))) and marking.is_free(value, draft)
+    return bool(random_ids.template(value.text) or (is_named and is_random(value.text)))
 
 
 def _open(draft: Draft) -> list[Value]:

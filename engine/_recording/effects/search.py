@@ -55,7 +55,7 @@ async def search(
     try:
         player = Player(journey, services)
     except EngineError as error:
-        return [], [f"No effects were searched. {error.message}"]
+        return [], [f"Can't search for test data. {error.message}"]
     player.users[0] = user or player.users[0]
     values = [{**one, "mark_number": as_integer(one["mark"])} for one in passes]
     player.remember(()).update({one["mark"]: one for one in values})
@@ -108,10 +108,10 @@ class _Search:
                 async for place in places:
                     found.append(place)
         except TimeoutError:
-            self._notes.append(f"The search for effects in {source} ended after {SEARCH_TIMEOUT:g} s.")
+            self._notes.append(f"The search for test data in {source} ended after {SEARCH_TIMEOUT:g} s.")
         except (Failure, EngineError) as error:
             why = error.message if isinstance(error, EngineError) else str(error)
-            self._notes.append(f"Can't search {source} for effects: {why.rstrip('.')}.")
+            self._notes.append(f"Can't search {source} for test data: {why.rstrip('.')}.")
         return found
 
     async def _verified(self, place: Place) -> Place | None:
@@ -122,13 +122,13 @@ class _Search:
             counts = await asyncio.wait_for(self._counts(place.effect), VERIFY_TIMEOUT)
         except TimeoutError:
             self._notes.append(
-                f"Reading {place.label} takes more than {VERIFY_TIMEOUT:g} s, too long for an effect."
+                f"Reading {place.label} takes more than {VERIFY_TIMEOUT:g} s, too long for a data check."
             )
             return None
         except (Failure, EngineError):
             return None
         if not all(counts):
-            return replace(place, why_not="it does not keep every pass") if any(counts) else None
+            return replace(place, why_not="it does not keep every request") if any(counts) else None
         times = ONCE if place.shows_duplicates and max(counts) == 1 else AT_LEAST_ONCE
         return replace(place, effect=place.effect | {"times": times})
 
@@ -161,13 +161,17 @@ class _Search:
         ]
         room = MAX_EFFECTS - len(own)
         self._notes += [
-            reworded(p.why_not, f"The passes are also in {p.label}. It is no effect: {p.why_not}.")
+            reworded(
+                p.why_not, f"The test data is also in {p.label}. That place is not checked: {p.why_not}."
+            )
             for p in places
             if p.why_not
         ]
-        self._notes += [f"The passes are also in {p.label}. Another effect is more reliable." for p in spare]
         self._notes += [
-            f"The passes are also in {p.label}. The journey has enough effects." for p in chosen[room:]
+            f"The test data is also in {p.label}. Another data check is more reliable." for p in spare
+        ]
+        self._notes += [
+            f"The test data is also in {p.label}. The journey has enough data checks." for p in chosen[room:]
         ]
         taken, found = {effect["name"] for effect in own}, []
         for place in chosen[:room]:

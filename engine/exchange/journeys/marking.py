@@ -10,6 +10,7 @@ from engine.credentials import REFERENCES
 from engine.exchange.journeys.calls import Paste, field_name, words_of
 from engine.exchange.journeys.draft import Draft, Value, is_structured, spelling
 from engine.journeys import GRPC
+from engine.journeys._passes import random_ids
 from engine.journeys.templates import PLACEHOLDER, is_secret_field
 
 MARK = "{mark}"
@@ -78,8 +79,8 @@ def unique(value: Value) -> str:
     text = value.text
     if "{uuid}" in text:
         return text.replace("{uuid}", MARK)
-    if _UUID.fullmatch(text):
-        return "{uuid}"
+    if random_id := random_ids.template(text):
+        return random_id
     if not value.is_text:
         return "{mark_number}"
     if number := re.fullmatch(r"(\+?)\d[\d ]*", text):  # the digit before it keeps it a text in JSON

@@ -7,6 +7,7 @@ __all__ = [
     "first_failures",
     "logins",
     "obtained_secrets",
+    "random_ids",
     "rate_limits",
     "timeouts",
     "trails",

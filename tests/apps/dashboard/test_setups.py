@@ -140,3 +140,13 @@ def test_an_address_without_an_answer_adds_nothing() -> None:
     answer = find(member("blue"), "127.0.0.1:1")
     assert (answer.status_code, "reach" in answer.content.decode()) == (400, True)
     assert not Target.objects.exists()
+
+
+def test_requests_that_are_added_later_replace_the_first_journey(application: Application) -> None:
+    client, application.pages = member("blue"), {"/shop": {}, "/offers": {}}
+    page = find(client, f"{application.address}/shop").url
+    assert "add a request that stores something" in play(client, page)
+    assert client.post(page, {"text": ""}).status_code == 400
+    client.post(page, {"text": f"curl {application.address}/offers"})
+    _setups.perform(Setup.objects.get().pk)
+    assert [step["get"] for step in Journey.objects.get().document["steps"]] == ["/offers"]

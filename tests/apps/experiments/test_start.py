@@ -183,3 +183,22 @@ def test_a_service_of_another_team_is_neither_shown_nor_started(client, orders):
     assert "payroll" not in summary(client, orders).text
     assert client.post(START, {"target": hidden.pk}).status_code == 400
     assert not Experiment._base_manager.exists()
+
+
+@pytest.mark.parametrize(("action", "verb"), [("pause", "Freezes"), ("restart", "Stops")])
+def test_pause_and_restart_are_offered(ada, orders, action, verb):
+    assert text(summary(ada, orders, action=action)).startswith(f"{verb} the node n0 of orders")
+    ada.post(START, {"target": orders.pk, "action": action}, follow=True)
+    assert Run.objects.get().version.document["faults"][0][action] == {"nodes": ["n0"]}
+
+
+def test_services_stand_below_their_application_once_and_without_its_name(ada):
+    rows = {
+        name: make_target(name, "http") for name in ("shop", "shop-db", "blog", "wiki", "shared", "alone")
+    }
+    for caller, called in (("shop", "shop-db"), ("blog", "shared"), ("wiki", "shared")):
+        rows[caller].depends_on.add(rows[called])
+    page = LexborHTMLParser(ada.get(START).text)
+    assert [title.text() for title in page.css("#picker h3")] == ["blog and wiki", "shop", "Other services"]
+    maps = [[name.text() for name in each.css("b")] for each in page.css(".picker")]
+    assert maps == [["blog", "shared", "wiki"], ["shop", "db"], ["alone"]]

@@ -89,7 +89,7 @@ def test_a_plan_watches_first_and_changes_no_data(admin_client: Client, web: Tar
 def test_a_refused_login_fails_and_offers_no_effect(admin_client: Client, web: Target, notes: Notes) -> None:
     tried = added(admin_client, web, text=notes.paste("wrong")).press("try")
     assert ">Failed<" in tried.text
-    assert "Effects found" not in tried.text
+    assert "Data checks found" not in tried.text
 
 
 def test_a_postman_collection_keeps_its_order_and_waits_for_a_choice(

@@ -2,7 +2,7 @@ from itertools import permutations
 
 import pytest
 
-from apps.targets._applications import ServiceMap
+from apps.targets._applications import ServiceMap, applications, with_short_name
 
 KINDS = {"w": "worker", "d": "postgres", "q": "redis", "l": "tcp"}  # by the first letter of a name
 
@@ -33,3 +33,37 @@ def test_applications_follow_from_the_map_in_any_order(arrows: str, expected: di
         kinds = {key: KINDS.get(name[0], "http") for key, name in enumerate(names) if name != "hidden"}
         found = ServiceMap(kinds, needed_by).applications()
         assert {names[e]: " ".join(sorted(names[k] for k in keys)) for e, keys in found.items()} == expected
+
+
+@pytest.mark.parametrize(
+    ("chain", "label", "labels"),
+    [
+        ("nginx>bugsink>db", "bugsink", "nginx bugsink db"),
+        ("haproxy>caddy-2>shop>payments", "shop", "haproxy caddy-2 shop payments"),
+        ("shop-proxy>shop-web>shop-mail>db", "shop", "proxy web mail db"),
+        ("order-api>db", "order-api", "order-api db"),
+        ("haproxy>db", "haproxy", "haproxy db"),
+    ],
+)
+def test_an_application_is_named_after_its_own_code(db, monkeypatch, chain, label, labels):
+    names = dict(enumerate(chain.split(">")))
+    arrows = {key: [key - 1] for key in names if key}
+    monkeypatch.setattr("apps.targets._applications.names.needed_by", lambda: arrows)
+    (found,) = applications(names, {key: KINDS.get(name[0], "http") for key, name in names.items()})
+    assert (found.label, [found.labels[key] for key in names]) == (label, labels.split())
+
+
+@pytest.mark.parametrize(
+    ("caller", "called", "shown"),
+    [
+        ("shop demo api", "shop demo payments", "payments"),
+        ("shop", "shop-db", "db"),
+        ("shop-api", "shop", "shop"),
+        ("shop", "shop-2", "shop-2"),
+        ("service-a", "service-b", "service-b"),
+        ("blog-api", "shop-db", "shop-db"),
+    ],
+)
+def test_an_entry_of_a_list_names_its_application_once(caller, called, shown):
+    text = with_short_name(f"from {caller} to {called}, at {called}:80", called, caller)
+    assert text == f"from {caller} to {shown}, at {called}:80"

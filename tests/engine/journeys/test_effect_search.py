@@ -172,7 +172,7 @@ async def test_a_list_of_the_newest_is_left_out_for_the_page_of_each_pass(app: A
 
     assert (effect["get"], effect["times"]) == ("/orders/{id}", "at-least-once")
     assert notes == [
-        "The passes are also in GET /orders. It is no effect: it seems to be cut off, and no paging was found."
+        "The test data is also in GET /orders. That place is not checked: it seems to be cut off, and no paging was found."
     ]
 
 
@@ -293,8 +293,8 @@ def check_tables(found: Found, database: str) -> None:
         ("revisions", database, "at-least-once"),
     ]
     assert notes == [
-        "The passes are also in table jobs of db. It is no effect: it seems to be a queue.",
-        "The passes are also in table objectcache of db. It is no effect: it seems to be a cache.",
+        "The test data is also in table jobs of db. That place is not checked: it seems to be a queue.",
+        "The test data is also in table objectcache of db. That place is not checked: it seems to be a cache.",
     ]
 
 
@@ -323,4 +323,4 @@ async def test_mariadb_is_searched(app: Application, mariadb: Cluster) -> None:
 async def test_a_store_that_is_away_is_named(app: Application, server: valkey.Server) -> None:
     server.kill()
     _, notes = await search(app, store("redis", server.port))
-    assert notes == ["Can't search service db for effects: connection refused."]
+    assert notes == ["Can't search service db for test data: connection refused."]

@@ -162,7 +162,9 @@ for test, path in tests.items():
     out, notes = capfd.readouterr()
     log = httpx.get(f"{url}log").json()
     replayed = log.count("POST /checkout") + log.count("POST /notes") - 3
-    assert [line for line in notes.splitlines() if "Sent " in line] == [f"note: Sent {replayed} passes."]
+    assert [line for line in notes.splitlines() if "Sent " in line] == [
+        f"note: Sent the journey {replayed} times."
+    ]
     assert "tests that fail or get an error: fill." in notes
     assert "tests that end with a refused request: empty." in notes
     assert "to other services were seen" in out

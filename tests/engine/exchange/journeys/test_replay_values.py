@@ -176,7 +176,7 @@ async def test_a_key_that_makes_the_service_repeat_its_answer_is_renewed(
     browser.fetch("POST", "/payments", json={"note": TYPED} | data, headers=headers)
     await assert_proved(site, browser.copy("curl"))
     repeated = await prove(site, browser.copy("curl"))
-    assert not repeated.ok or "Both passes got the same id" in str(repeated.notes)
+    assert not repeated.ok or "Two requests got the same ID" in str(repeated.notes)
 
 
 async def test_a_later_request_goes_to_the_url_in_a_location(site: Site, browser: Browser) -> None:
@@ -211,7 +211,7 @@ async def test_passes_that_must_change_one_revision_are_not_proved(
 
     browser.fetch("PUT", "/db/plan", json={"title": TYPED} | browser.fetch("GET", "/db/plan").json())
     proof = await prove(site, browser.copy(kind))
-    assert proof.error.startswith("Two passes at the same time fail. PUT /db/plan: status 409")
+    assert proof.error.startswith("The journey fails when it is sent twice at once. PUT /db/plan: status 409")
 
 
 @BOTH
