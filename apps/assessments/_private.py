@@ -66,7 +66,9 @@ def of_finding(stored: Json, seen: Collection[str], *, sees_all: bool) -> Json:
     shown = stored | {"evidence": [excerpt for excerpt in evidence if excerpt not in hidden]}
     if service in seen and all(excerpt["type"] == "response" for excerpt in hidden):
         return shown  # no other field draws on the response of another service
-    if stored.get("library"):  # its fix names it too
+    is_of_other_team = bool(seen) and service not in seen
+    quotes_settings = is_of_other_team and rules.About.SETTINGS in rules.named(stored["kind"]).about
+    if stored.get("library") or quotes_settings:  # its fix names them too
         usual = getattr(rules.named(stored["kind"]), "fix", "")
         shown["fix"] = stored.get("general_fix") or usual.format(
             service=service, dependency=stored["dependency"]

@@ -229,6 +229,8 @@ def _advised(finding: Finding, observation: Observation, history: Sequence[Obser
         rule.borrows_fixes_of(observation) or finding.kind,
         WORKER if is_interrupted else dependency.kind,
         texts,
+        has_hung=any(journey.under.timed_out for journey in observation.journeys)
+        or observation.has(Trait.FREEZES_NODE),
         connecting=observation.has(Trait.BLOCKS_CONNECTS),
         programs=_programs(same_calls, service),
     )

@@ -12,6 +12,7 @@ import yaml
 
 from engine import _frames
 from engine.assessment import rules
+from engine.assessment.kinds import NO_TIMEOUT
 from engine.assessment.rules import About
 
 DATA = Path(__file__).with_suffix(".yaml")
@@ -61,6 +62,7 @@ class Library:
     variants: Sequence[Variant] = ()
     empties_pool: bool = False
     pings: bool = False
+    skips_nodes: Mapping[str, str] | None = None
 
     def with_variant(self, variant: Variant) -> "Library":
         return replace(
@@ -99,17 +101,21 @@ def advice(
     texts: Sequence[str],
     *,
     connecting: bool = False,
+    has_hung: bool = False,
     programs: Collection[str] = (),
 ) -> Advice | None:
     """Returns the fix of the first library that `texts` name. Returns None if it has none for `kind`.
 
     A library that has called the application adds its own fix, or gives the only one.
     `programs` are the names of the caller's processes, if they are known.
+    A balancer also needs a timeout to use another node, but only if a call `has_hung`.
     """
     found, is_timeout = None, About.TIMEOUT in rules.named(kind).about
     if library := recognize(dependency_kind, texts, programs):
         fix = library.fix(CONNECTING, dependency_kind) if connecting and is_timeout else ""
         fix = fix or library.fix(kind, dependency_kind)
+        if fix and has_hung and About.SPARE_NODES in rules.named(kind).about:
+            fix = f"{fix} {library.fix(NO_TIMEOUT, dependency_kind)}".rstrip()
         found = Advice(library.name, fix, library.docs) if fix else None
     for outer in libraries():
         fix = outer.fix(kind, dependency_kind) if outer.around and dependency_kind in outer.kinds else ""
@@ -119,6 +125,14 @@ def advice(
             # A remark on a timeout does not say how to set one.
             return None if is_timeout else Advice(outer.name, fix, outer.docs)
     return found
+
+
+def for_skipped_nodes(line: str) -> Advice | None:
+    """Returns the fix for a balancer whose log line says that it has no node left to try."""
+    for library in libraries():
+        if library.skips_nodes and re.search(library.skips_nodes["message"], line):
+            return Advice(library.name, library.skips_nodes["fix"], library.docs)
+    return None
 
 
 def recognize(dependency_kind: str, texts: Sequence[str], programs: Collection[str] = ()) -> Library | None:

@@ -13,6 +13,7 @@
 #   program   the name of its processes, if it is a server with a configuration file
 #   empties_pool  one failed call makes it discard all pooled connections, so later requests don't show a stale one
 #   pings     its fix for `stale-connection` finds a silent connection too. Those of other libraries are for reset ones.
+#   skips_nodes  of a balancer: the `message` that it logs when it has marked all nodes as failed, and the `fix`
 #   variants  its drivers or async forms. If the `signs` of just one match, its `fixes` and `catch` replace the library's.
 #             So a setting that some driver refuses belongs in a variant. An empty fix leaves the general one.
 
@@ -639,6 +640,12 @@
   docs: https://nginx.org/en/docs/http/ngx_http_proxy_module.html#proxy_read_timeout
   kinds: [http, grpc, tcp]
   program: nginx
+  skips_nodes:
+    message: \bno live upstreams\b
+    fix: >-
+      Check that each `server` of nginx's `upstream` has a short `fail_timeout`, such as `fail_timeout=2s`, and restart nodes further apart than that.
+      nginx logged “no live upstreams”: by default it skips a failed node for 10 s, even if the node is back.
+      Cost: more requests first try a node that is down.
   messages: '\[\w+\] \d+#\d+: \*\d+ .{0,200} upstream, client: .{0,200} request: '
   fixes:
     no-timeout: >-
@@ -649,8 +656,8 @@
       `set $backend shop:8080; proxy_pass http://$backend;`. Otherwise nginx resolves a name only when it starts.
     slow-recovery: Add `fail_timeout=2s` to each `server` of the `upstream`. nginx skips a failed server for that long.
     single-point: >-
-      Set `proxy_next_upstream error timeout;`, and list all nodes in the `upstream`. To give up a silent node, add
-      `proxy_connect_timeout 1s;` and `proxy_read_timeout 3s;`. With `fastcgi_pass`, `uwsgi_pass` or `grpc_pass`, use that prefix instead.
+      Set `proxy_next_upstream error timeout;`, and list all nodes in the `upstream`.
+      With `fastcgi_pass`, `uwsgi_pass` or `grpc_pass`, use that prefix instead.
   variants:
     - name: HTTP
       signs: 'upstream: "https?://'
@@ -683,6 +690,12 @@
   docs: https://docs.haproxy.org/2.6/configuration.html#4.2-timeout%20server
   kinds: [http]
   program: haproxy
+  skips_nodes:
+    message: \bbackend \S+ has no server available!
+    fix: >-
+      Check that each `server` of HAProxy's `backend` is checked often, as with `check inter 1s rise 2`.
+      HAProxy logged that no server was available: it uses a node again only after several good checks.
+      Cost: more health checks.
   messages: '\bServer \S+/\S+ is DOWN, reason: |\bbackend \S+ has no server available!|\bhaproxy\[\d+\]: |\bNo server is available to handle this request'
   fixes:
     no-timeout:

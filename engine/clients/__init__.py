@@ -170,6 +170,10 @@ class Client(ABC):
     def open(self, target: Target, use: DataSpec) -> Dataset:
         """`use.what` must be one of `keeps`, and `why_not_supported` must be empty."""
 
+    def for_service(self, target: Target) -> "Client":
+        """This client with the options that it takes from the service's connection. Raises Refused."""
+        return self
+
     def why_not_supported(self, use: DataSpec) -> str:
         """Why the client cannot do what `use` asks; "" if it can."""
         if use.read_from != "replicas":

@@ -76,7 +76,10 @@ class Mongodb(Client):
         return super().why_not_supported(use)
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
-        return _Dataset(target, use, self._as_in(target.connection.options)._documents(target, use))
+        return _Dataset(target, use, self.for_service(target)._documents(target, use))
+
+    def for_service(self, target: Target) -> "Mongodb":
+        return self._as_in(target.connection.options)
 
     def _as_in(self, options: Mapping[str, str]) -> "Mongodb":
         """With the options of the service's URL for the parameters that are not set."""

@@ -190,6 +190,7 @@ def _judged(
         convergence=_convergence(run),
         load=_load(run),
         versions=run.versions,
+        settings=run.settings,
         operations=operations,
         checks=tuple(checks),
         expectations=tuple(expected),

@@ -17,7 +17,7 @@ from engine.history import History, in_run
 from engine.history import read as read_history
 from engine.journeys import recorded
 from engine.json_object import Json
-from engine.judge import _client_calls, _fault_ends
+from engine.judge import _client_calls, _fault_ends, setting_result
 from engine.judge.node_recovery import Lane, lanes
 from engine.judge.readings import Readings, of_node, of_operations, readings
 from engine.judge.recovery import in_time
@@ -80,6 +80,11 @@ class Recording:
         facts = (event.data for event in self.events if event.kind == "fact")
         versions = next((fact["value"] for fact in facts if fact["name"] == "versions"), None)
         return versions and Versions.from_dict(versions)
+
+    @cached_property
+    def settings(self) -> tuple[setting_result.SettingValue, ...]:
+        rows = read_json(self.directory / setting_result.FILE) or ()
+        return tuple(map(setting_result.SettingValue.from_dict, rows))
 
     @cached_property
     def phases(self) -> list[Phase]:

@@ -14,6 +14,7 @@ from engine.judge._call_table.traced_calls import CallArrow, TracedCall
 from engine.judge.call_result import CallsUnderFault
 from engine.judge.cluster_result import Cluster
 from engine.judge.journey_result import JourneyResult, OwnLoad
+from engine.judge.setting_result import SettingValue
 from engine.judge.timeline_result import WorkloadTimeline
 from engine.verdict import Judgement, Verdict
 
@@ -532,6 +533,7 @@ class Result(JsonObject):
     alerting: Annotated[Alerting | None, "null if no alert arrived and none was expected"] = None
     cluster: Cluster | None = None
     timeline: WorkloadTimeline | None = None
+    settings: Annotated[tuple[SettingValue, ...], "those that could be read before the first fault"] = ()
     open_work: tuple[OpenWork, ...] = ()
     not_running: Annotated[
         tuple[str, ...], "of a run without faults: the services with a node whose process was gone at the end"

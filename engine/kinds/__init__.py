@@ -14,15 +14,19 @@ from urllib.parse import parse_qsl, unquote
 from engine import plugins
 from engine.errors import suggest
 from engine.json_object import Json
+from engine.kinds._safeguards import IN_CLIENTS as IN_CLIENTS
+from engine.kinds._safeguards import PLAIN as PLAIN
+from engine.kinds._safeguards import SETUP as SETUP
+from engine.kinds._safeguards import SLOW_FAILOVERS as SLOW_FAILOVERS
+from engine.kinds._safeguards import Finding as Finding
+from engine.kinds._safeguards import Safeguard as Safeguard
+from engine.kinds._safeguards import Setting as Setting
 from engine.registry import Registry
 
 if TYPE_CHECKING:
     import asyncio
 
 T = TypeVar("T")
-# Writes were lost when the leader changed; writes were lost without a new leader; a checker found an anomaly;
-# a new leader took over, but too late; the service did not recover by itself.
-Finding = Literal["failover", "crash", "anomaly", "slow-failover", "no-recovery"]
 USUAL_QUERY = {  # what the URLs of many clients call the fields of a connection
     **dict.fromkeys(("sslrootcert", "ssl_ca_certs", "ssl-ca"), "ca"),
     **dict.fromkeys(("sslcert", "ssl_certfile", "ssl-cert"), "certificate"),
@@ -160,6 +164,10 @@ class Kind:
     workload: ClassVar[str] = "set"  # the one with which templates look for lost writes
     durable: ClassVar[bool] = False  # with stock settings, a write is on disk before it is acknowledged
     in_memory: ClassVar[bool] = False  # with stock settings, a crash of the leader can empty all nodes
+    # The only settings that a run stores of those from `Session.read_settings`. Never list a secret.
+    settings: ClassVar[tuple[str, ...]] = ()
+    safeguards: ClassVar[tuple[Safeguard, ...]] = ()  # against each finding, the first missing one is advised
+    # What to check for a finding without a safeguard. The safeguards are added, for programs of earlier releases.
     advice: ClassVar[Mapping[Finding, Remedy]] = {}
     # Replaces parts of `advice` where the version of the nodes has this word.
     advice_with: ClassVar[Mapping[str, Mapping[Finding, Remedy]]] = {}
@@ -171,6 +179,9 @@ class Kind:
         for name in vars(cls):
             if not name.startswith("_") and name not in facts:
                 raise TypeError(f"{name} is no fact of a kind; {suggest(name, facts)}")
+        for safeguard in reversed(cls.safeguards):
+            remedy = Remedy(f"Cost: {safeguard.cost}.", safeguard.code)
+            cls.advice = {**cls.advice, **dict.fromkeys(safeguard.against, remedy)}
 
     def read_url(self, url: Url) -> tuple[Json, dict[str, str]]:
         """The connection's fields in the path and query, and the rest of the query. Raises ValueError."""

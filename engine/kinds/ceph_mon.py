@@ -1,4 +1,4 @@
-from engine.kinds import Failover, Kind
+from engine.kinds import Failover, Kind, Remedy
 
 
 class CephMon(Kind):
@@ -13,3 +13,5 @@ class CephMon(Kind):
     greeting = rb"ceph v2"
 
     failover = Failover(25.0, "mon_lease")  # two leases of 5 s, then up to three election timeouts
+
+    advice = {"slow-failover": Remedy("Check whether `mon_lease` can be lower.")}

@@ -1,4 +1,8 @@
-from engine.kinds import Failover, Kind, Remedy
+from engine.kinds import SLOW_FAILOVERS, Failover, Kind, Remedy, Safeguard, Setting
+from engine.kinds._shared.safeguards import (
+    NEEDLESS_FAILOVERS,
+    current_reads,
+)
 
 
 def election(timeout: int | None = None) -> Failover:
@@ -24,6 +28,25 @@ class Etcd(Kind):
     client_like = "grpc"
     templates = ("database-crashes",)
     durable = True
+    settings = ("election-timeout", "heartbeat-interval")
+    safeguards = (
+        current_reads(
+            "--consistency=l",
+            "reads are linearizable, so each one needs a majority",
+            "in etcdctl, and no serializable reads in other clients",
+            is_proven=True,
+        ),
+        Safeguard(
+            SLOW_FAILOVERS,
+            (Setting("election-timeout", "500", unit=0.001), Setting("heartbeat-interval", "50", unit=0.001)),
+            NEEDLESS_FAILOVERS,
+            syntax="--{}={}",
+            note="Keep the timeout above ten round trips between the members.",
+            is_proven=True,
+        ),
+    )
     advice = {
-        "failover": Remedy("Check that the disks of etcd sync their writes.", "etcd --unsafe-no-fsync=false")
+        "failover": Remedy(
+            "Check that no member runs with `--unsafe-no-fsync`, and that the disks sync their writes."
+        )
     }

@@ -1,5 +1,5 @@
 from engine.json_object import Json
-from engine.kinds import Kind, Scheme, Url
+from engine.kinds import Kind, Remedy, Scheme, Url
 
 
 class Http(Kind):
@@ -28,6 +28,11 @@ class Http(Kind):
     )
 
     templates = ("backend-fails", "backend-removed")
+    advice = {
+        "stale-read": Remedy(
+            "Check that reads bypass caches and ask for the strongest consistency, such as Consul's `?consistent`."
+        )
+    }
 
     def read_url(self, url: Url) -> tuple[Json, dict[str, str]]:
         """The path and the query are those of the health page."""

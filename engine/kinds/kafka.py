@@ -1,5 +1,20 @@
 from engine.json_object import Json
-from engine.kinds import Extra, Failover, Kind, Knock, Remedy, Scheme, Url
+from engine.kinds import (
+    SLOW_FAILOVERS,
+    Extra,
+    Failover,
+    Kind,
+    Knock,
+    Remedy,
+    Safeguard,
+    Scheme,
+    Setting,
+    Url,
+)
+from engine.kinds._shared.safeguards import (
+    NEEDLESS_FAILOVERS,
+    WAITS_FOR_REPLICA,
+)
 
 API_VERSIONS = b"\0\0\0\x14\0\x12\0\0cbrd\0\x0achaosboard"  # version 0, with the correlation id cbrd
 SAFE = "acks=all, replication.factor=3, min.insync.replicas=2"
@@ -37,23 +52,41 @@ class Kafka(Kind):
 
     templates = ("database-crashes",)
     workload = "queue"
+    settings = (
+        "min.insync.replicas",
+        "default.replication.factor",
+        "unclean.leader.election.enable",
+        "log.flush.interval.messages",
+        "replica.lag.time.max.ms",
+        "broker.session.timeout.ms",
+        "broker.heartbeat.interval.ms",
+    )
+    safeguards = (
+        Safeguard(
+            ("failover", "crash"),
+            (
+                Setting("acks", "all", option="client.acks"),
+                Setting("min.insync.replicas", "2", as_good="[3-9]", option="client.min_insync_replicas"),
+                Setting("unclean.leader.election.enable", "false", option="client.unclean_election"),
+            ),
+            WAITS_FOR_REPLICA,
+            "for your producers and topics",
+            note="Each topic needs three replicas.",
+        ),
+        Safeguard(
+            SLOW_FAILOVERS,
+            (
+                Setting("broker.session.timeout.ms", "4000", unit=0.001),
+                Setting("broker.heartbeat.interval.ms", "1000", unit=0.001),
+            ),
+            NEEDLESS_FAILOVERS,
+        ),
+    )
     advice = {
-        "failover": Remedy(
-            "Acknowledge a record only when two replicas have it, and elect only replicas that are in sync.",
-            f"{SAFE}, unclean.leader.election.enable=false",
-        ),
-        "crash": Remedy(
-            "Kafka acknowledges a record before it is on disk. Keep replicas on other hosts, or flush each record.",
-            f"{SAFE}, or flush.messages=1",
-        ),
-        "slow-failover": Remedy(
-            "Let the controllers give up a silent broker sooner. The default is 9 s.",
-            "broker.session.timeout.ms=4000, broker.heartbeat.interval.ms=1000",
-        ),
         "no-recovery": Remedy(
-            "Check that a majority of the controllers runs, and that each partition has enough replicas in sync.",
-            "kafka-topics.sh --describe --under-min-isr-partitions",
-        ),
+            "Check that a majority of the controllers runs, and that each partition has enough replicas in sync. "
+            "`kafka-topics.sh --describe --under-min-isr-partitions` lists those that don't."
+        )
     }
     stores = {"kafka": "engine.journeys.stores.kafka:read"}
 

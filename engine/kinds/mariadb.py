@@ -1,5 +1,7 @@
 from engine.kinds import Extra, Remedy, Scheme
-from engine.kinds._shared.mysql_facts import DURABLE, HANDSHAKE, SEMI_SYNCHRONOUS, SYNC, MysqlFamily
+from engine.kinds._shared.mysql_facts import HANDSHAKE, SAFEGUARDS, SETTINGS, MysqlFamily, semi_synchronous
+
+_SEMI_SYNCHRONOUS = semi_synchronous("master", "slave")
 
 
 class Mariadb(MysqlFamily):
@@ -17,15 +19,10 @@ class Mariadb(MysqlFamily):
     auxiliary_ports = {"mariadb": (4444, 4567, 4568)}
     logins = {"user": ("MARIADB_USER", "MYSQL_USER"), "database": ("MARIADB_DATABASE", "MYSQL_DATABASE")}
 
+    settings = (*SETTINGS, *(setting.name for setting in _SEMI_SYNCHRONOUS.settings))
+    safeguards = (*SAFEGUARDS, _SEMI_SYNCHRONOUS)
     advice = {
-        "failover": Remedy(
-            SEMI_SYNCHRONOUS,
-            "rpl_semi_sync_master_enabled=ON, rpl_semi_sync_slave_enabled=ON, "
-            "rpl_semi_sync_master_wait_point=AFTER_SYNC, rpl_semi_sync_master_timeout=3600000",
-        ),
-        "crash": Remedy(SYNC, DURABLE),
         "anomaly": Remedy(
-            "Read from the primary. Use serializable transactions, or repeatable read with snapshot isolation.",
-            "transaction-isolation=SERIALIZABLE, or innodb_snapshot_isolation=ON",
-        ),
+            "Check that reads go to the node that took the writes, in serializable transactions."
+        )
     }

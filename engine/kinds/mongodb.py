@@ -1,7 +1,23 @@
 from urllib.parse import parse_qsl, unquote
 
 from engine.json_object import Json
-from engine.kinds import Failover, Kind, Knock, Remedy, Scheme, Url
+from engine.kinds import (
+    IN_CLIENTS,
+    SLOW_FAILOVERS,
+    Failover,
+    Kind,
+    Knock,
+    Remedy,
+    Safeguard,
+    Scheme,
+    Setting,
+    Url,
+)
+from engine.kinds._shared.safeguards import (
+    NEEDLESS_FAILOVERS,
+    WAITS_FOR_DISK,
+    current_reads,
+)
 
 # OP_MSG with {isMaster: 1, $db: "admin"}
 IS_MASTER = (
@@ -14,6 +30,7 @@ SWITCHES = {  # by the key of a query: the connection's field, and its value for
     "tlsinsecure": ("verify", False),
     "tlsallowinvalidcertificates": ("verify", False),
 }
+_MAJORITY = Setting("w", "majority", option="client.w")
 
 
 def election(timeout: int | None = None) -> Failover:
@@ -67,25 +84,48 @@ class Mongodb(Kind):
     failover = election()
 
     templates = ("database-crashes", "slow-database")
+    settings = ("w", "readConcern", "writeConcernMajorityJournalDefault", "settings.electionTimeoutMillis")
+    safeguards = (
+        Safeguard(
+            ("failover", "crash"),
+            (_MAJORITY,),
+            "each write waits for the journals of a majority",
+            IN_CLIENTS,
+            syntax="{}: {}",
+            is_proven=True,
+        ),
+        Safeguard(
+            ("crash",),
+            (Setting("writeConcernMajorityJournalDefault", "true"),),
+            WAITS_FOR_DISK,
+            "in `rs.reconfig()`",
+            syntax="{}: {}",
+        ),
+        current_reads("readPreference: primary", "more load on the primary", is_proven=True),
+        Safeguard(
+            ("stale-read",),
+            (Setting("readConcern", "linearizable", option="client.read_concern"), _MAJORITY),
+            "each read and write waits for a majority",
+            IN_CLIENTS,
+            syntax="{}: {}",
+            note="Only the primary serves such reads.",
+        ),
+        Safeguard(
+            SLOW_FAILOVERS,
+            (Setting("settings.electionTimeoutMillis", "5000", unit=0.001),),
+            NEEDLESS_FAILOVERS,
+            "in `rs.reconfig()`",
+            syntax="{}: {}",
+            is_proven=True,
+        ),
+    )
     advice = {
-        "failover": Remedy(
-            "Write with a majority, so that a new primary has all acknowledged writes. With an arbiter, the default is w: 1.",
-            "w: majority",
-        ),
-        "crash": Remedy(
-            "Acknowledge writes only after they are in the journal of a majority.", "w: majority, j: true"
-        ),
-        "anomaly": Remedy(
-            "Write with a majority, and use linearizable reads at the primary. Transactions only have snapshot isolation.",
-            "w: majority, readConcern: linearizable, readPreference: primary",
-        ),
-        "slow-failover": Remedy(
-            "Lower the election timeout of the replica set, which is 10 s by default.",
-            "settings.electionTimeoutMillis: 5000",
+        "anomaly": Remedy("Check that your clients write with a majority, and read from the primary."),
+        "isolation": Remedy(
+            "Check that each transaction also updates the documents that it relies on. Snapshots allow write skew."
         ),
         "no-recovery": Remedy(
-            "Check that a majority of the voting members runs, and that one of them has a priority above 0.",
-            "rs.status(), rs.conf()",
+            "Check in `rs.status()` that a majority of the voting members runs, and that one has a priority above 0."
         ),
     }
     stores = {"mongodb": "engine.journeys.stores.mongodb:read"}

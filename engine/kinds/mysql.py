@@ -1,12 +1,14 @@
 from engine.kinds import Extra, Remedy, Scheme
 from engine.kinds._shared.mysql_facts import (
-    DURABLE,
     HANDSHAKE,
-    SEMI_SYNCHRONOUS,
-    SYNC,
+    SAFEGUARDS,
+    SETTINGS,
     MysqlFamily,
     group_failover,
+    semi_synchronous,
 )
+
+_SEMI_SYNCHRONOUS = semi_synchronous("source", "replica")
 
 
 class Mysql(MysqlFamily):
@@ -25,15 +27,10 @@ class Mysql(MysqlFamily):
 
     failover = group_failover()
 
+    settings = (*SETTINGS, *(setting.name for setting in _SEMI_SYNCHRONOUS.settings))
+    safeguards = (*SAFEGUARDS, _SEMI_SYNCHRONOUS)
     advice = {
-        "failover": Remedy(
-            SEMI_SYNCHRONOUS,
-            "rpl_semi_sync_source_enabled=ON, rpl_semi_sync_replica_enabled=ON, "
-            "rpl_semi_sync_source_timeout=3600000",
-        ),
-        "crash": Remedy(SYNC, DURABLE),
         "anomaly": Remedy(
-            "Read from the source. Use serializable transactions, or lock rows with SELECT … FOR UPDATE.",
-            "transaction_isolation=SERIALIZABLE",
-        ),
+            "Check that reads go to the node that took the writes, in serializable transactions."
+        )
     }

@@ -1,6 +1,9 @@
 from typing import TYPE_CHECKING
 
-from engine.kinds import Failover, Kind, Scheme
+from engine.kinds import Failover, Kind, Remedy, Safeguard, Scheme, Setting
+from engine.kinds._shared.safeguards import (
+    current_reads,
+)
 
 if TYPE_CHECKING:
     import asyncio
@@ -28,6 +31,26 @@ class Nats(Kind):
     )
     has_heartbeats = True
     failover = Failover(20.0, "")  # two elections, each after up to 9 s
+
+    settings = ("sync_interval",)
+    safeguards = (
+        Safeguard(
+            ("failover",),
+            (Setting("num_replicas", "3", as_good="4|5", option="client.replicas_of"),),
+            "each write waits for a majority",
+            "for each stream",
+            syntax="{}: {}",
+        ),
+        current_reads("allow_direct: false", "the stream's leader answers all reads", "for each stream"),
+    )
+    advice = {
+        "crash": Remedy(
+            "Check that each stream has file storage, and what the servers logged when they restored it."
+        ),
+        "slow-failover": Remedy(
+            "Allow more time for a failover. The election timeout of NATS has no setting."
+        ),
+    }
 
     async def start_tls(self, reader: "asyncio.StreamReader", writer: "asyncio.StreamWriter") -> None:
         await reader.readline()

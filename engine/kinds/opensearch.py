@@ -1,5 +1,18 @@
 from engine.json_object import Json
-from engine.kinds import USUAL_QUERY, Failover, Kind, Remedy, Scheme, Url
+from engine.kinds import (
+    USUAL_QUERY,
+    Failover,
+    Kind,
+    Remedy,
+    Safeguard,
+    Scheme,
+    Setting,
+    Url,
+)
+from engine.kinds._shared.safeguards import (
+    NEEDLESS_FAILOVERS,
+    WAITS_FOR_DISK,
+)
 
 TRANSPORT = tuple(range(9300, 9310))  # further nodes on one host take the next free port
 SAFE = "index.translog.durability: request, index.number_of_replicas: 1"
@@ -38,21 +51,40 @@ class Opensearch(Kind):
 
     templates = ("database-crashes", "slow-database")
     durable = True
+    settings = (
+        "cluster.fault_detection.leader_check.timeout",
+        "cluster.fault_detection.follower_check.timeout",
+    )
+    safeguards = (
+        Safeguard(
+            ("crash", "failover"),
+            (Setting("index.translog.durability", "request", option="client.durability"),),
+            WAITS_FOR_DISK,
+            "for each index",
+            syntax="{}: {}",
+        ),
+        Safeguard(
+            ("failover", "slow-failover"),
+            (
+                Setting(
+                    "index.number_of_replicas", "1", as_good=r"[1-9]\d*", option="client.number_of_replicas"
+                ),
+            ),
+            "twice the disk space, and each write waits for the replica",
+            "for each index",
+            syntax="{}: {}",
+        ),
+        Safeguard(
+            ("slow-detection",),
+            tuple(Setting(name, "3s", as_good=r"[12]s|([12]?\d{1,3}|3000)ms") for name in settings),
+            NEEDLESS_FAILOVERS,
+            syntax="{}: {}",
+        ),
+    )
     advice = {
-        "crash": Remedy(
-            "Sync the translog before a write is acknowledged, and give each shard a replica.", SAFE
-        ),
-        "failover": Remedy(
-            "Give each shard a replica, and sync the translog before a write is acknowledged.", SAFE
-        ),
-        "slow-failover": Remedy(
-            "Give each shard a replica, and detect a silent manager sooner.",
-            "index.number_of_replicas: 1, cluster.fault_detection.leader_check.timeout: 3s",
-        ),
         "no-recovery": Remedy(
-            "Give each shard a replica, and run three nodes that can be elected as the manager.",
-            "index.number_of_replicas: 1",
-        ),
+            "Check that each shard has a replica, and that three nodes can be elected as the manager."
+        )
     }
 
     def read_url(self, url: Url) -> tuple[Json, dict[str, str]]:

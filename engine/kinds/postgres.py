@@ -2,20 +2,56 @@ import signal
 from typing import TYPE_CHECKING
 
 from engine.json_object import Json
-from engine.kinds import Failover, Kind, Knock, Remedy, Scheme, Url
+from engine.kinds import (
+    PLAIN,
+    Failover,
+    Kind,
+    Knock,
+    Remedy,
+    Safeguard,
+    Scheme,
+    Setting,
+    Url,
+)
+from engine.kinds._shared.safeguards import (
+    NEEDLESS_FAILOVERS,
+    SERIALIZABLE,
+    WAITS_FOR_DISK,
+    WAITS_FOR_REPLICA,
+)
 
 if TYPE_CHECKING:
     import asyncio
 
 SSL_REQUEST = bytes.fromhex("0000000804d2162f")
+PATRONI = "Patroni"  # a setup
+_IN_PATRONI = "in `patronictl edit-config`"
+# Patroni requires that loop_wait + 2 * retry_timeout is at most ttl, which is at least 20.
+_SHORT_LOCK = (
+    Setting("ttl", "20", unit=1),
+    Setting("loop_wait", "2", unit=1),
+    Setting("retry_timeout", "5", unit=1),
+)
+
+
+def patroni_settings(configured: Json) -> Json:
+    """Adds Patroni's defaults to its dynamic configuration."""
+    defaults = {
+        "ttl": 30,
+        "loop_wait": 10,
+        "retry_timeout": 10,
+        "primary_start_timeout": configured.get("master_start_timeout", 300),
+        "synchronous_mode": False,
+        "synchronous_mode_strict": False,
+        "maximum_lag_on_failover": 1048576,
+    }
+    return {name: configured.get(name, default) for name, default in defaults.items()}
 
 
 def patroni_failover(settings: Json, *, survives: bool = False) -> Failover:
     """The leader's lock expires after `ttl`. A Patroni that `survives` its server keeps it while it tries a restart."""
-    ttl, loop_wait = float(settings.get("ttl", 30)), float(settings.get("loop_wait", 10))
-    by_former_name = float(settings.get("master_start_timeout", 300))
-    start = float(settings.get("primary_start_timeout", by_former_name))
-    name, wait = ("primary_start_timeout", start) if survives else ("ttl", ttl)
+    values, name = patroni_settings(settings), "primary_start_timeout" if survives else "ttl"
+    wait, loop_wait = float(values[name]), float(values["loop_wait"])
     named = f"{name} ({wait:g}) and loop_wait ({loop_wait:g})" if settings else f"{name} and loop_wait"
     return Failover(wait + 2 * loop_wait + 5, f"Patroni's {named}")
 
@@ -70,30 +106,80 @@ class Postgres(Kind):
 
     templates = ("database-crashes", "replica-lag", "slow-database")
     durable = True
-    advice = {
-        "failover": Remedy(
-            "Use synchronous replication, so that the standby has all acknowledged writes.",
-            "synchronous_commit = on, synchronous_standby_names = 'ANY 1 (*)'",
+    settings = (
+        "synchronous_commit",
+        "fsync",
+        "full_page_writes",
+        "synchronous_standby_names",
+        "wal_sender_timeout",
+        "wal_receiver_timeout",
+        "statement_timeout",
+        "default_transaction_isolation",
+        *patroni_settings({}),
+    )
+    safeguards = (
+        # `fsync` matters only when the host goes down: the kernel keeps what a killed process has written.
+        Safeguard(
+            ("crash",),
+            (Setting("synchronous_commit", "on", as_good="local|remote_.*"),),
+            WAITS_FOR_DISK,
+            syntax="{} = {}",
+            if_set="Check that the tables are not unlogged, and that no role or session commits asynchronously. "
+            "The server's own settings don't explain the loss.",
+            is_proven=True,
         ),
-        "crash": Remedy(
-            "A commit then waits until it is on disk. Unlogged tables are still emptied after a crash.",
-            "synchronous_commit = on, fsync = on",
+        Safeguard(
+            ("failover",),
+            (Setting("synchronous_standby_names", "'ANY 1 (*)'", as_good=".+"),),
+            WAITS_FOR_REPLICA,
+            syntax="{} = {}",
+            note="Promote only the standby that is furthest ahead.",
+            setups=(PLAIN,),
         ),
-    }
+        Safeguard(
+            ("failover",),
+            (
+                Setting("synchronous_mode", "true", as_good="on|yes|1|quorum"),
+                Setting("synchronous_mode_strict", "true", as_good="on|yes|1"),
+            ),
+            WAITS_FOR_REPLICA,
+            _IN_PATRONI,
+            syntax="{}: {}",
+            setups=(PATRONI,),
+            is_proven=True,
+        ),
+        Safeguard(
+            ("failover",),
+            (Setting("synchronous_commit", "on", as_good="remote_.*"),),
+            WAITS_FOR_REPLICA,
+            syntax="{} = {}",
+        ),
+        Safeguard(
+            ("slow-failover",),
+            (Setting("primary_start_timeout", "0", unit=1), *_SHORT_LOCK),
+            "each crash causes a failover, which loses the commits that no replica has",
+            _IN_PATRONI,
+            syntax="{}: {}",
+            setups=(PATRONI,),
+            is_proven=True,
+        ),
+        Safeguard(
+            ("slow-detection",),
+            _SHORT_LOCK,
+            NEEDLESS_FAILOVERS,
+            _IN_PATRONI,
+            syntax="{}: {}",
+            setups=(PATRONI,),
+            is_proven=True,
+        ),
+        SERIALIZABLE,
+    )
     advice_with = {
-        "Patroni": {
-            "failover": Remedy(
-                "Let Patroni promote only a replica that has all acknowledged writes.",
-                "synchronous_mode: true, synchronous_mode_strict: true",
-            ),
-            "slow-failover": Remedy(
-                "Let Patroni fail over sooner. Keep loop_wait + 2 × retry_timeout within ttl.",
-                "ttl: 20, loop_wait: 2, retry_timeout: 5, primary_start_timeout: 0",
-            ),
+        PATRONI: {
             "no-recovery": Remedy(
-                "Check that a replica may be promoted, and that the former leader can follow it.",
-                "maximum_lag_on_failover, use_pg_rewind: true",
-            ),
+                "Check that a replica is within `maximum_lag_on_failover`, "
+                "and that `use_pg_rewind` lets the former leader follow it."
+            )
         }
     }
     stores = {"sql": "engine.journeys.stores.postgres:read"}

@@ -1,5 +1,18 @@
 from engine.json_object import Json
-from engine.kinds import USUAL_QUERY, Failover, Kind, Knock, Remedy, Scheme, Url
+from engine.kinds import (
+    USUAL_QUERY,
+    Failover,
+    Kind,
+    Knock,
+    Remedy,
+    Safeguard,
+    Scheme,
+    Setting,
+    Url,
+)
+from engine.kinds._shared.safeguards import (
+    NEEDLESS_FAILOVERS,
+)
 
 PAUSE_MINORITY = "cluster_partition_handling = pause_minority"
 
@@ -44,19 +57,33 @@ class Rabbitmq(Kind):
     templates = ("database-crashes",)
     workload = "queue"
     durable = True
+    settings = ("net_ticktime",)
+    safeguards = (
+        Safeguard(
+            ("crash", "failover"),
+            (
+                Setting("x-queue-type", "quorum", option="client.queue_type"),
+                Setting("durable", "true", option="client.durable"),
+            ),
+            "each message waits for the disks of a majority",
+            "when you declare a queue",
+            syntax="{}: {}",
+            note="An existing queue can't change its type.",
+        ),
+        Safeguard(
+            ("slow-detection",),
+            (Setting("net_ticktime", "20", unit=1),),
+            NEEDLESS_FAILOVERS,
+            syntax="{} = {}",
+        ),
+    )
     advice = {
-        "crash": Remedy(
-            "Declare durable quorum queues. A classic queue needs persistent messages, and has no replica.",
-            "x-queue-type: quorum, durable: true, delivery_mode: 2",
+        "slow-failover": Remedy(
+            "Check that the queues are quorum queues, and that your clients know all nodes."
         ),
-        "failover": Remedy(
-            "Use quorum queues. Classic ones need persistent messages, and before RabbitMQ 4.3 a minority that pauses.",
-            f"x-queue-type: quorum, or delivery_mode: 2 and {PAUSE_MINORITY}",
-        ),
-        "slow-failover": Remedy("Let the nodes give up a silent peer sooner.", "net_ticktime = 20"),
         "no-recovery": Remedy(
-            "Restart the affected nodes. Before RabbitMQ 4.3, partitioned nodes don't rejoin by default.",
-            PAUSE_MINORITY,
+            f"Restart the affected nodes. Before RabbitMQ 4.3, check that you use `{PAUSE_MINORITY}`, "
+            "or partitioned nodes don't rejoin."
         ),
     }
 

@@ -1,4 +1,11 @@
-from engine.kinds import Failover, Kind, Knock, Remedy, Scheme
+from engine.kinds import SLOW_FAILOVERS, Failover, Kind, Knock, Safeguard, Scheme, Setting
+from engine.kinds._shared.safeguards import (
+    NEEDLESS_FAILOVERS,
+    WAITS_FOR_DISK,
+    WAITS_FOR_REPLICA,
+)
+
+SENTINEL, CLUSTER = "Sentinel", "Redis Cluster"  # setups
 
 
 def sentinel_failover(down_after: int | None = None) -> Failover:
@@ -45,16 +52,53 @@ class Redis(Kind):
 
     templates = ("cache-gone", "database-crashes", "replica-lag")
     in_memory = True
-    advice = {
-        "failover": Remedy(
-            "Send WAIT or WAITAOF after a write, and check how many replicas have it. "
-            "min-replicas-to-write only limits the loss, to about min-replicas-max-lag seconds.",
-            "WAIT 1 1000",
+    settings = (
+        "appendonly",
+        "appendfsync",
+        "save",
+        "maxmemory-policy",
+        "min-replicas-to-write",
+        "min-replicas-max-lag",
+        "repl-timeout",
+        "cluster-node-timeout",
+        "down-after-milliseconds",
+        "failover-timeout",
+        "quorum",
+    )
+    safeguards = (
+        Safeguard(
+            ("crash",),
+            (Setting("appendonly", "yes"), Setting("appendfsync", "always")),
+            WAITS_FOR_DISK,
+            syntax="{} {}",
+            note="Run `CONFIG SET` before you edit redis.conf, or the server may restart empty.",
+            is_proven=True,
         ),
-        "crash": Remedy(
-            "Sync each write to the append-only file. "
-            "Turn it on with CONFIG SET before you edit redis.conf, or the server restarts empty.",
-            "appendonly yes, appendfsync always",
+        Safeguard(
+            ("failover",),
+            (Setting("WAIT", "1", as_good=r"[1-9]\d*", option="client.wait", code="WAIT 1 1000"),),
+            WAITS_FOR_REPLICA,
+            "after each write, and check how many replicas have it",
+            note="`min-replicas-to-write` only limits the loss.",
+            if_set="Check that `WAIT` counts enough replicas. One that had not confirmed these writes can take over.",
+            is_proven=True,
         ),
-    }
+        Safeguard(
+            SLOW_FAILOVERS,
+            (Setting("down-after-milliseconds", "3000", unit=0.001),),
+            NEEDLESS_FAILOVERS,
+            "on each Sentinel",
+            syntax="{} {}",
+            setups=(SENTINEL,),
+            is_proven=True,
+        ),
+        Safeguard(
+            SLOW_FAILOVERS,
+            (Setting("cluster-node-timeout", "3000", unit=0.001),),
+            NEEDLESS_FAILOVERS,
+            syntax="{} {}",
+            setups=(CLUSTER,),
+            is_proven=True,
+        ),
+    )
     stores = {"redis": "engine.journeys.stores.redis:read"}

@@ -1,4 +1,7 @@
-from engine.kinds import Failover, Kind, Knock
+from engine.kinds import Failover, Kind, Knock, Safeguard, Setting
+from engine.kinds._shared.safeguards import (
+    current_reads,
+)
 
 
 def sync_timeout(tick_time: int | None = None, sync_limit: int | None = None) -> Failover:
@@ -22,3 +25,13 @@ class Zookeeper(Kind):
     leader_remedy = "Set the connection's option `management_port` to the port of the AdminServer"
     has_heartbeats = True
     failover = sync_timeout()
+
+    settings = ("tickTime", "syncLimit", "initLimit")
+    safeguards = (
+        current_reads("sync()", "each read waits for the leader", "before each read"),
+        Safeguard(
+            ("slow-detection",),
+            (Setting("tickTime", "1000", unit=0.001),),
+            "the limits for sessions and for a follower's first sync shrink too",
+        ),
+    )

@@ -2,9 +2,11 @@
 
 import math
 from abc import ABC, abstractmethod
+from collections.abc import AsyncGenerator, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar, NamedTuple
 
+from engine.json_object import Json
 from engine.kinds import REGISTRY as KINDS
 from engine.kinds import Failover
 from engine.parameters import param
@@ -98,6 +100,13 @@ class Session(ABC):
     async def failover_when_cut_off(self) -> Failover | None:
         """As `failover`, for a leader that keeps running behind a partition."""
         return await self.failover()
+
+    async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
+        """Yields the node's settings by name, in parts. After an error, the earlier parts still count.
+
+        `names` are those that the kind lists. The run drops all others, except for `kinds.SETUP`.
+        """
+        yield {}
 
     @abstractmethod
     async def close(self) -> None: ...

@@ -1,5 +1,6 @@
 import asyncio
 from base64 import b64encode
+from collections.abc import AsyncGenerator, Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
@@ -19,6 +20,7 @@ from engine.wire.etcd import describe
 from engine.wire.http import encode
 
 KEY = b64encode(f"{MARK}/probe".encode()).decode()
+_DEFAULTS = {"election-timeout": 1000, "heartbeat-interval": 100}
 REQUESTS: dict[str, tuple[str, str, Json | None]] = {
     "read": ("POST", "/v3/kv/range", {"key": KEY}),
     "write": ("POST", "/v3/kv/put", {"key": KEY, "value": b64encode(b"1").decode()}),
@@ -99,6 +101,13 @@ class _Session(Session, Leads):
         from engine.drivers._rejoining import start_settings  # not above: a prober needs no drivers
 
         return election(await asyncio.to_thread(start_settings.number, self.node, "election.timeout"))
+
+    async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
+        from engine.drivers._rejoining import start_settings  # not above: a prober needs no drivers
+
+        for name, default in _DEFAULTS.items():
+            pattern = name.replace("-", ".")  # a variable has an underscore
+            yield {name: await asyncio.to_thread(start_settings.number, self.node, pattern, default)}
 
     async def close(self) -> None:
         await self.pool.close()

@@ -1,12 +1,14 @@
 import asyncio
 import re
 import time
+from collections.abc import AsyncGenerator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from engine import extras
 from engine.errors import Refused
+from engine.json_object import Json
 from engine.kinds import NO_FAILOVER, Failover
 from engine.kinds.kafka import session_timeout
 from engine.parameters import param
@@ -196,6 +198,16 @@ class _Session(Session, Leads):
                 if "controller" in (said.get("process.roles") or ""):
                     return session_timeout(float(said[SESSION_TIMEOUT]))
         return None
+
+    async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
+        node = self.client.nodes[0]
+        if (number := await self.client.id_at(node)) is None:
+            return
+        async with self.client.at(node) as broker:
+            found = await broker.settings(number, "process.roles", *names)
+        if "controller" not in (found.get("process.roles") or ""):
+            found.pop(SESSION_TIMEOUT, None)  # only a controller's value counts
+        yield found
 
     async def close(self) -> None:
         self.client.close()

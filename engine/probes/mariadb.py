@@ -1,10 +1,11 @@
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
 from engine import extras
-from engine.kinds import NO_FAILOVER, Failover
+from engine.json_object import Json
+from engine.kinds import NO_FAILOVER, SETUP, Failover
 from engine.kinds._shared import mysql_facts
 from engine.parameters import param
 from engine.probes import (
@@ -132,6 +133,19 @@ class _Session(Session, Leads):
                 ((options,),) = await member.server.ask("SELECT @@wsrep_provider_options")
                 return mysql_facts.galera_failover(options)
             return NO_FAILOVER
+
+    async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
+        wanted = (*names, "wsrep_provider_options")
+        query = f"SHOW GLOBAL VARIABLES WHERE Variable_name IN ({', '.join(['%s'] * len(wanted))})"
+        async with self._member() as member:
+            found: Json = dict(await member.server.ask(query, *wanted))
+        if member.is_galera:
+            found[SETUP] = mysql_facts.GALERA
+            if timeout := mysql_facts.suspect_timeout(found["wsrep_provider_options"]):
+                found[mysql_facts.SUSPECT_TIMEOUT] = f"{timeout:g}"
+        elif member.is_in_group:
+            found[SETUP] = mysql_facts.GROUP
+        yield found
 
     async def close(self) -> None:
         for member in self.idle:

@@ -1,6 +1,9 @@
+from collections.abc import AsyncGenerator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from engine.json_object import Json
 from engine.kinds import NO_FAILOVER, Failover
 from engine.kinds.mongodb import election
 from engine.parameters import param
@@ -93,6 +96,19 @@ class _Session(Session, Leads):
             return NO_FAILOVER
         config = (await self.client.ask({"replSetGetConfig": 1}))["config"]
         return election(config["settings"]["electionTimeoutMillis"])
+
+    async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
+        if (await self.client.hello()).role == "standalone":
+            yield {"w": 1, "writeConcernMajorityJournalDefault": True}  # it has no other defaults
+            return
+        with suppress(ServerError):  # each command needs its own privilege
+            defaults = await self.client.ask({"getDefaultRWConcern": 1})
+            yield {
+                "w": defaults.get("defaultWriteConcern", {}).get("w", 1),
+                "readConcern": defaults.get("defaultReadConcern", {}).get("level"),
+            }
+        config = (await self.client.ask({"replSetGetConfig": 1}))["config"]
+        yield config | {f"settings.{name}": value for name, value in config["settings"].items()}
 
     async def close(self) -> None:
         self.client.close()

@@ -1,11 +1,13 @@
 import asyncio
 import time
+from collections.abc import AsyncGenerator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
 import orjson
 
 from engine import credentials
+from engine.json_object import Json
 from engine.parameters import param
 from engine.probes import GOOD, Probe, Reading, Session, View, nodes_param, unanswered
 from engine.probes._management import ManagedSession, management
@@ -94,6 +96,13 @@ class _Session(ManagedSession):
             )
         except (orjson.JSONDecodeError, KeyError, TypeError, AttributeError):
             raise Lost("not the answer of a NATS monitoring server") from None
+
+    async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
+        config = orjson.loads((await self.management.get("/varz")).body)["jetstream"]["config"]
+        if config.get("sync_always"):
+            yield {"sync_interval": "always"}
+        elif nanoseconds := config.get("sync_interval"):  # from version 2.10 on
+            yield {"sync_interval": f"{nanoseconds / 1e9:g}s"}
 
     async def _own_copy(self) -> Any:
         """The details of the stream on this server; None if it has no copy."""

@@ -1,6 +1,7 @@
 import asyncio
 import re
 import time
+from collections.abc import AsyncGenerator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import ClassVar
 from urllib.parse import quote
@@ -128,6 +129,10 @@ class _Session(Session, Leads):
     async def cluster(self) -> str:
         uuid = str((await self._about()).get("cluster_uuid", ""))
         return "" if uuid == "_na_" else uuid  # until the node has joined one
+
+    async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
+        found = await self.api.ask("GET", "/_cluster/settings", include_defaults="true", flat_settings="true")
+        yield found["defaults"] | found["persistent"] | found["transient"]
 
     async def _about(self) -> Json:
         about = await self.api.ask("GET", "/")

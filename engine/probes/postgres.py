@@ -1,8 +1,11 @@
 import asyncio
+from collections.abc import AsyncGenerator, Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
-from engine.kinds import NO_FAILOVER, Failover
+from engine.json_object import Json
+from engine.kinds import NO_FAILOVER, SETUP, Failover
+from engine.kinds.postgres import PATRONI, patroni_settings
 from engine.parameters import param
 from engine.probes import GOOD, MARK, Leads, Probe, Reading, Session, View, identity, nodes_param, unanswered
 from engine.samples import Status
@@ -121,9 +124,26 @@ class _Session(Session, Leads):
     async def failover(self, *, is_cut_off: bool = False) -> Failover | None:
         from engine.drivers._postgres import patroni  # not above: a prober needs no drivers
 
-        if not self.node.connection.manager and "Patroni" not in await self.version():
+        if not await self._is_under_patroni():
             return NO_FAILOVER
         return await asyncio.to_thread(patroni.failover, self.node, is_cut_off=is_cut_off)
+
+    async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
+        from engine.drivers._postgres import patroni  # not above: a prober needs no drivers
+
+        row = await self.client.ask(
+            "SELECT " + ", ".join(f"current_setting('{name}', true)" for name in names)
+        )
+        own = dict(zip(names, row or (), strict=False))
+        if not await self._is_under_patroni():
+            yield own
+            return
+        own.pop("synchronous_standby_names", None)  # Patroni rewrites it at each failover
+        yield own | {SETUP: PATRONI}
+        yield patroni_settings(await asyncio.to_thread(patroni.configuration, self.node))
+
+    async def _is_under_patroni(self) -> bool:
+        return bool(self.node.connection.manager) or PATRONI in await self.version()
 
     async def close(self) -> None:
         await self.client.close()

@@ -1,4 +1,5 @@
 import json
+from collections.abc import AsyncGenerator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import ClassVar
@@ -154,6 +155,13 @@ class _Session(ManagedSession):
 
     async def view(self) -> View:
         return await self.queues.view()
+
+    async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
+        """Needs a user with the tag monitoring. All nodes of a cluster must have the same tick time."""
+        answer = await self.management.get(f"/api/nodes?columns={','.join(names)}")
+        if answer.status == 200:
+            for node in json.loads(answer.body):
+                yield node
 
     async def close(self) -> None:
         while self.idle:

@@ -1,6 +1,9 @@
+from collections.abc import AsyncGenerator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from engine.json_object import Json
 from engine.kinds import Failover
 from engine.parameters import param
 from engine.probes import (
@@ -185,6 +188,15 @@ class _Session(Session, Leads):
             return await _redis_failover.read(self.client)
         except ServerError:
             return None
+
+    async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
+        with suppress(ServerError):  # hosted services disable CONFIG
+            for name in names:  # before Redis 7, it takes one name at a time
+                if name not in _redis_failover.SETTINGS and (
+                    pair := await self.client.call("CONFIG", "GET", name)
+                ):
+                    yield {name: pair[1].decode()}
+        yield await _redis_failover.settings(self.client) or {}
 
     async def close(self) -> None:
         await self.client.close()

@@ -1,4 +1,5 @@
 import asyncio
+from collections.abc import AsyncGenerator, Sequence
 from dataclasses import dataclass, field
 from typing import ClassVar
 
@@ -71,6 +72,12 @@ class _Session(ManagedSession):
 
         tick_time = await asyncio.to_thread(start_settings.number, self.node, "tickTime")
         return sync_timeout(tick_time, await asyncio.to_thread(start_settings.number, self.node, "syncLimit"))
+
+    async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
+        from engine.drivers._rejoining import start_settings  # not above: a prober needs no drivers
+
+        for name in names:
+            yield {name: await asyncio.to_thread(start_settings.number, self.node, name)}
 
     async def _command(self, name: str) -> Json:
         answer = await self.management.get(f"/commands/{name}")

@@ -28,6 +28,7 @@ from engine.run import (
     _host_watch,
     _own_resets,
     _rehearsal,
+    _settings,
     refusals,
     unused_addresses,
 )
@@ -348,6 +349,7 @@ class _Run:
         self.report.emit("fact", name="versions", value=known.to_dict(), text=in_words(known))
         self.refuse_victims()
         self.report_failover()
+        _settings.record(self.directory, self.experiment, self.target, self.watched)
         warden.ensure(self.state)
         for step in self.experiment.faults:
             foreign.require(self.state, step.kind)

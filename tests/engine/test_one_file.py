@@ -31,7 +31,7 @@ MAY_NAME_KINDS = {
     "engine/assessment/kinds.py": "the released constants",
     "engine/assessment/_released.py": "the functions of earlier releases",
     "engine/assessment/_old_formats.py": "what earlier releases stored",
-    "engine/assessment/_settings.py": "the keys of a service's advice",
+    "engine/assessment/_advice/": "the keys of a service's advice",
     "engine/assessment/_runs/failures.py": "makes the findings that follow from a verdict",
     "engine/assessment/_call_question/": "makes the findings of single calls",
     "engine/journeys/_call_tries/": "the checks of single calls",

@@ -3,7 +3,7 @@
 from apps.targets._fields import Fields, Table
 from engine import target, verdict
 from engine.journeys import recorded
-from engine.judge import call_result, cluster_result, journey_result, result, timeline_result
+from engine.judge import call_result, cluster_result, journey_result, result, setting_result, timeline_result
 from engine.judge._call_table import traced_calls
 
 # Collectors may record any text. Shared links get the numbers of each row, and these texts.
@@ -17,7 +17,7 @@ TABLE: Table = {
         "split_brain convergence load versions operations checks expectations clean clean_text "
         "evidence probes causes started journeys health_only calls measurements own_load impact "
         "open_work not_running users nodes traced_arrows failed_starts stopped doubt impact_basis outage_ended_by "
-        "service_recovery_time outage_end_text alerting cluster timeline",
+        "service_recovery_time outage_end_text alerting cluster timeline settings",
         signed_in="load_output traced_calls",
     ),
     result.OpenWork: Fields("fault journey has_requests waiting in_progress"),
@@ -47,6 +47,7 @@ TABLE: Table = {
     result.NodeLoad: Fields("node before during after before_share during_share after_share"),
     result.AnswersWhileGone: Fields("node fault answers"),
     result.Versions: Fields("chaosboard python kernel machine target"),
+    setting_result.SettingValue: Fields("service", visible="name value nodes"),
     result.Operations: Fields("attempted acknowledged failed unknown read_back lost checked gone"),
     cluster_result.Cluster: Fields(
         "nodes leader pause takeovers failover_timeout failover_setting failed_writes lost_on replicas "

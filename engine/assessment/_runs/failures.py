@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from engine import _alerts, text
-from engine.assessment import _evidence, kinds, rules, sign
+from engine.assessment import _advice, _evidence, kinds, rules, sign
 from engine.assessment._runs import remedies
 from engine.assessment._runs.record import RunRecord
 from engine.assessment.call_signs import read_timeout
@@ -48,7 +48,8 @@ BY_RANK = {  # the title and the harm of a missed limit
     "failover": ("No failover", 60),
     **dict.fromkeys(("users p99", "p99 during faults", "p99"), SLOW),
 }
-BY_IMPACT = {"down": ("Recovery too slow", 45), "errors": ("Failed requests", 35), "slower": SLOW}
+SLOW_RECOVERY = "Recovery too slow", 45
+BY_IMPACT = {"down": ("Outage", 45), "errors": ("Failed requests", 35), "slower": SLOW}
 WAITED = "Long waits", 35  # no request got an error, but chaosboard gave some up
 # No write is known to be lost.
 BY_FATE = {
@@ -57,6 +58,7 @@ BY_FATE = {
 }
 OTHER = "Missed limit", 20
 LOOK_CLOSER = "Find the cause in the run's errors and logs, or accept the finding."
+OF_BALANCER = "Check how soon the load balancer uses a node again after it has failed."
 STILL_THERE = "The run still shows this finding."
 OTHER_FAULT = "The run did not test the same fault."
 SHORTER_FAULT = "The run's fault was shorter than the one that showed this finding."
@@ -76,13 +78,13 @@ def of_data(record: RunRecord) -> Finding | None:
     result, store = record.result, record.service()
     if not (wrong := [each for each in missed_by_service(result) if _is_of_workload(each, result)]):
         return None
+    alone = remedies.is_alone(result, [node.name for node in store.nodes])
     if (
         result.operations
         and result.operations.lost
         and (wrong[0].name == "lost writes" or only_lost(wrong[0]))
     ):
         harm = rules.named(kinds.LOST_WRITES).harm
-        alone = remedies.is_alone(result, [node.name for node in store.nodes])
         return replace(
             _finding(record, kinds.LOST_WRITES, "", harm, lost_writes(result.operations), result.faults),
             key=sign.key(kinds.LOST_WRITES, store.name, store.name),
@@ -93,7 +95,9 @@ def of_data(record: RunRecord) -> Finding | None:
     title = next((short_name(each) for check in checks for each in check.findings), "inconsistent data")
     sentence = text.capitalize(wrong[0].headline)
     found = _finding(record, kinds.INCONSISTENT_DATA, title, INCONSISTENT, sentence, result.faults)
-    return replace(found, fix=remedies.of_kind(result, store.kind, "anomaly").as_fix, limit=_limit(wrong[0]))
+    return replace(
+        found, fix=remedies.for_anomalies(result, store.kind, alone=alone).as_fix, limit=_limit(wrong[0])
+    )
 
 
 def of_limit(record: RunRecord, known: Sequence[Finding]) -> Finding | None:
@@ -112,9 +116,18 @@ def of_limit(record: RunRecord, known: Sequence[Finding]) -> Finding | None:
     if rank_of(limits[0]) in STATED:
         found = replace(found, limit=_limit(limits[0]))
     observation = next((each for each in record.observations if [each.fault] == list(faults)), None)
-    is_about_users = result.impact in BY_IMPACT and (title, harm) in (*BY_IMPACT.values(), WAITED)
+    is_about_users = result.impact in BY_IMPACT and (title, harm) in (
+        *BY_IMPACT.values(),
+        SLOW_RECOVERY,
+        WAITED,
+    )
     if observation and (is_about_users or not observation.has_recovered):
-        return _traced(found, observation)
+        found = _traced(found, observation)
+    if is_about_users and (balancer := _advice.skipping_balancer(result)):
+        library, fix, _ = balancer.advice
+        return replace(
+            found, service=balancer.service, library=library, fix=fix, general_fix=OF_BALANCER, missing=""
+        )
     return found
 
 
@@ -124,6 +137,8 @@ def _title_and_harm(result: Result, rank: str) -> tuple[str, int]:
         return BY_FATE[writes.fate]
     if rank not in BY_RANK and result.impact == "errors" and _only_waited(result):
         return WAITED
+    if rank not in BY_RANK and result.impact == "down" and "recovers" in map(rank_of, missed(result)):
+        return SLOW_RECOVERY
     return BY_RANK.get(rank) or BY_IMPACT.get(result.impact, OTHER)
 
 

@@ -4,12 +4,13 @@ Each advice begins with what to do, since lists show only its first sentence.
 """
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
 
 from engine import kinds, text
 from engine._alerts import ALERT
-from engine.assessment._settings import USUAL as USUAL
-from engine.assessment._settings import as_fix, remedy
+from engine.assessment import _advice
+from engine.assessment._advice import USUAL as USUAL
+from engine.assessment._advice import Advice as Advice
+from engine.assessment._advice import Store, has_failed_over
 from engine.faults import FaultTrait
 from engine.judge._users import LIMITS as USER_LIMITS
 from engine.judge._users import slow_above
@@ -17,25 +18,11 @@ from engine.judge.cluster_limits import NEW_LEADER
 from engine.judge.headline import only_lost
 from engine.judge.result import Result
 from engine.judge.single_leader import AT_ONCE
-from engine.kinds import Finding, Remedy
 from engine.verdict import Verdict
 from engine.workloads import REGISTRY as WORKLOADS
 
 LONG_WAIT = 0.9  # seconds: just below the usual timeout of a check
-
-
-@dataclass(frozen=True)
-class Advice:
-    """`code` is a setting to change, `fault` a kind of harm to try. `assess` recommends an assessment."""
-
-    words: str
-    code: str = ""
-    fault: str = ""
-    assess: bool = False
-
-    @property
-    def as_fix(self) -> str:
-        return as_fix(Remedy(self.words, self.code))
+MAKES_WAIT = FaultTrait.NO_ANSWER | FaultTrait.SLOWS | FaultTrait.ONLY_DELAYS
 
 
 def for_run(result: Result, kind: str, nodes: Collection[str]) -> list[Advice]:
@@ -53,6 +40,7 @@ def for_limits(result: Result, kind: str, nodes: Collection[str]) -> list[Advice
         *_leaders(result),
         *_replicas(result),
         *_effects(result),
+        *_balancer(result),
         *_users(result, kind, single=single),
         *_recovery(result, kind, single=single, alone=is_alone(result, nodes)),
     ]
@@ -67,8 +55,17 @@ def is_alone(result: Result, nodes: Collection[str]) -> bool:
     )
 
 
-def of_kind(result: Result, kind: str, finding: Finding) -> Advice:
-    return Advice(*remedy(result, kind, finding))
+def for_anomalies(result: Result, kind: str, *, alone: bool) -> Advice:
+    """Lost writes also make later reads wrong, so their advice comes first."""
+    if result.operations and result.operations.lost:
+        return _advice.for_loss(Store(result, kind), alone=alone)
+    checks = (check for check in result.checks if check.verdict is Verdict.VIOLATED)
+    return _advice.for_anomaly(Store(result, kind), [each for check in checks for each in check.findings])
+
+
+def _balancer(result: Result) -> Iterator[Advice]:
+    if balancer := _advice.skipping_balancer(result):
+        yield Advice(balancer.advice.fix)
 
 
 def _leaders(result: Result) -> Iterator[Advice]:
@@ -119,10 +116,8 @@ def for_writes(result: Result, kind: str, *, alone: bool) -> Iterator[Advice]:
         pass  # nothing was written
     elif operations.gone:
         yield Advice(f"Look in the servers' logs for why the {operations.gone} was deleted or not restored.")
-    elif operations.lost and (alone or (result.leadership and not _failed_over(result))):
-        yield of_kind(result, kind, "crash")
     elif operations.lost:
-        yield of_kind(result, kind, "failover")
+        yield _advice.for_loss(Store(result, kind), alone=alone)
     elif operations.lost is None and result.ending == "finished" and _counts_lost_writes(result, kind):
         yield Advice(
             "Lost writes not checked: the service did not respond in time. Increase the recovery timeout."
@@ -132,11 +127,12 @@ def for_writes(result: Result, kind: str, *, alone: bool) -> Iterator[Advice]:
     ]
     # A kind's own advice, such as an isolation level, also fits findings without a story.
     if any(check.stories or "anomaly" in kinds.of(kind).advice for check in violated):
-        yield of_kind(result, kind, "anomaly")
+        yield for_anomalies(result, kind, alone=alone)
 
 
-def _failed_over(result: Result) -> bool:
-    return any(change.to not in (None, change.from_) for change in result.leader_changes)
+def _slow_failover(result: Result, kind: str) -> Advice:
+    outage = result.user_recovery.time_to_recover_from_injected
+    return _advice.for_slow_failover(Store(result, kind), result.faults, outage)
 
 
 def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
@@ -154,7 +150,13 @@ def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
     wait = users.p99_wait or users.p99 or 0.0  # earlier releases stored it as `p99`
     if users.recovery.broken and users.recovery.time_to_recover_from_injected is None:
         return
-    if result.impact == "slower" and is_behind and fault.has(FaultTrait.NO_ANSWER):
+    has_hung = fault.has(MAKES_WAIT) and not fault.has(FaultTrait.ENDS_NODE)
+    if result.impact == "slower" and fault.has(FaultTrait.ENDS_NODE):
+        if result.verdict is Verdict.VIOLATED:
+            yield Advice(
+                f"Check what requests waited for while {service} restarted, such as a retry or a busy node."
+            )
+    elif result.impact == "slower" and is_behind and fault.has(FaultTrait.NO_ANSWER):
         if result.verdict is Verdict.VIOLATED:
             yield Advice(f"Set a shorter timeout on the calls to {service}, or add a circuit breaker.")
     elif result.impact == "slower" and is_behind:
@@ -169,7 +171,7 @@ def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
             f"Limit how long requests wait for {service}, so that users get an answer or a clear error. "
             "If they may wait longer, raise the timeout of the journey or check."
         )
-    elif is_behind and wait >= max(LONG_WAIT, slow_above(users.usual_p99 or 0.0)):
+    elif is_behind and has_hung and wait >= max(LONG_WAIT, slow_above(users.usual_p99 or 0.0)):
         yield Advice(
             f"Set a shorter timeout on the calls to {service}. Then use another node, or answer without it."
         )
@@ -177,19 +179,20 @@ def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
         yield Advice(f"Handle the errors of {service}, and answer without it where you can.")
     elif single:
         yield Advice(f"Add a second node to {service} that can take over.")
-    elif _failed_over(result):
-        words, setting = remedy(result, kind, "slow-failover")
-        yield Advice(f"{words} Requests failed during the failover of {service}.", setting)
+    elif has_failed_over(result):
+        yield _slow_failover(result, kind)
     elif result.leadership:
-        yield _no_takeover(kind)
+        yield _no_takeover(result, kind)
     else:
         yield Advice(f"Let the callers of {service} retry on another node.")
 
 
-def _no_takeover(kind: str) -> Advice:
+def _no_takeover(result: Result, kind: str) -> Advice:
     """A failover may be set up, and only take longer than the fault lasted."""
-    setting = kinds.of(kind).failover.setting or "the failover timeout"
-    return Advice(f"Lower {setting}, or set up automatic failover. No other node took over in time.")
+    advice = _slow_failover(result, kind)
+    if not advice.changes:
+        advice = Advice("Check that automatic failover is set up, and how long it waits.")
+    return advice.followed_by("No other node took over in time.")
 
 
 def _recovery(result: Result, kind: str, *, single: bool, alone: bool) -> Iterator[Advice]:
@@ -206,20 +209,17 @@ def _recovery(result: Result, kind: str, *, single: bool, alone: bool) -> Iterat
             f"Check that your clients replace broken connections. Journey {subject} did not recover."
         )
     elif "recovers" in violated and took is None:
-        words, setting = remedy(result, kind, "no-recovery")
-        yield Advice(f"{words} The service did not recover on its own.", setting)
+        yield Store(result, kind).advice("no-recovery").followed_by("The service did not recover on its own.")
     elif "recovers" in violated and single:
         yield Advice(f"Speed up the restart, or add a node for failover. {slow}.")
     elif "recovers" in violated and replaced:
-        words, setting = remedy(result, kind, "slow-failover")
-        yield Advice(f"{words} {slow}.", setting)
+        yield _slow_failover(result, kind)
     elif "recovers" in violated and result.leadership and not alone:
-        yield _no_takeover(kind)
+        yield _no_takeover(result, kind)
     elif "recovers" in violated:
         yield Advice(f"Let another node take over, or restart sooner. {slow}.")
     elif NEW_LEADER in violated and not alone:
-        words, setting = remedy(result, kind, "slow-failover")
-        yield Advice(f"{words} No new leader took over in time.", setting)
+        yield _slow_failover(result, kind) if has_failed_over(result) else _no_takeover(result, kind)
     elif replaced and took and detect is not None and took > 4 * max(detect, 0.25) and recovery.broken:
         yield Advice(
             f"Detected after {text.seconds(detect)}, recovered after {text.seconds(took)}. Speed up the failover."

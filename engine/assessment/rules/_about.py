@@ -19,3 +19,4 @@ class About(Flag):
     LOSSES = auto()  # a fixed finding says how many of its effects are lost now
     DUPLICATES = auto()  # or how many are duplicated
     SIDE_EFFECT = auto()  # it does not explain a missed limit of a run
+    SETTINGS = auto()  # its fix quotes the settings of its service, so other teams get the general one

@@ -2,7 +2,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from engine import _causes
-from engine.assessment import _settings, kinds, paths
+from engine.assessment import kinds, paths
+from engine.assessment._advice import Store
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
 from engine.assessment.rules import DATA, About, Found, History, NotMeasured, Outcome, Rule, _losses
@@ -28,12 +29,12 @@ class LostWrites(Rule):
 
     title = "Lost writes"
     harm = 90
-    fix = "Acknowledge a write only when {dependency} has it on disk or on a replica. Return an error if a write fails."
+    fix = "Check that {dependency} acknowledges a write only when the disk or a replica has it. Return an error if a write fails."
     identity = ("dependency",)
     category = DATA
     chart = kinds.MARKS
     needs = "a journey with an effect, and a store that can be killed"
-    about = About.LOSSES
+    about = About.LOSSES | About.SETTINGS
 
     def is_tested_by(self, observation: Observation) -> bool:
         kind = paths.service(observation.plan, observation.dependency).kind
@@ -92,5 +93,4 @@ def _setting(observation: Observation, loss: _losses.Loss) -> str:
     event: Finding = "failover" if observation.has(Trait.HITS_LEADER) else "crash"
     if event == "crash" and store.nodes > 1:
         return ""
-    remedy = _settings.remedy(observation.result, store.kind, event)
-    return f"{_settings.as_fix(remedy)} Report an unconfirmed write as failed."
+    return Store(observation.result, store.kind, store.name, by_workload=False).advice(event).as_fix

@@ -1,8 +1,8 @@
 from engine import text
-from engine.assessment import paths
+from engine.assessment import _advice, paths
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules import About, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.rules.single_point import can_tell_failover
 from engine.assessment.sign import named, worst_first
 
@@ -25,6 +25,7 @@ class SlowFailover(Rule):
     fix = "Shorten the time that {dependency} waits before a failover, or accept the outage."
     identity = ("dependency",)
     needs = "a service with several nodes that can be killed"
+    about = About.SETTINGS
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
         service = paths.service(observation.plan, observation.dependency)
@@ -45,5 +46,8 @@ class SlowFailover(Rule):
         journeys = worst_first([journey for journey in observation.journeys if outages[journey.name] >= SLOW])
         who = text.capitalize(named(journeys))
         sentence = f"{who} failed for {text.seconds(longest)} {observation.circumstance}, until the failover"
-        fix = service.failover_setting and f"Lower {service.failover_setting}, or accept the outage."
+        store = _advice.Store(observation.result, service.kind, service.name, by_workload=False)
+        fix = _advice.for_slow_failover(store, [observation.fault], longest).as_fix
+        if service.failover_setting and not observation.result.settings:  # as in runs of earlier releases
+            fix = f"Check whether {service.failover_setting} can be lower, or accept the outage."
         return Found(service.name, sentence, journeys, fix=fix, is_risk=True)

@@ -88,6 +88,11 @@ def manages(servers: Servers, address: str) -> bool:
     return bool(servers.connection.manager or servers.ask(address, f"SELECT {UNDER_PATRONI}")[0][0])
 
 
+def configuration(node: Node) -> Json:
+    """The cluster's dynamic configuration. Raises EngineError."""
+    return _api_of(Servers(node.connection), node, ()).get("/config")
+
+
 def failover(node: Node, *, is_cut_off: bool = False) -> Failover:
     """By the cluster's settings, or by Patroni's defaults where its API is not found."""
     settings: Json = {}
@@ -96,7 +101,7 @@ def failover(node: Node, *, is_cut_off: bool = False) -> Failover:
         pids = pids_of(node)
         survives = any(pid not in pids for pid in patroni.processes_of(pids))
     with suppress(EngineError):
-        settings = _api_of(Servers(node.connection), node, ()).get("/config")
+        settings = configuration(node)
     return patroni_failover(settings, survives=survives and not is_cut_off)
 
 

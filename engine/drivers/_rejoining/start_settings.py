@@ -7,6 +7,7 @@ from pathlib import Path
 
 import psutil
 
+from engine import kinds
 from engine.drivers._local import systemctl
 from engine.drivers._local.node_pids import pids_of
 from engine.errors import EngineError
@@ -55,14 +56,20 @@ def of_container(config: Json) -> list[str]:
     return _words(text for text in texts if not re.search(r"\b(if|case)\s|\|\|", text))
 
 
-def number(node: Node, name: str) -> int | None:
-    """The setting whose name has this pattern, if the node was started with it on this host."""
+def number(node: Node, name: str, default: int | None = None) -> int | None:
+    """The setting whose name has this pattern, if the node was started with it on this host.
+
+    Returns `default` only if the server itself was seen, without a configuration file that could have the setting.
+    """
+    is_unset = False
     with suppress(EngineError, psutil.Error):
         for process in map(psutil.Process, pids_of(node)):
             launch: Launch = {"argv": process.cmdline(), "environ": process.environ(), "cwd": process.cwd()}
-            if values := re.findall(rf"(?i){name}[= ](\d+)", " ".join(of_launch(launch))):
+            words = " ".join(of_launch(launch))
+            if values := re.findall(rf"(?i){name}[= ](\d+)", words):
                 return int(values[-1])
-    return None
+            is_unset |= process.name() in kinds.of(node.kind).programs and not CONFIG_FILE.search(words)
+    return default if is_unset else None
 
 
 def _words(texts: Iterable[str]) -> list[str]:

@@ -1,3 +1,3 @@
 """Facts that several kinds share."""
 
-__all__ = ["mysql_facts"]
+__all__ = ["mysql_facts", "safeguards"]

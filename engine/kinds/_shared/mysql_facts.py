@@ -1,10 +1,26 @@
 """The facts that MySQL and MariaDB share. Each of the two kinds works with servers of the other."""
 
 import re
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from engine.json_object import Json
-from engine.kinds import Ban, Failover, Kind, Url
+from engine.kinds import (
+    PLAIN,
+    SLOW_FAILOVERS,
+    Ban,
+    Failover,
+    Kind,
+    Safeguard,
+    Setting,
+    Url,
+)
+from engine.kinds._shared.safeguards import (
+    NEEDLESS_FAILOVERS,
+    SERIALIZABLE,
+    WAITS_FOR_DISK,
+    WAITS_FOR_REPLICA,
+)
 
 if TYPE_CHECKING:
     import asyncio
@@ -20,9 +36,75 @@ SSL_MODES: dict[str, Json] = {  # a connection has no equal of PREFERRED and VER
     "REQUIRED": {"tls": True, "verify": False},
     "VERIFY_IDENTITY": {"tls": True},
 }
-SEMI_SYNCHRONOUS = "Use semi-synchronous replication, with a timeout that outlasts an outage of the replicas."
-SYNC = "Write each commit to disk before it is acknowledged."
-DURABLE = "innodb_flush_log_at_trx_commit=1, sync_binlog=1"
+GALERA, GROUP = "Galera", "Group Replication"  # setups
+SUSPECT_TIMEOUT = "evs.suspect_timeout"
+SETTINGS = (
+    "innodb_flush_log_at_trx_commit",
+    "sync_binlog",
+    "innodb_snapshot_isolation",
+    "innodb_lock_wait_timeout",
+    "transaction_isolation",
+    "tx_isolation",
+    "wsrep_sync_wait",
+    SUSPECT_TIMEOUT,
+    "group_replication_consistency",
+    "group_replication_member_expel_timeout",
+)
+_WAITS_FOR_WRITES = "each read waits until its node has caught up"
+SAFEGUARDS = (
+    # With 2, and without `sync_binlog`, commits are lost only when the host goes down.
+    Safeguard(
+        ("crash",),
+        (Setting("innodb_flush_log_at_trx_commit", "1", as_good="2|3"),),
+        WAITS_FOR_DISK,
+        is_proven=True,
+    ),
+    # The value is a bit mask, whose lowest bit covers reads.
+    Safeguard(
+        ("stale-read",),
+        (Setting("wsrep_sync_wait", "1", as_good=r"\d*[13579]"),),
+        _WAITS_FOR_WRITES,
+        setups=(GALERA,),
+        is_proven=True,
+    ),
+    Safeguard(
+        ("stale-read",),
+        (Setting("group_replication_consistency", "BEFORE", as_good="(BEFORE_AND_)?AFTER"),),
+        _WAITS_FOR_WRITES,
+        setups=(GROUP,),
+    ),
+    replace(SERIALIZABLE, setups=(PLAIN, GROUP)),
+    replace(
+        SERIALIZABLE,
+        note="Galera isolates transactions only within one node, so send them all to one.",
+        if_set="Check that transactions on the same rows go to one node. Galera isolates them only within a node.",
+        setups=(GALERA,),
+        is_proven=False,
+    ),
+    Safeguard(
+        ("slow-detection",),
+        (Setting(SUSPECT_TIMEOUT, "3", unit=1, code=f"{SUSPECT_TIMEOUT}=PT3S"),),
+        "a short stall can evict a node",
+        "in `wsrep_provider_options`",
+        setups=(GALERA,),
+    ),
+    Safeguard(
+        SLOW_FAILOVERS,
+        (Setting("group_replication_member_expel_timeout", "0", unit=1),),
+        NEEDLESS_FAILOVERS,
+        setups=(GROUP,),
+    ),
+)
+
+
+def semi_synchronous(source: str, replica: str) -> Safeguard:
+    """The arguments are the product's words for the two roles. After the timeout, a source stops waiting."""
+    settings = (
+        Setting(f"rpl_semi_sync_{source}_enabled", "ON"),
+        Setting(f"rpl_semi_sync_{replica}_enabled", "ON"),
+        Setting(f"rpl_semi_sync_{source}_timeout", "3600000", as_good=r"\d{7,}"),
+    )
+    return Safeguard(("failover",), settings, WAITS_FOR_REPLICA, setups=(PLAIN,))
 
 
 def group_failover(expel_timeout: int | None = None) -> Failover:
@@ -31,10 +113,15 @@ def group_failover(expel_timeout: int | None = None) -> Failover:
     return Failover.by(waited + 25.0, "group_replication_member_expel_timeout", expel_timeout)
 
 
+def suspect_timeout(provider_options: str) -> float | None:
+    """In seconds."""
+    period = re.search(r"evs\.suspect_timeout = PT(?:(\d+)M)?(?:([\d.]+)S)?", provider_options)
+    return 60 * int(period[1] or 0) + float(period[2] or 0) if period else None
+
+
 def galera_failover(provider_options: str) -> Failover:
     """Writes wait until the other members have evicted a silent one."""
-    period = re.search(r"evs\.suspect_timeout = PT(?:(\d+)M)?(?:([\d.]+)S)?", provider_options)
-    waited = 60 * int(period[1] or 0) + float(period[2] or 0) if period else None
+    waited = suspect_timeout(provider_options)
     return Failover.by((waited or 5.0) + 5, "Galera's evs.suspect_timeout", waited)
 
 

@@ -1,0 +1,18 @@
+"""From the cause of a failure and the settings that a run has read, to the change that prevents it. Pure."""
+
+from engine.assessment._advice.advice import Advice, Change
+from engine.assessment._advice.balancers import skipping_balancer
+from engine.assessment._advice.causes import for_anomaly, for_loss, for_slow_failover, has_failed_over
+from engine.assessment._advice.choice import USUAL, Store
+
+__all__ = [
+    "USUAL",
+    "Advice",
+    "Change",
+    "Store",
+    "for_anomaly",
+    "for_loss",
+    "for_slow_failover",
+    "has_failed_over",
+    "skipping_balancer",
+]

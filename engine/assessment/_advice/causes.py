@@ -1,0 +1,76 @@
+"""Tells from a result why a store lost writes, gave wrong answers or failed over late, and advises for that."""
+
+import math
+from collections.abc import Sequence
+
+from engine.assessment._advice.advice import Advice
+from engine.assessment._advice.choice import Store
+from engine.faults import FaultTrait
+from engine.judge.anomalies import STALE_READ, short_name
+from engine.judge.result import Fault, Result
+from engine.verdict import Finding
+
+ENDS = FaultTrait.ENDS_NODE | FaultTrait.MAY_END_NODE | FaultTrait.EXHAUSTS_MEMORY
+STALE = ("stale", "read your writes", "monotonic reads", "resurrected", "fallen")  # kinds of anomaly
+UNISOLATED = ("wrong total", "overdrawn", "lost update", "non-repeatable read", "no serial order")
+
+DAMAGED = Advice("Check that a node notices damaged files, and rebuilds them from another node or a backup.")
+UNEXPLAINED = Advice(
+    "Check in the logs whether the data expired, or was evicted or deleted. No crash or failover was seen."
+)
+READ_FROM_LEADER = Advice(
+    "Read from the leader wherever a read must be current. The workload read from replicas. "
+    "Cost: more load on the leader."
+)
+
+
+def has_failed_over(result: Result) -> bool:
+    return any(change.to not in (None, change.from_) for change in result.leader_changes)
+
+
+def for_loss(store: Store, *, alone: bool) -> Advice:
+    """The store is `alone` if the faults left no node that could take over."""
+    result = store.result
+    if any(fault.has(FaultTrait.DAMAGES_DATA) for fault in result.faults):
+        return DAMAGED
+    has_crashed = any(fault.has(ENDS) for fault in result.faults if not fault.service)
+    if has_crashed and alone:
+        return store.advice("crash")
+    if has_failed_over(result) or not (alone or result.leadership):
+        return store.advice("failover")
+    return store.advice("crash") if has_crashed else UNEXPLAINED
+
+
+def for_anomaly(store: Store, anomalies: Sequence[Finding]) -> Advice:
+    reads_replicas = any(row.value == "replicas" for row in store.values("read_from"))
+    if any(each["kind"] in STALE or short_name(each) == STALE_READ for each in anomalies):
+        advice = store.advice("stale-read")
+    elif any(each["kind"] in UNISOLATED or each.get("rules_out") for each in anomalies):
+        advice = store.advice("isolation")
+    else:
+        advice = store.advice("stale-read" if reads_replicas else "anomaly")
+    return READ_FROM_LEADER if reads_replicas and not advice.code else advice
+
+
+def for_slow_failover(store: Store, faults: Sequence[Fault], outage: float | None) -> Advice:
+    """Blames the clients if they took longer to find the new leader than the nodes took to elect it."""
+    result = store.result
+    election = _longest_election(result, faults) if store.name in ("", result.target) else None
+    if election is not None and outage and outage > 2 * election + 1:
+        return Advice(
+            "Check how your clients find the new leader. Most of the outage came after its election."
+        )
+    is_silent = any(fault.has(FaultTrait.NO_ANSWER) and not fault.has(ENDS) for fault in faults)
+    waited = election or outage or math.inf
+    return store.advice("slow-detection" if is_silent else "slow-failover", waited=waited)
+
+
+def _longest_election(result: Result, faults: Sequence[Fault]) -> float | None:
+    """Returns the seconds from a fault until another node was the leader."""
+    times = []
+    for change in result.leader_changes:
+        if change.elected_at is None or change.to in (None, change.from_):
+            continue
+        if earlier := [fault.injected_at for fault in faults if fault.injected_at < change.elected_at]:
+            times.append(change.elected_at - max(earlier))
+    return max(times, default=None)

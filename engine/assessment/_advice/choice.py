@@ -1,0 +1,104 @@
+"""Picks the safeguard that addresses a cause, and that a store still lacks."""
+
+import math
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from engine import kinds
+from engine.assessment._advice.advice import Advice, Change
+from engine.judge.result import Result
+from engine.judge.setting_result import SettingValue
+from engine.kinds import Finding, Remedy, Safeguard, Setting
+
+USUAL: dict[Finding, Remedy] = {  # where the kind of service has no advice of its own
+    "failover": Remedy("Check that a write is acknowledged only after enough nodes have it."),
+    "crash": Remedy("Check that a write is acknowledged only after it is on disk."),
+    "anomaly": Remedy("Check that reads reach only the current leader, and that the fault lost no writes."),
+    "slow-failover": Remedy("Check how long the nodes wait before they replace a failed leader."),
+    "no-recovery": Remedy("Restart the affected nodes and check what blocks failover."),
+}
+ALREADY_SET: dict[Finding, str] = {
+    "failover": "Check in the logs why a node without these writes became the leader. "
+    "The replication settings that were read don't explain the loss.",
+    "crash": "Check that the data directory survives a restart, and what the nodes logged at their start. "
+    "The durability settings that were read don't explain the loss.",
+    "anomaly": "Check the operations in the proof, and the logs of the nodes that answered them. "
+    "The settings that were read don't explain these answers.",
+    "slow-failover": "Check in the logs what delayed the failover, or allow it more time. "
+    "The failure-detection timeout is already short.",
+}
+BROADER: dict[Finding, Finding] = {
+    "stale-read": "anomaly",
+    "isolation": "anomaly",
+    "slow-detection": "slow-failover",
+}
+
+
+@dataclass(frozen=True)
+class Store:
+    """One service of a run, by default its target."""
+
+    result: Result
+    kind: str
+    name: str = ""
+    by_workload: bool = True  # otherwise an application met the failure, and its client options are unknown
+
+    def advice(self, finding: Finding, *, waited: float = math.inf) -> Advice:
+        """A timeout is advised only if it would have ended a wait of `waited` seconds."""
+        facts, broader = kinds.of(self.kind), BROADER.get(finding, finding)
+        fitting = [each for each in facts.safeguards if finding in each.against and self._fits(each)]
+        for safeguard in fitting:
+            if _timeout(safeguard) < waited and (changes := list(self._changes(safeguard))):
+                return Advice.to_apply(safeguard, changes)
+        if fitting and not any(change for each in fitting for change in self._changes(each)):
+            return Advice(fitting[0].if_set or ALREADY_SET[broader])
+        return Advice(*self._remedy(finding) or self._remedy(broader) or USUAL[broader])
+
+    def values(self, setting: str) -> list[SettingValue]:
+        service = "" if self.name == self.result.target else self.name
+        return [row for row in self.result.settings if (row.service, row.name) == (service, setting)]
+
+    def _remedy(self, finding: Finding) -> Remedy | None:
+        """Skips the entries of `Kind.advice` that only repeat a safeguard."""
+        facts = kinds.of(self.kind)
+        if any(finding in each.against for each in facts.safeguards):
+            return None
+        special = [remedies for word, remedies in facts.advice_with.items() if self._has_setup(word)]
+        return next((remedies[finding] for remedies in (*special, facts.advice) if finding in remedies), None)
+
+    def _fits(self, safeguard: Safeguard) -> bool:
+        named = {setup for each in kinds.of(self.kind).safeguards for setup in each.setups if setup}
+        own = {row.value for row in self.values(kinds.SETUP)} | set(filter(self._has_setup, named))
+        return not safeguard.setups or any(setup in safeguard.setups for setup in own or [kinds.PLAIN])
+
+    def _has_setup(self, word: str) -> bool:
+        """A run of an earlier release has no settings, but the target's version may name its setup."""
+        texts = [row.value for row in self.values(kinds.SETUP)]
+        if self.result.versions and self.name in ("", self.result.target):
+            texts += self.result.versions.target.values()
+        return any(word in each for each in texts)
+
+    def _changes(self, safeguard: Safeguard) -> Iterator[Change]:
+        for setting in safeguard.settings:
+            rows = self._current(setting)
+            weak = [row for row in rows if not setting.accepts(row.value)]
+            if weak or not rows:
+                yield Change(
+                    setting.name,
+                    tuple(row.value for row in weak),
+                    setting.value,
+                    safeguard.code_of(setting),
+                    setting.option if self.by_workload else "",
+                    tuple(node for row in weak for node in row.nodes) if weak != rows else (),
+                )
+
+    def _current(self, setting: Setting) -> list[SettingValue]:
+        if setting.option and not self.by_workload:
+            return []
+        return (self.values(setting.option) if setting.option else []) or self.values(setting.name)
+
+
+def _timeout(safeguard: Safeguard) -> float:
+    """Returns the proposed timeout in seconds, or 0 if the safeguard is not one."""
+    first = safeguard.settings[0]
+    return float(first.value) * first.unit if first.unit else 0.0

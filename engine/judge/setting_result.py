@@ -1,0 +1,18 @@
+"""The settings that a run has read before its first fault."""
+
+from dataclasses import dataclass
+from typing import Annotated
+
+from engine.json_object import JsonObject
+
+FILE = "settings.json"  # in the directory of a run
+
+
+@dataclass(frozen=True)
+class SettingValue(JsonObject):
+    """A durability, replication or timeout setting. Nodes with different values have a row each."""
+
+    service: Annotated[str, "the watched service; empty for the target"]
+    name: str
+    value: str
+    nodes: Annotated[tuple[str, ...], "that reported this value; empty for an option of the workload"] = ()

@@ -1,0 +1,60 @@
+"""How a kind describes the settings that prevent a failure."""
+
+import re
+from dataclasses import dataclass
+from typing import Literal
+
+Finding = Literal[
+    "failover",  # writes were lost when the leader changed
+    "crash",  # writes were lost when nodes ended, without a new leader
+    "anomaly",  # a checker found one, and neither of the next two explains it
+    "stale-read",  # a read missed an acknowledged write
+    "isolation",  # transactions interfered with each other
+    "slow-failover",  # a new leader took over too late, after the old one ended
+    "slow-detection",  # the same, after the old one was paused or cut off
+    "no-recovery",  # the service did not recover by itself
+]
+SLOW_FAILOVERS: tuple[Finding, ...] = ("slow-failover", "slow-detection")
+SETUP = "setup"  # among a node's settings: how the nodes work together, as in `Galera`
+PLAIN = ""  # the setup of nodes that name none
+IN_CLIENTS = "in your clients"
+
+
+@dataclass(frozen=True)
+class Setting:
+    """A setting of a server or client, with the value that advice proposes."""
+
+    name: str
+    value: str
+    as_good: str = ""  # a pattern for other values that need no change
+    unit: float = 0.0  # of a timeout, in seconds. Any shorter timeout is as good
+    option: str = ""  # of a workload, as in `client.wait`. If it is not set, the server's value counts
+    code: str = ""  # how people write it, where the safeguard's `syntax` does not fit
+
+    def accepts(self, current: str) -> bool:
+        if self.unit and re.fullmatch(r"\d+(\.\d+)?", current):
+            return float(current) <= float(self.value)
+        patterns = filter(None, (re.escape(self.value), self.as_good))
+        return any(re.fullmatch(pattern, current, re.IGNORECASE) for pattern in patterns)
+
+
+@dataclass(frozen=True)
+class Safeguard:
+    """Settings that together prevent a failure. The first one is decisive, and the others support it."""
+
+    against: tuple[Finding, ...]
+    settings: tuple[Setting, ...]
+    cost: str  # completes "Cost: …"
+    where: str = "on each node"
+    syntax: str = "{}={}"
+    note: str = ""  # sentences that people need to apply it safely
+    if_set: str = ""  # what to check if it is in place, and the failure still occurred
+    setups: tuple[str, ...] = ()  # to which it applies; by default all
+    is_proven: bool = False  # by a case of `bench.advice`. Otherwise it is worded as something to check
+
+    def code_of(self, setting: Setting) -> str:
+        return setting.code or self.syntax.format(setting.name, setting.value)
+
+    @property
+    def code(self) -> str:
+        return ", ".join(map(self.code_of, self.settings))
