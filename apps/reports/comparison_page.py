@@ -172,6 +172,9 @@ def _pair(base: Compared, other: Compared) -> dict[str, object]:
         "differences": rows,
         "decision": decision,
         "verdict": decision.headline if decision else verdict(rows),
+        "settings": _changes.changed_settings(base.result.settings, other.result.settings)
+        if base.run.target_id == other.run.target_id
+        else [],
         "document": document_changes(*texts),
         "target": document_changes(*targets) if prints[0] != prints[1] else [],
     }

@@ -50,6 +50,7 @@ class DefectEvent(NamedTuple):
     experiment: int | None
     harm: int
     habit: str
+    settings: str = ""  # as `Change.settings`, of a fix
 
 
 def defect_events(start: datetime, end: datetime) -> list[DefectEvent]:
@@ -64,7 +65,12 @@ def defect_events(start: datetime, end: datetime) -> list[DefectEvent]:
 def merged(changes: Sequence[Change], events: Sequence[DefectEvent]) -> list[Change | DefectEvent]:
     """The worst first. A worse experiment stands for the defects that it opened, and a fix for its better experiment."""
     worse = {change.experiment: change for change in changes if change.worse}
-    fixed = [event for event in events if event.kind == "fixed"]
+    settings: dict[int | None, str] = {one.experiment: one.settings for one in changes if not one.worse}
+    fixed = [
+        event._replace(settings=settings.get(event.experiment, ""))
+        for event in events
+        if event.kind == "fixed"
+    ]
     explained = {event.experiment for event in fixed}
     opened = [
         event
@@ -93,6 +99,7 @@ def rows_of(
             subject = defect.title if service in text else f"{defect.title} in {service}"
             if item.kind == "fixed":
                 subject, text = f"{defect.title} {defect.where}", "a later run verified the fix"
+                text += f", after {item.settings}" if item.settings else ""
             rows.append(ChangeRow(item.kind, subject, text, item.at, "", defect.url))
     return rows
 

@@ -2,12 +2,14 @@
 
 from apps.runs._changes.pairs import decide
 from apps.runs._changes.reading import Change, Changes, between, main_change, of_run, undecided
+from apps.runs._changes.settings import changed_settings
 from apps.runs._changes.storing import compare, compare_pending, forget
 
 __all__ = [
     "Change",
     "Changes",
     "between",
+    "changed_settings",
     "compare",
     "compare_pending",
     "decide",

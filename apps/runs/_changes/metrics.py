@@ -23,6 +23,7 @@ COLUMNS = (
     "run__result__service_recovery_time",
     "run__result__journeys",
     "run__result__doubt",
+    "run__result__settings",
 )
 WRONG = ("lost", "duplicated", "partial")  # keys of a journey's effect
 
@@ -45,6 +46,7 @@ class Measured(NamedTuple):
     own_recovery: float | None
     journeys: list[Json] | None
     doubt: str | None  # why its times can't be told
+    settings: list[Json] | None = None
 
     @property
     def kept_down(self) -> float | None:

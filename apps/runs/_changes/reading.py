@@ -34,6 +34,7 @@ class Change:
     text: str
     at: datetime  # of the first run that shows it
     version: str  # of the service in that run; empty if unknown
+    settings: str = ""  # the clause of `text` about the settings that changed before that run
 
 
 @dataclass(frozen=True)
@@ -116,6 +117,8 @@ def _changes(
     for figure, found in (comparison["figures"] if comparison else {}).items():
         shift, at = Shift(*found["shift"]), datetime.fromisoformat(found["at"])
         text = FIGURES[figure].sentence(shift.before, shift.after)
+        if settings := found.get("settings", ""):
+            text = f"{text}, after {settings}"
         changes.append(
             Change(
                 experiment,
@@ -128,6 +131,7 @@ def _changes(
                 text,
                 at,
                 found["version"],
+                settings,
             )
         )
     return changes

@@ -6,13 +6,14 @@ from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 from statistics import median
-from typing import NamedTuple, TypedDict
+from typing import NamedTuple, NotRequired, TypedDict
 
 from django.db import transaction
 from django.db.models import Q
 
 from apps.accounts.visibility import everything
 from apps.experiments.models import ExperimentVersion
+from apps.runs._changes import settings
 from apps.runs._changes.metrics import COLUMNS, FIGURES, Measured, samples
 from apps.runs.models import Figures
 from engine.json_object import Json
@@ -31,6 +32,7 @@ class LastingChange(TypedDict):
     found_in: int  # the run
     at: str
     version: str
+    settings: NotRequired[str]  # a clause about those that changed with it
 
 
 class Comparison(TypedDict, total=False):
@@ -114,6 +116,11 @@ def _comparisons(rows: Sequence[Row], documents: dict[int, Json]) -> Iterator[tu
                 lasting[name] = LastingChange(
                     shift=new, found_in=row.run, at=first.at.isoformat(), version=first.target_version
                 )
+                before = [by_run[sample.run] for sample in series[name] if sample.run < first.run]
+                if before and (
+                    clause := settings.of_target(before[-1].measured.settings, first.measured.settings)
+                ):
+                    lasting[name]["settings"] = clause
         comparison = Comparison(earlier=max(map(len, series.values())) - 1, figures=dict(lasting))
         worse = {name for name, found in lasting.items() if Shift(*found["shift"]).worse}
         judged = series if row.measured.doubt else values  # a run in doubt clears no suspicion

@@ -1,0 +1,45 @@
+"""The settings that differ between two runs."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+from engine import text
+from engine.json_object import Json
+from engine.judge.setting_result import SettingValue
+
+MAX_NAMED = 2  # settings in one sentence
+
+
+class ChangedSetting(NamedTuple):
+    service: str  # empty for the target
+    name: str
+    before: str
+    after: str
+
+
+def changed_settings(before: Iterable[SettingValue], after: Iterable[SettingValue]) -> list[ChangedSetting]:
+    """A setting that only one of the runs could read is not a change."""
+    old, new = _values(before), _values(after)
+    return [ChangedSetting(*key, old[key], new[key]) for key in old if key in new and old[key] != new[key]]
+
+
+def of_target(before: Sequence[Json] | None, after: Sequence[Json] | None) -> str:
+    """Returns a clause about the stored rows of two runs, or "".
+
+    All readers of the run get this text, so it leaves out the other services, which may be of another team.
+    """
+    changes = changed_settings(*(map(SettingValue.from_dict, rows or ()) for rows in (before, after)))
+    clauses = [f"{one.name} changed from {one.before} to {one.after}" for one in changes if not one.service]
+    if more := len(clauses[MAX_NAMED:]):
+        clauses[MAX_NAMED:] = [f"{text.count(more, 'more setting')} changed"]
+    return text.join(clauses) if clauses else ""
+
+
+def _values(rows: Iterable[SettingValue]) -> dict[tuple[str, str], str]:
+    """Ignores which node has which value, since nodes are replaced and change their roles."""
+    values = defaultdict(set)
+    for row in rows:
+        if row.nodes:  # the others are options of the experiment, or hidden from this reader
+            values[row.service, row.name].add(row.value or "empty")
+    return {key: " or ".join(sorted(own)) for key, own in values.items()}
