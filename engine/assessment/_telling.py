@@ -41,7 +41,7 @@ def sources(
         return _last_words(finding, exits, _quotes.fatal(logged, subject))
     if observation.has(Trait.INTERRUPTS_JOBS):
         return []
-    logs = _quotes.quotable(logged, subject)
+    logs = _quotes.most_frequent_first(_quotes.quotable(logged, subject))
     if observation.has(Trait.STARTS_CALLER):
         return sorted(logs, key=lambda log: (not log.trace, log.row["count"], log.row["at"]))
     if observation.has(Trait.DEPLOYS):

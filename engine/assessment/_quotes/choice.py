@@ -1,5 +1,6 @@
 """Keeps the entries of a log that may be quoted, each with the line to quote."""
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from engine import text
@@ -31,11 +32,11 @@ def says_breaker_opened(log: Source) -> bool:
 
 
 def of_run(result: Result, rows: Iterable[Json], plan: Plan, waits: Sequence[str]) -> Source | None:
-    """Returns the best of any service: with a location, of the service nearest to the fault, and then the first.
+    """Returns the best of any service: with a location, of the service nearest to the fault, and then the most frequent.
 
     `waits` are the ids of the faults that only keep calls waiting.
     """
-    found: list[tuple[tuple[bool, int, float], Source]] = []
+    found: list[tuple[Source, int]] = []
     for row in rows:
         if not (row.get("new") and row.get("text")):
             continue
@@ -49,8 +50,27 @@ def of_run(result: Result, rows: Iterable[Json], plan: Plan, waits: Sequence[str
             quoted = _quoted(log, subject, needs_name=way is None)
             if quoted and quoted.quote:
                 distance = len(plan.services) if way is None or service == dependency else len(way)
-                found.append(((not quoted.location, distance, row["at"]), quoted))
-    return min(found, key=lambda each: each[0])[1] if found else None
+                found.append((quoted, distance))
+    counts = _counts(log for log, _ in found)
+
+    def rank(log: Source, distance: int) -> tuple[bool, int, int, float]:
+        return not log.location, distance, -counts[log.quote], log.row["at"]
+
+    return min(found, key=lambda each: rank(*each))[0] if found else None
+
+
+def most_frequent_first(logs: Sequence[Source]) -> list[Source]:
+    """Tracebacks still come first, and errors before warnings."""
+    counts = _counts(logs)
+    return sorted(logs, key=lambda log: (not log.trace, log.row["level"] != "error", -counts[log.quote]))
+
+
+def _counts(logs: Iterable[Source]) -> Counter[str]:
+    """By quote. One message has a row for each node and fault, and for each path that it names."""
+    counts: Counter[str] = Counter()
+    for log in logs:
+        counts[log.quote] += log.row["count"]
+    return counts
 
 
 def _faults_at(row: Json, result: Result) -> Iterator[Fault]:
@@ -105,7 +125,7 @@ def _with(log: Source, error: Error, subject: Subject) -> Source | None:
 
 def _shortened(line: str) -> str:
     """Times and ids may fill the start of a line, so the cut keeps the words of the failure."""
-    line = line.strip()
+    line = words.message(line)
     at = words.failure_at(line) or 0
     if len(line) > MAX_QUOTE and at > MAX_QUOTE - LEAD:
         start = line.find(" ", at - LEAD, at) + 1 or at - LEAD

@@ -63,6 +63,13 @@ _SERVER_SOCKET = re.compile(
 )
 RAISING = 3  # innermost frames, which tell whose socket has failed
 _PATH = re.compile(r"(?<![\w/:.])/[^\s\"']+")
+_AROUND_MESSAGE = re.compile(  # of nginx: the time, the process and the connection, and then the request
+    r"^[\d/]{10} [\d:]{8} \[\w+\] \d+#\d+: (?:\*\d+ )?|, client: \S+, server: .*"
+)
+
+
+def message(line: str) -> str:
+    return _AROUND_MESSAGE.sub("", line.strip())
 
 
 def without_paths(line: str) -> str:

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from engine.assessment import _quotes
 from engine.assessment.reporting import report
 from engine.assessment.result import Finding
 from tests.engine.assessment.test_causes import FLASK, PACKAGES, THREAD, Row, changed, logged, traceback
@@ -190,3 +191,17 @@ def test_a_crash_without_own_frames_lies_in_the_package_that_the_command_starts(
     assert crash.key == finding(CACHE, logged(log), CRASHES).key
     assert finding(CACHE, often(log, command="rq")).location is None  # a library may log what it has handled
     assert finding(CACHE, logged(IN_REDIS, command="flask"), CRASHES).location == "app.py:17"
+
+
+def test_the_most_frequent_message_is_quoted_although_it_names_several_paths():
+    line = '2026/03/01 10:00:00 [error] 7#7: *9 {}, client: ::1, server: , request: "GET /{} HTTP/1.1"'
+    frequent = "no live upstreams while connecting to upstream"
+    logs = logged(line.format("recv() failed (104: Connection reset by peer)", "cart"), count=70)
+    for path in ("cart", "health"):
+        logs += logged(line.format(frequent, path), count=68)
+    assert finding(ADVICE, logs).cause == f"api logged “{frequent}” 136 times."
+    assert _quotes.of_run(tried(PLAN, ADVICE, {}, "1").result, logs, PLAN, ()).quote == frequent
+
+
+def test_a_service_that_logged_other_tracebacks_is_not_said_to_have_logged_none():
+    assert "none of its tracebacks is about" in finding(ADVICE, often(IN_REDIS)).missing
