@@ -9,14 +9,16 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from bench import witness
+from bench.witness._bugsink import Bugsink
 from bench.witness._gitea import Gitea
+from bench.witness._mailman import Mailman
 from bench.witness._pretix import Pretix
 from bench.witness._scenes import play
 from bench.witness._table import report
 from bench.witness._voting import Voting
 from engine import ROOT
 
-APPLICATIONS = {each.name: each for each in (Pretix, Voting, Gitea)}
+APPLICATIONS = {each.name: each for each in (Pretix, Voting, Gitea, Bugsink, Mailman)}
 
 
 def in_namespaces(name: str, args: argparse.Namespace) -> int:

@@ -2,7 +2,7 @@
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import ClassVar
@@ -26,6 +26,7 @@ class Application(ABC):
     commands: ClassVar[Mapping[str, str]]  # a part of the command line of each service, by a part of its name
     records: ClassVar[str]  # SQL for each stored record and its time
     login: ClassVar[Mapping[str, str]] = {}  # for the store, by the labels of the form that asks for it
+    services: ClassVar[Sequence[Json]] = ()  # for the API, in place of discovery
     host = "localhost"
 
     def __init__(self, folder: Path) -> None:
@@ -53,6 +54,18 @@ class Application(ABC):
 
     @abstractmethod
     def connect(self) -> psycopg.Connection: ...
+
+    def logs(self) -> dict[str, str]:
+        """The text of each log file, where the services write to files."""
+        return {}
+
+    def settings(self) -> dict[str, str]:
+        with self.connect() as connection:
+            return dict(
+                connection.execute(
+                    "select name, setting from pg_settings where vartype != 'string'"
+                ).fetchall()
+            )
 
     def stored(self) -> list[tuple[str, float]]:
         with self.connect() as connection:

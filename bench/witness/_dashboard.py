@@ -13,9 +13,9 @@ from engine.json_object import Json
 from tests.support.dashboard.board import Board
 from tests.support.harness.deadline import until
 
-ACTIONS = ("kill", "slow", "cut", "data")
+ACTIONS = ("kill", "pause", "restart", "slow", "cut", "data")
 RUN_LIMIT = 600  # seconds
-EXPLANATION = "#rollback, #next-step dl > div:not(:has(dt:text('Next step')))"  # advice claims nothing
+EXPLANATION = "#rollback, #outage-end"
 FIRST_SCREEN = {"width": 1440, "height": 900}
 
 
@@ -30,13 +30,26 @@ class Choice(NamedTuple):
     def name(self) -> str:
         return "-".join([self.action, *self.title.removeprefix("Calls from ").split()])
 
+    @property
+    def services(self) -> list[str]:
+        return self.title.removeprefix("Calls from ").split(" to ")
+
 
 class Dashboard:
     def __init__(self, board: Board, page: Page) -> None:
         self._board, self._page = board, page
 
     def add(self, application: Application) -> None:
-        """Adds what discovery finds, the login of the store, and the journey."""
+        for service in application.services:
+            self._board.api("POST", "services", service)
+        if not application.services:
+            self._discover(application)
+        database = next(service for service in self._services() if service["kind"] == "postgres")
+        journey = application.journey(database["name"]) | {"rate": f"{application.rate:g}/s"}
+        self._board.api("POST", f"services/{self._entry()['id']}/journeys", journey)
+
+    def _discover(self, application: Application) -> None:
+        """Adds what discovery finds, and the login of the store."""
         self._page.goto(f"{self._board.url}/services/add/")
         self._page.get_by_role("button", name=f"Add {len(application.commands)} services").click()
         for label, value in application.login.items():
@@ -44,11 +57,6 @@ class Dashboard:
         if application.login:
             self._page.get_by_role("button", name="Add service").click()
         until(lambda: len(self._services()) == len(application.commands), 120)
-        services = self._services()
-        database = next(service for service in services if service["kind"] == "postgres")
-        entry = next(service for service in services if service["name"].endswith("nginx"))
-        journey = application.journey(database["name"]) | {"rate": f"{application.rate:g}/s"}
-        self._board.api("POST", f"services/{entry['id']}/journeys", journey)
 
     def choices(self) -> list[Choice]:
         found = []
@@ -101,8 +109,23 @@ class Dashboard:
             page.locator("#verdict h1").inner_text(),
             page.locator("#verdict .pill").all_inner_texts(),
             {tile.locator("dt").inner_text(): tile.locator("dd").all_inner_texts() for tile in tiles},
-            "\n".join(page.locator(EXPLANATION).all_inner_texts()),
+            *map(self._text, (EXPLANATION, "#cause", "#fix")),
         )
+
+    def _text(self, selector: str) -> str:
+        return "\n".join(" ".join(text.split()) for text in self._page.locator(selector).all_inner_texts())
+
+    def assess(self) -> Json:
+        """Runs a quick assessment, and returns its report."""
+        self.await_health()
+        options = {"quick": True, "restart": True}
+        number = self._board.api("POST", f"services/{self._entry()['id']}/assess", options)["id"]
+        while self._board.api("GET", f"assessments/{number}")["state"] == "running":
+            time.sleep(5)  # between two questions
+        return dict(self._board.api("GET", f"assessments/{number}/report/json"))
+
+    def _entry(self) -> Json:
+        return next(service for service in self._services() if service["name"].endswith("nginx"))
 
     def _services(self) -> list[Json]:
         return list(self._board.api("GET", "services")["services"])

@@ -15,6 +15,9 @@ SETTLED = 2.0  # seconds at the end of a scene, in which a recovered application
 class Facts:
     def __init__(self, scene: Mapping[str, Any]) -> None:
         self.ended: float = scene["ended"]
+        self.hit: list[str] = scene.get("hit", [])  # the service, or the two ends of the call
+        self.settings: dict[str, str] = scene.get("settings", {})  # of PostgreSQL
+        self.log = "\n".join(scene.get("logs", {}).values())
         self.answers = [Answer(*answer) for answer in scene["answers"]]
         self.absences = [Absence(*absence) for absence in scene["absences"]]
         self.errors = [answer for answer in self.answers if answer.is_error]
@@ -29,6 +32,14 @@ class Facts:
 
     def slow(self, seconds: float) -> list[Answer]:
         return [answer for answer in self.answers if _wait(answer) > seconds]
+
+    def was_held_up(self, seconds: float) -> bool:
+        """Whether a request or a job took that much longer than usual."""
+        return bool(self.slow(self.usual + seconds)) or self.delay > SETTLED + seconds
+
+    @property
+    def is_durable(self) -> bool:
+        return self.settings["fsync"] == self.settings["synchronous_commit"] == "on"
 
     def outage(self, patience: float) -> float:
         """Seconds from the first request that failed or waited too long until the first good answer after the last."""

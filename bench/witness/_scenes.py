@@ -44,6 +44,10 @@ def play(application: Application, pattern: str, keep: Path) -> None:
                     scene = _scene(application, dashboard, choice, folder)
                     (folder / "scene.json").write_text(json.dumps(scene))
                     print(f"{folder.name}: {scene.get('screen', {}).get('headline', 'refused')}", flush=True)
+            file = keep / f"{application.name}-assessment.json"
+            if re.search(pattern, file.stem) and not file.exists():
+                keep.mkdir(parents=True, exist_ok=True)
+                file.write_text(json.dumps(dashboard.assess()))
     finally:
         board.command.end()
 
@@ -53,7 +57,7 @@ def _scene(application: Application, dashboard: Dashboard, choice: Choice, folde
     form, page = dashboard.select(choice)
     if not dashboard.can_start:
         return {"form": form}
-    began = time.time()
+    began, earlier_logs = time.time(), application.logs()
     with Witness(
         application.host, application.write, application.rate, page, application.commands
     ) as witness:
@@ -68,12 +72,19 @@ def _scene(application: Application, dashboard: Dashboard, choice: Choice, folde
         "form": form,
         "screen": screen._asdict(),
         "load": load,
+        "hit": choice.services,
+        "settings": application.settings(),
+        "logs": _logs_since(earlier_logs, application),
         "ended": ended,
         "answers": sorted(witness.answers),
         "absences": witness.absences,
         "acknowledged": [(record, at) for record, at, status in writes if status < 300],
         "stored": [(record, at) for record, at in application.stored() if record in wanted],
     }
+
+
+def _logs_since(earlier: dict[str, str], application: Application) -> dict[str, str]:
+    return {name: text.removeprefix(earlier.get(name, "")) for name, text in application.logs().items()}
 
 
 def _settle(application: Application) -> None:

@@ -10,11 +10,15 @@ class Screen(NamedTuple):
     pills: list[str]
     tiles: dict[str, list[str]]
     explanation: str
+    cause: str = ""
+    fix: str = ""
 
     @property
     def text(self) -> str:
         tiles = (f"{title}: {' / '.join(lines)}" for title, lines in self.tiles.items())
-        return "\n".join([self.headline, *self.pills, *tiles, self.explanation]).replace("\xa0", " ")
+        return "\n".join([self.headline, *self.pills, *tiles, self.cause, self.explanation]).replace(
+            "\xa0", " "
+        )
 
     @property
     def cannot_tell(self) -> bool:
