@@ -84,12 +84,12 @@ def limits() -> dict[str, list[float]]:
             value("apps.journeys.services.INTERVALS")[0],
             value("apps.journeys.services.INTERVALS")[1] / 3600,
         ],
-        "effect of a journey": [
+        "data check of a journey": [
             value(f"{journeys}.MAX_WITHIN") / 60,
             *(value(f"engine.journeys.effects.{name}") for name in ("READ_TIMEOUT", "MAX_PAGES")),
             value("engine.wire.http_body.MAX_BODY") / 2**20,
         ],
-        "lost and duplicated marks": [value("engine.judge.journey_result.MAX_MARKS")],
+        "lost and duplicated test IDs": [value("engine.judge.journey_result.MAX_MARKS")],
         "`surge`": [
             value("engine.experiment.from_document.MAX_SURGE"),
             value("engine.assessment.tipping.MAX_RATE"),
